@@ -2,6 +2,7 @@ import { NameService } from "../../core/broker/name-service.ts";
 import { remotingProtocol } from "../../core/broker/remoting.ts";
 import { joinAddress } from "../../prod/base/address.ts";
 import { Turns } from "../../prod/base/turn.ts";
+import { logContained } from "../../prod/wire/contained-log.ts";
 import { WireTcp } from "../../prod/wire/wire-tcp.ts";
 import { runService } from "../run-service.ts";
 import { showUsage } from "../show-usage.ts";
@@ -20,7 +21,7 @@ export async function nameServiceCommand(args: readonly string[]): Promise<numbe
     return {
       start: () =>
         new Promise((resolve, reject) => {
-          const listener = new WireTcp({ turns: new Turns(), tls }).listen(
+          const listener = new WireTcp({ turns: new Turns(), tls, contained: logContained(logger) }).listen(
             { address: joinAddress(host, port), protocol: remotingProtocol, connectionsMax },
             (connection) => service.accept(connection),
             (error) => (error === undefined ? resolve() : reject(error)),

@@ -41,6 +41,8 @@ export interface WireConnection extends Connection {
    */
   pause(): void;
   resume(): void;
+  /** Records an exception that was contained while this connection was served: see `core/wire/containment.ts`. */
+  report(error: unknown): void;
 }
 
 export interface DialledWire extends WireConnection {
@@ -67,7 +69,10 @@ export interface DialledEvents extends WireEvents {
   opened(): void;
 }
 
-/** What happens on a connection that was accepted. */
+/**
+ * What happens on a connection that was accepted. An event that throws closes the connection with `protocol`; the
+ * process continues unless the exception `isFatal`.
+ */
 export interface AcceptedEvents extends WireEvents {
   /**
    * The client sends nothing more (FIN), but may still read. The server answers what it was asked and then calls

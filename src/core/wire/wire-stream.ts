@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import { putU32 } from "../base/bytes.ts";
 import type { CloseReason } from "../io/network.ts";
 import type { AcceptedEvents, DialledEvents, DialledWire, RemoteEnd, WireProtocol } from "../io/wire.ts";
+import { contain } from "./containment.ts";
 import type { ReadBudget } from "./wire-reader.ts";
 import { sentBytesMax, WireReader } from "./wire-reader.ts";
 
@@ -60,6 +61,8 @@ export interface WireStreamOptions {
   readonly remote: RemoteEnd;
   readonly limits: SendLimits;
   readonly budget?: ReadBudget | undefined;
+  /** Receives contained exceptions. Without it they are thrown again, which fails a simulated run or a test. */
+  readonly contained?: ((error: unknown) => void) | undefined;
 }
 
 /** Frames over a pipe of bytes, the same in both worlds. */
@@ -70,6 +73,7 @@ export class WireStream implements DialledWire, PipeEvents {
   private readonly pipe: BytePipe;
   private readonly reader: WireReader;
   private readonly sentBytesMax: number;
+  private readonly contained: WireStreamOptions["contained"];
   private accepted: AcceptedEvents | undefined;
   private dialled: DialledEvents | undefined;
   private queue: Outgoing[] = [];
@@ -95,7 +99,9 @@ export class WireStream implements DialledWire, PipeEvents {
   private over = false;
 
   /** @param accepting whether the connection was accepted: it is up then. */
-  constructor(pipe: BytePipe, accepting: boolean, { protocol, remote, limits, budget }: WireStreamOptions) {
+  constructor(pipe: BytePipe, accepting: boolean, options: WireStreamOptions) {
+    const { protocol, remote, limits, budget } = options;
+    this.contained = options.contained;
     this.pipe = pipe;
     this.protocol = protocol;
     this.remote = remote;
@@ -106,7 +112,20 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   accept(events: AcceptedEvents): void {
-    this.accepted = events;
+    const failed = (): void => this.violated("the server failed to handle a request");
+    const guard = (event: () => void): void => contain(this, event, failed);
+    this.accepted = {
+      frame: (frame) => guard(() => events.frame(frame)),
+      drained: () => guard(() => events.drained()),
+      ended: () => guard(() => events.ended()),
+      closed: (reason, why) => guard(() => events.closed(reason, why)),
+      word: (word) => guard(() => (events.word === undefined ? this.close() : events.word(word))),
+    };
+  }
+
+  report(error: unknown): void {
+    if (this.contained === undefined) throw error;
+    this.contained(error);
   }
 
   dial(events: DialledEvents): void {

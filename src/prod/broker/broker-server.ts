@@ -19,6 +19,7 @@ import { tellOpening } from "../server/opening.ts";
 import { nodesOf, PeerReach } from "../server/peer-reach.ts";
 import { startFault } from "../server/start-fault.ts";
 import { peersOnly } from "../tls/peers-only.ts";
+import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BrokerSettings } from "./broker-config.ts";
 import { CopyWatch } from "./copy-watch.ts";
@@ -91,7 +92,7 @@ export class BrokerServer {
       group: () => this.node.groups.get(group),
       old,
       clock,
-      wires: new WireTcp({ turns, tls }),
+      wires: new WireTcp({ turns, tls, contained: logContained(logger) }),
       delayMsMax: Math.min(delayMsMax, keptMs),
       connectionsMax,
       about: () => this.about(),

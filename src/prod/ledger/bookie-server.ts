@@ -17,6 +17,7 @@ import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
 import { HttpServer } from "../server/http.ts";
+import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
@@ -67,7 +68,7 @@ export class BookieServer {
         clock: this.clock,
         // Journal and entry logs may lie on different disks.
         disk: new FileDisk("/", turns, metrics.disk),
-        wire: new WireTcp({ turns }),
+        wire: new WireTcp({ turns, contained: logContained(logger) }),
         random: new HostRandom(),
         metadata: this.metadata,
         capacity: () => this.room(),

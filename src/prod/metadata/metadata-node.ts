@@ -25,6 +25,7 @@ import { tellOpening } from "../server/opening.ts";
 import { nodesOf, PeerReach } from "../server/peer-reach.ts";
 import { startFault } from "../server/start-fault.ts";
 import { peersOnly } from "../tls/peers-only.ts";
+import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
@@ -71,7 +72,7 @@ export class MetadataNode {
       ports: { clock, network, random },
       doors: config.doors.map(({ address, secure }) => ({
         address,
-        wires: new WireTcp({ turns, tls: secure ? config.tls : undefined }),
+        wires: new WireTcp({ turns, tls: secure ? config.tls : undefined, contained: logContained(logger) }),
       })),
       turnedAway: (host, why) => logger.debug({ host }, `turned a client away: ${why}`),
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),

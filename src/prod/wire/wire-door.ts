@@ -3,6 +3,8 @@ import type { AcceptedEvents, RemoteEnd, WireConnection, WireListenOptions } fro
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
+import type { Contained } from "./contained-log.ts";
+import { logContained } from "./contained-log.ts";
 import { IncomingBudget } from "./frame-socket.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { clientsMax } from "./port-guard.ts";
@@ -26,11 +28,18 @@ export class WireDoor {
   private readonly options: WireListenOptions;
   private readonly accept: (connection: WireConnection) => AcceptedEvents | undefined;
   private readonly turns: Turns;
+  private readonly contained: Contained;
   private readonly budget: IncomingBudget;
   private readonly guests = new Set<Guest>();
   private readonly sweeps: NodeJS.Timeout;
 
-  constructor(options: WireListenOptions, accept: WireDoor["accept"], turns: Turns) {
+  constructor(
+    options: WireListenOptions,
+    accept: WireDoor["accept"],
+    turns: Turns,
+    contained: Contained = logContained(),
+  ) {
+    this.contained = contained;
     this.options = options;
     this.accept = accept;
     this.turns = turns;
@@ -46,7 +55,15 @@ export class WireDoor {
     const { protocol } = this.options;
     const { budget } = this;
     const remote = remoteOf(socket.remoteAddress, socket.remotePort ?? 0);
-    const stream = new WireStream(pipe, true, { protocol, remote, limits: bufferLimits.client, budget });
+    const contained = (error: unknown): void =>
+      this.contained(error, `${protocol.name}, client ${remote.host}`);
+    const stream = new WireStream(pipe, true, {
+      protocol,
+      remote,
+      limits: bufferLimits.client,
+      budget,
+      contained,
+    });
     pipe.attach(stream);
     const guest: Guest = { pipe, stream, received: -1 };
     this.guests.add(guest);

@@ -16,6 +16,7 @@ import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
+import type { Contained } from "./contained-log.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { listenError } from "./listen-error.ts";
 import { SocketPipe } from "./socket-pipe.ts";
@@ -35,6 +36,8 @@ export interface WireTcpOptions {
   readonly turns: Turns;
   /** Without it everything is plain text. */
   readonly tls?: WireTls | undefined;
+  /** Receives exceptions that a client's request caused. Default: standard error. */
+  readonly contained?: Contained | undefined;
 }
 
 /** Foreign protocols over TCP, and over TLS where it is configured. */
@@ -52,7 +55,7 @@ export class WireTcp implements WireNetwork {
   ): Listener {
     const { turns, tls: secured } = this.options;
     const { address } = options;
-    const door = new WireDoor(options, accept, turns);
+    const door = new WireDoor(options, accept, turns, this.options.contained);
     const server = secured === undefined ? plainServer(door) : tlsServer(door, secured, options);
     const failed = (error: Error): void => {
       turns.enter();

@@ -53,6 +53,25 @@ describe("foreign protocols over TCP", () => {
       (error: Error) => error.message,
     );
 
+  it("closes only the connection whose handler throws, and reports the exception", async () => {
+    const reports: string[] = [];
+    const contained = (error: unknown, where: string): void => void reports.push(`${error} (${where})`);
+    let accepted = 0;
+    const address = await new Promise<Address>((resolve) => {
+      const accept = (connection) => {
+        const events = new EchoConnection(connection);
+        if (accepted++ === 0) events.frame = () => JSON.parse("null").field;
+        return events;
+      };
+      const options = { address: "127.0.0.1:0", protocol, connectionsMax: 10 };
+      listeners.push(new WireTcp({ turns, contained }).listen(options, accept, (_, at) => resolve(at)));
+    });
+    expect(await ask(address)).to.match(/^closed/);
+    expect(await ask(address)).to.equal("hello");
+    expect(reports).to.have.length(1);
+    expect(reports[0]).to.match(/^TypeError.*echo, client 127\.0\.0\.1/);
+  });
+
   it("says which address it cannot listen on, and what to do", async () => {
     const address = await listen("127.0.0.1:0");
     expect(await refusalOf(address)).to.equal(
