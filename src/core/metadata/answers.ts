@@ -4,7 +4,9 @@ import type { WireConnection } from "../io/wire.ts";
 export class Answers {
   private readonly socket: Pick<WireConnection, "send">;
   private waiting: Uint8Array[] = [];
-  /** Of the frames that wait. */
+  /** Frames that may not be sent before `release`. They follow those in `waiting`. */
+  private held: Uint8Array[] = [];
+  /** Of the frames that wait or are held. */
   bytes = 0;
   sent = 0;
 
@@ -17,7 +19,26 @@ export class Answers {
     return this.waiting.length > 0;
   }
 
+  get heldFrames(): number {
+    return this.held.length;
+  }
+
+  /** Keeps a frame, and every frame that is sent after it, until `release`. */
+  hold(frame: Uint8Array): void {
+    this.held.push(frame);
+    this.bytes += frame.length;
+  }
+
+  release(): void {
+    if (this.held.length === 0) return;
+    for (const frame of this.held.splice(0)) {
+      this.bytes -= frame.length;
+      this.send(frame);
+    }
+  }
+
   send(frame: Uint8Array): void {
+    if (this.held.length > 0) return this.hold(frame);
     this.sent += 1;
     if (!this.blocked && this.socket.send(frame)) return;
     this.waiting.push(frame);

@@ -70,6 +70,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private calls: Call[] = [];
   /** The client sends nothing more, and waits for its answers. */
   private finished = false;
+  /** The last response is encoded: the connection closes once it is sent. */
+  private isLastAnswered = false;
 
   constructor(socket: WireConnection, server: MetadataServer) {
     this.socket = socket;
@@ -82,7 +84,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   get inFlight(): number {
-    return this.calls.length;
+    return this.calls.length + this.answers.heldFrames;
   }
 
   get isClosed(): boolean {
@@ -118,11 +120,10 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private pace(): void {
     if (this.isClosed) return;
     const { requestsInFlightMax } = this.server.limits;
-    const busy =
-      this.calls.length >= requestsInFlightMax || this.answers.blocked || this.phase === "connecting";
+    const busy = this.inFlight >= requestsInFlightMax || this.answers.blocked || this.phase === "connecting";
     if (busy) this.socket.pause();
     else this.socket.resume();
-    if (this.finished && !busy && this.calls.length === 0) this.end();
+    if (this.finished && !busy && this.inFlight === 0) this.end();
   }
 
   /** Ends the connection, not the session. */
@@ -292,11 +293,15 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   /**
-   * Answers leave in the order of the requests: reads behind a write see what it did, and nothing that came later. While
-   * the leader may soon take the client for gone, none leaves: the client would count on its session.
+   * Responses leave in request order. A read is evaluated as soon as the requests before it are complete, so it sees the
+   * session's earlier writes and none of its later ones.
+   *
+   * While the leader may be about to expire the session, no response is sent, because the client would take it as proof
+   * that the session is alive. Only the bytes are held back: the log goes on applying the session's later writes.
    */
   private answer(): void {
-    if (!this.server.assures(this)) return;
+    const isAssured = this.server.assures(this);
+    if (isAssured) this.answers.release();
     let answered = 0;
     for (const call of this.calls) {
       if (call.settle === undefined) break;
@@ -308,16 +313,19 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       else w.u64(zxid);
       w.u32(err);
       if (err === errors.ok) w.raw(record);
-      this.send(w.finish());
+      this.send(w.finish(), !isAssured);
       this.server.measure(call);
-      if (last === true || this.server.watches.count > this.server.limits.watchesMax) return this.end();
+      this.isLastAnswered ||= last === true;
+      if (this.server.watches.count > this.server.limits.watchesMax) return this.end();
       if (this.isClosed) return;
     }
     this.calls.splice(0, answered);
+    if (this.isLastAnswered && isAssured) this.end();
   }
 
-  private send(frame: Uint8Array): void {
-    this.answers.send(frame);
+  private send(frame: Uint8Array, isHeld = false): void {
+    if (isHeld) this.answers.hold(frame);
+    else this.answers.send(frame);
     if (this.answers.bytes > this.server.limits.answerBytesMax) this.end();
   }
 

@@ -287,7 +287,8 @@ export class MetadataServer implements StateListener {
     if (outcome === "opened" || outcome === "resumed")
       this.liveness.heard(entry.session, outcome === "resumed");
     const own = entry.origin === this.origin ? this.connecting.get(entry.number) : undefined;
-    this.connecting.delete(entry.number);
+    // Every server numbers its entries from 1.
+    if (own !== undefined) this.connecting.delete(entry.number);
     const before = this.attached.get(entry.session);
     // One connection has a session at a time, wherever it is.
     if (outcome === "resumed" && before !== own?.connection) before?.end();

@@ -16,13 +16,13 @@ import {
   stat,
 } from "../../core/metadata/records.ts";
 import type { ClientHost } from "../scenario.ts";
-import type { QueueNames } from "./queue-names.ts";
+import { ownPath, pipelined } from "./pipeline.ts";
 import type { Answer } from "./session-client.ts";
 import { SessionClient } from "./session-client.ts";
-import type { Lease, Sessions } from "./sessions.ts";
+import type { Lease } from "./sessions.ts";
 import { nameOf } from "./sessions.ts";
+import type { Told } from "./told.ts";
 import { WatchBook, watchOf } from "./watch-book.ts";
-import type { WriteOrder } from "./write-order.ts";
 import type { Value } from "./znodes.ts";
 import {
   counters,
@@ -40,14 +40,6 @@ const thinks: Micros = 150 * millisecond;
 const timeoutsMs = [4_000, 6_000, 10_000] as const;
 /** No two clocks of a run are further apart than this, as a share of the time between. */
 const drift = 1.05;
-
-/** What the clients of a run share: all that they were told. */
-export interface Told {
-  readonly order: WriteOrder;
-  readonly sessions: Sessions;
-  readonly queue: QueueNames;
-  now(): Micros;
-}
 
 /** A client that does a little of everything, now and then falls silent, goes away or closes its session, and compares what it sees. */
 export class Participant {
@@ -152,7 +144,8 @@ export class Participant {
   }
 
   private *settle(): Task<void> {
-    for (const path of [...counters, ...pair, ...folders]) yield* this.create(path, createFlags.persistent);
+    for (const path of [...counters, ...pair, ...folders, ownPath(this.name)])
+      yield* this.create(path, createFlags.persistent);
     const path = `/members/${nameOf(this.session)}`;
     const { err, zxid } = yield* this.create(path, createFlags.ephemeral);
     if (err === errors.ok) this.told.order.changed(watchOf("children", "/members"), zxid);
@@ -169,7 +162,8 @@ export class Participant {
       if (dice < 32) yield* this.look(path, 0);
       else if (dice < 62) yield* this.lookAround(true);
       else yield* this.ping();
-    } else if (dice < 20) yield* this.count(path);
+    } else if (dice < 3) yield* this.pipeline(dice === 0);
+    else if (dice < 20) yield* this.count(path);
     else if (dice < 32) yield* this.setBoth();
     else if (dice < 44) yield* this.push();
     else if (dice < 52) yield* this.take();
@@ -315,6 +309,14 @@ export class Participant {
     this.syncedAt = since;
   }
 
+  /** @param stalls after half of the session timeout, a follower holds responses until the leader hears of the client. */
+  private *pipeline(stalls: boolean): Task<void> {
+    if (stalls) yield* this.pause(Math.floor(this.timeout * 0.7));
+    const { name, client, told } = this;
+    const answered = (answer: Answer): void => this.answered(answer, client.lastZxid);
+    yield* pipelined({ name, client, order: told.order, tag: `${this.drawn}`, answered });
+  }
+
   /** Says nothing but that it lives, for longer than its time-out. */
   private *ping(): Task<void> {
     for (let n = 0; n < 5 && !this.isEnding; n++) {
@@ -369,7 +371,11 @@ export class Participant {
     const answer = yield* wait<Answer>((done) =>
       this.client.ask(type, put, (given) => done(undefined, given)),
     );
-    const { zxid } = answer;
+    this.answered(answer, before);
+    return answer;
+  }
+
+  private answered({ zxid }: Answer, before: number): void {
     if (zxid < before)
       this.told.order.fail(
         "reads-go-on",
@@ -377,7 +383,6 @@ export class Participant {
       );
     this.client.lastZxid = zxid;
     this.watches.answered(zxid);
-    return answer;
   }
 
   private *pause(span: Micros): Task<void> {

@@ -33,7 +33,7 @@ export interface SessionEvents {
 }
 
 /**
- * A client that speaks ZooKeeper's protocol and asks for one thing at a time. When its connection breaks, or a server is silent for
+ * A client that speaks ZooKeeper's protocol and may pipeline its requests. When its connection breaks, or a server is silent for
  * long, it goes on at another one, with the same session for as long as that lives.
  */
 export class SessionClient {
@@ -46,7 +46,8 @@ export class SessionClient {
   private readonly events: SessionEvents;
   private session: Pick<ConnectResponse, "sessionId" | "passwd"> = fresh;
   private wire: DialledWire | undefined;
-  private answer: ((r: ByteReader) => void) | undefined;
+  /** One for each request without a response, oldest first. */
+  private unanswered: ((r: ByteReader) => void)[] = [];
   private away: Timer | undefined;
   private xid = 0;
   private dials = 0;
@@ -82,8 +83,8 @@ export class SessionClient {
     });
     this.wire = wire;
     this.isOpen = false;
-    this.answer = undefined;
-    this.limit(wire, this.answer);
+    this.unanswered = [];
+    this.limit(wire, () => !this.isOpen && this.unanswered.length === 0);
   }
 
   /** Breaks the connection, and comes back after a while. */
@@ -96,7 +97,7 @@ export class SessionClient {
 
   private frame(frame: Uint8Array): void {
     const isEvent = this.isOpen && (new ByteReader(frame).u32() | 0) === reservedXids.event;
-    if (!isEvent) return this.answer?.(new ByteReader(frame));
+    if (!isEvent) return this.unanswered.shift()?.(new ByteReader(frame));
     const r = new ByteReader(frame);
     replyHeader.get(r);
     this.events.event(watcherEvent.get(r));
@@ -147,20 +148,16 @@ export class SessionClient {
     if (wire === undefined) return;
     const w = new ByteWriter();
     put(w);
-    const once = (r: ByteReader): void => {
-      this.answer = undefined;
-      answered(r);
-    };
-    this.answer = once;
+    this.unanswered.push(answered);
     wire.send(w.finish());
-    this.limit(wire, once);
+    this.limit(wire, () => this.unanswered.includes(answered));
   }
 
   /** Gives a server up that has not answered in time. */
-  private limit(wire: DialledWire, answer: ((r: ByteReader) => void) | undefined): void {
+  private limit(wire: DialledWire, isWaiting: () => boolean): void {
     const { clock } = this.host;
     clock.at(clock.monotonic() + answerWithin, () => {
-      if (wire === this.wire && answer === this.answer) this.leave(redialAfter);
+      if (wire === this.wire && isWaiting()) this.leave(redialAfter);
     });
   }
 

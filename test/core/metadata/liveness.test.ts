@@ -1,8 +1,10 @@
 import { expect } from "chai";
 import type { Micros } from "#core/base/units";
 import { millisecond, second } from "#core/base/units";
+import { errors, operations, reservedXids } from "#core/metadata/codes";
 import type { ConnectEntry } from "#core/metadata/log-entry";
 import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
+import { authPacket } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
 import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
@@ -166,5 +168,64 @@ describe("the life of sessions", () => {
     pair.log.cutOff = false;
     pair.clock.pass(second);
     expect(client.waiting).to.equal(1);
+  });
+});
+
+describe("the order of a session's requests while responses are held", () => {
+  /** A client of a follower that has been silent for more than half of its session timeout. */
+  function stalled(): { pair: Pair; client: TestClient } {
+    const pair = new Pair(2 * second);
+    const client = pair.client("second");
+    client.session();
+    client.create("/job");
+    pair.clock.pass(2_800 * millisecond);
+    client.reply();
+    return { pair, client };
+  }
+
+  it("a read does not see a later write, and its watch event follows its response", () => {
+    const { pair, client } = stalled();
+    client.exists("/job", true);
+    client.delete("/job");
+    client.exists("/job");
+    expect(client.waiting).to.equal(0);
+    pair.clock.pass(second);
+    expect(client.stat()?.version).to.equal(0);
+    expect(client.reply().xid).to.equal(reservedXids.event);
+    expect(client.reply().err).to.equal(errors.ok);
+    expect(client.stat()).to.equal(undefined);
+  });
+
+  it("a read does not see the end of its own session", () => {
+    const { pair, client } = stalled();
+    client.create("/own", "", 1);
+    pair.clock.pass(2_800 * millisecond);
+    client.reply();
+    client.exists("/own");
+    client.ask(operations.closeSession);
+    pair.clock.pass(second);
+    expect(client.stat()?.version).to.equal(0);
+    expect(client.reply().err).to.equal(errors.ok);
+    expect(client.isOver).to.equal(true);
+  });
+
+  it("a failed authentication closes the connection after the held responses", () => {
+    const { pair, client } = stalled();
+    client.exists("/job");
+    client.ask(operations.auth, (w) => authPacket.put(w, { type: 0, scheme: "unknown", auth: null }));
+    expect(client.isOver).to.equal(false);
+    pair.clock.pass(second);
+    expect([client.reply().err, client.reply().err]).to.deep.equal([errors.ok, errors.authFailed]);
+    expect(client.isOver).to.equal(true);
+  });
+
+  it("two servers that open a session at the same moment both answer", () => {
+    const pair = new Pair();
+    const clients = [pair.first, pair.second].map(
+      ({ server }) => new TestClient(new RawClient(server, pair.clock)),
+    );
+    for (const client of clients) client.greet(timeoutMs);
+    pair.clock.settle();
+    expect(clients.map(({ waiting }) => waiting)).to.deep.equal([1, 1]);
   });
 });

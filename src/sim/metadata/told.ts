@@ -1,0 +1,12 @@
+import type { Micros } from "../../core/base/units.ts";
+import type { QueueNames } from "./queue-names.ts";
+import type { Sessions } from "./sessions.ts";
+import type { WriteOrder } from "./write-order.ts";
+
+/** What the clients of a run share: all that they were told. */
+export interface Told {
+  readonly order: WriteOrder;
+  readonly sessions: Sessions;
+  readonly queue: QueueNames;
+  now(): Micros;
+}
