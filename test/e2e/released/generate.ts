@@ -1,0 +1,142 @@
+/**
+ * Writes the fixture of `released-data.test.ts` with the servers and libraries of a released, built checkout:
+ *
+ *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT
+ */
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import zookeeper from "node-zookeeper-client";
+import { requests } from "#core/broker/codes";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { call, connected } from "../support/zookeeper.ts";
+import { pack } from "./archive.ts";
+import * as contents from "./contents.ts";
+import { askBroker, fixtureFile, namespace, Servers, zkServers } from "./servers.ts";
+
+if (process.argv[2] === undefined) throw new Error("Usage: generate.ts CHECKOUT");
+const checkout = path.resolve(process.argv[2]);
+const released = (file: string) => import(pathToFileURL(path.join(checkout, "dist/prod", file)).href);
+const { LedgerClient, LogClient, StreamClient } = await released("index.js");
+const { loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
+const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
+const servers = new Servers(checkout, root);
+const dlog = (...args: string[]) => execFileSync(process.execPath, [`${checkout}/dist/cli/dlog.js`, ...args]);
+
+async function writeZnodes(): Promise<void> {
+  const { plain, versioned, sequential, deleted, secret } = contents.znodes;
+  const client = await connected(zkServers);
+  const create = (znode: string, data: string, mode = zookeeper.CreateMode.PERSISTENT) =>
+    call((done) => client.create(znode, Buffer.from(data), mode, done));
+  for (const [znode, data] of Object.entries(plain)) await create(znode, data);
+  for (const znode of [versioned.path, sequential.parent, deleted]) await create(znode, "");
+  for (const value of versioned.values)
+    await call((done) => client.setData(versioned.path, Buffer.from(value), done));
+  for (const value of sequential.values)
+    await create(`${sequential.parent}/n`, value, zookeeper.CreateMode.PERSISTENT_SEQUENTIAL);
+  await call((done) => client.remove(deleted, (error) => done(error, undefined)));
+  client.addAuthInfo("digest", Buffer.from(secret.user));
+  await call((done) =>
+    client.create(secret.path, Buffer.from(secret.data), zookeeper.ACL.CREATOR_ALL_ACL, done),
+  );
+  client.close();
+}
+
+async function writeSegment(segment: number): Promise<void> {
+  await servers.proxy();
+  const client = new StreamClient({ namespace });
+  for (const [name, segments] of Object.entries(contents.streams)) {
+    await client.create(name);
+    let txid = BigInt(segments.slice(0, segment).flat().length);
+    for (const record of segments[segment] ?? []) await client.append(name, record, { txid: ++txid });
+  }
+  await client.close();
+}
+
+async function writeLedgersAndStreams(): Promise<void> {
+  dlog("bkshell", "-conf", servers.bookieConf(), "metaformat", "-n", "-f");
+  dlog("admin", "bind", "-c", "-f", "-l", "/ledgers", "-s", zkServers, namespace);
+  await servers.bookie(1_000);
+  const client = new LedgerClient({ zkServers });
+  const create = (ledgerId: number, digestType: string) =>
+    client.create({ ledgerId, digestType, ensembleSize: 1, password: contents.ledgerPassword });
+  const writers = [];
+  for (const ledger of contents.ledgers) {
+    const writer = await create(ledger.id, ledger.digestType);
+    for (const entry of ledger.flushed) await writer.append(entry);
+    writers.push({ ledger, writer });
+  }
+  await (await create(contents.deletedLedger, "CRC32C")).append("deleted");
+  await writeSegment(0);
+  await servers.stop("proxy", "SIGTERM");
+  // Collecting a deleted ledger makes the bookie flush all of this to an entry log.
+  await client.delete(contents.deletedLedger);
+  await pause(5_000);
+  await servers.stop("bookie", "SIGTERM");
+  await servers.bookie();
+  await pause(3_000);
+  for (const { ledger, writer } of writers) {
+    for (const entry of ledger.journaled) await writer.append(entry);
+    if (ledger.closed) await writer.close();
+  }
+  await writeSegment(1);
+  await servers.stop("proxy", "SIGKILL");
+  await servers.stop("bookie", "SIGKILL");
+  await client.close();
+  // Their sessions expire here, so that the test need not wait for that.
+  await pause(15_000);
+}
+
+async function writeMessages(): Promise<void> {
+  const { topic, queues, positions } = contents;
+  await servers.broker();
+  const client = new RemotingClient();
+  const sizes = { readQueueNums: queues.length, writeQueueNums: queues.length };
+  await askBroker(client, requests.createTopic, { topic, ...sizes, perm: 6 });
+  for (const [queueId, bodies] of queues.entries())
+    for (const body of bodies)
+      await askBroker(
+        client,
+        requests.sendMessage,
+        { topic, queueId, properties: `KEYS\u0001${body}` },
+        body,
+      );
+  for (const [consumerGroup, offsets] of Object.entries(positions))
+    for (const [queueId, commitOffset] of offsets.entries())
+      await askBroker(client, requests.updateConsumerOffset, { consumerGroup, topic, queueId, commitOffset });
+  await client.close();
+  await servers.stop("broker", "SIGTERM");
+}
+
+async function writeProgram(): Promise<void> {
+  const { before, after, counters } = contents.commands;
+  const flags = servers.programFlags();
+  const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("warn", 2), {
+    application: () => contents.countersOf(Program),
+  });
+  await server.start();
+  const propose = (add: number) =>
+    server.propose({ name: `c${add % counters}`, add, pad: "x".repeat(2_000) });
+  for (let add = 0; add < before; add++) await propose(add);
+  const client = new LogClient({ peers: flags["dLegerPeers"] });
+  await client.trim(before * 10);
+  await client.close();
+  for (let add = before; add < before + after; add++) await propose(add);
+  await server.stop();
+}
+
+try {
+  await servers.metadata();
+  await writeZnodes();
+  await writeLedgersAndStreams();
+  await servers.stop("metadata", "SIGTERM");
+  await writeMessages();
+  await writeProgram();
+  fs.writeFileSync(fixtureFile, pack(root, ["metadata", "bookie", "broker", "program"]));
+} finally {
+  await servers.killAll();
+  fs.rmSync(root, { recursive: true, force: true });
+}

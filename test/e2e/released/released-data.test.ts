@@ -1,0 +1,147 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import type { Stat } from "node-zookeeper-client";
+import zookeeper from "node-zookeeper-client";
+import { requests } from "#core/broker/codes";
+import { decodeMessages, propertyOf } from "#core/broker/message";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { LedgerClient, StreamClient } from "#prod/index";
+import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
+import { projectRoot } from "../../support/sources.ts";
+import { call, connected } from "../support/zookeeper.ts";
+import { filesContaining, unpack } from "./archive.ts";
+import * as contents from "./contents.ts";
+import { askBroker, fixtureFile, namespace, Servers, zkServers } from "./servers.ts";
+
+const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
+const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
+  failing.then(
+    () => "no error",
+    (error) => error.code,
+  );
+
+describe("e2e: directories written by release 54a7d8e", function () {
+  this.timeout(90_000);
+  const packed = fs.readFileSync(fixtureFile);
+  let root = "";
+  let servers: Servers;
+  const closing: (() => unknown)[] = [];
+
+  before(async () => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
+    unpack(packed, root);
+    servers = new Servers(projectRoot, root);
+    await servers.metadata();
+    await Promise.all([servers.bookie(), servers.proxy(), servers.broker()]);
+  });
+  afterEach(async () => {
+    for (const close of closing.splice(0)) await close();
+  });
+  after(async () => {
+    await servers.killAll();
+    fs.rmSync(root, { recursive: true, force: true });
+  });
+
+  it("hold entries that are only in the journal, and entries in entry logs", () => {
+    const directoriesOf = (entry: string) => filesContaining(packed, entry).map((file) => file.split("/")[1]);
+    for (const { flushed, journaled } of contents.ledgers) {
+      for (const entry of flushed.slice(-1)) expect(directoriesOf(entry)).to.include("ledgers");
+      for (const entry of journaled.slice(-1)) expect(directoriesOf(entry)).to.deep.equal(["journal"]);
+    }
+  });
+
+  it("have every znode, with its version, sequence counter and ACL", async () => {
+    const { plain, versioned, sequential, deleted, secret } = contents.znodes;
+    const client = await connected(zkServers);
+    closing.push(() => client.close());
+    const get = async (znode: string) => text(await call<Buffer>((done) => client.getData(znode, done)));
+    const stat = (znode: string) => call<Stat | null>((done) => client.exists(znode, done));
+    for (const [znode, data] of Object.entries(plain)) expect(await get(znode)).to.equal(data);
+    expect(await get(versioned.path)).to.equal(versioned.values.at(-1));
+    expect((await stat(versioned.path))?.version).to.equal(versioned.values.length);
+    expect(await stat(deleted)).to.equal(null);
+    const item = (at: number) => `${sequential.parent}/n${String(at).padStart(10, "0")}`;
+    for (const [at, value] of sequential.values.entries()) expect(await get(item(at))).to.equal(value);
+    const mode = zookeeper.CreateMode.PERSISTENT_SEQUENTIAL;
+    const next = await call((done) => client.create(`${sequential.parent}/n`, mode, done));
+    expect(next).to.equal(item(sequential.values.length));
+    expect(await codeOf(get(secret.path))).to.equal(zookeeper.Exception.NO_AUTH);
+    client.addAuthInfo("digest", Buffer.from(secret.user));
+    expect(await get(secret.path)).to.equal(secret.data);
+  });
+
+  it("have every entry of closed and open ledgers, and accept a new ledger", async () => {
+    const client = new LedgerClient({ zkServers });
+    closing.push(() => client.close());
+    const password = contents.ledgerPassword;
+    for (const { id, flushed, journaled } of contents.ledgers) {
+      const entries: string[] = [];
+      for await (const { data } of (await client.open(id, { password })).read()) entries.push(text(data));
+      expect(entries, `ledger ${id}`).to.deep.equal([...flushed, ...journaled]);
+    }
+    expect(await client.delete(contents.deletedLedger)).to.equal(false);
+    const ledger = await client.create({ ensembleSize: 1 });
+    await ledger.append("new");
+    await ledger.close();
+    expect(text((await (await client.open(ledger.ledgerId)).get(0)).data)).to.equal("new");
+  });
+
+  it("have every record of each stream, and new records follow them", async () => {
+    const client = new StreamClient({ namespace });
+    closing.push(() => client.close());
+    expect(await client.list()).to.have.members(Object.keys(contents.streams));
+    for (const [name, segments] of Object.entries(contents.streams)) {
+      const expected = [...segments.flat(), "new"];
+      await client.append(name, "new", { txid: BigInt(expected.length) });
+      const records: string[] = [];
+      for await (const { txid, data } of client.read(name)) {
+        records.push(`${txid} ${text(data)}`);
+        if (text(data) === "new") break;
+      }
+      expect(records, name).to.deep.equal(expected.map((record, at) => `${at + 1} ${record}`));
+    }
+  });
+
+  it("have every message, and the position of each consumer group", async () => {
+    const { topic, queues, positions } = contents;
+    const client = new RemotingClient();
+    closing.push(() => client.close());
+    for (const [queueId, bodies] of queues.entries()) {
+      const pull = { consumerGroup: "reader", topic, queueId, queueOffset: 0, maxMsgNums: 32, sysFlag: 4 };
+      const { body } = await askBroker(client, requests.pullMessage, { ...pull, subscription: "*" });
+      expect(
+        decodeMessages(body).map((one) => [
+          one.queueOffset,
+          text(one.body),
+          propertyOf(one.properties, "KEYS"),
+        ]),
+      ).to.deep.equal(bodies.map((one, at) => [at, one, one]));
+      for (const [consumerGroup, offsets] of Object.entries(positions)) {
+        const answer = await askBroker(client, requests.queryConsumerOffset, {
+          consumerGroup,
+          topic,
+          queueId,
+        });
+        expect(Number(answer.fields["offset"]), consumerGroup).to.equal(offsets[queueId]);
+      }
+      const sent = await askBroker(client, requests.sendMessage, { topic, queueId }, "new");
+      expect(Number(sent.fields["queueOffset"])).to.equal(bodies.length);
+    }
+  });
+
+  it("have a program's state, from its snapshot and the commands after it", async () => {
+    const { before, after, counters } = contents.commands;
+    const program = contents.countersOf(Program);
+    const config = loadConfig({ environment: {}, flags: servers.programFlags() });
+    const server = new QuorumServer(config, makeLogger("silent", 2), { application: () => program });
+    closing.push(() => server.stop());
+    await server.start();
+    const sums = Array.from({ length: counters }, () => 0);
+    for (let add = 0; add < before + after; add++) sums[add % counters] += add;
+    expect(await server.query(({ counts }) => sums.map((_, at) => counts.get(`c${at}`)))).to.deep.equal(sums);
+    expect(program.executed, "commands replayed after the snapshot").to.equal(after);
+    expect(await server.propose({ name: "c0", add: 1 })).to.equal(sums[0] + 1);
+  });
+});
