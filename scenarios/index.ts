@@ -12,6 +12,7 @@ import { killLeader } from "./kill-leader.ts";
 import { ledger } from "./ledger.ts";
 import { ledgerDiskFull } from "./ledger-disk-full.ts";
 import { ledgerFailover } from "./ledger-failover.ts";
+import { ledgerLongOutage } from "./ledger-long-outage.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
@@ -55,6 +56,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerDiskFull,
   ledgerPartition,
   ledgerLostDisk,
+  ledgerLongOutage,
   streamFailover,
   retention,
   checkpoint,

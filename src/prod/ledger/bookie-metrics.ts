@@ -37,8 +37,8 @@ export class BookieMetrics {
     );
     gauge(
       "quorumlog_bookie_lacking_ledgers",
-      "Ledgers that lack copies, where this bookie is the one that looks for them",
-      (one) => one.lackingLedgers,
+      "Under-replicated ledgers in the cluster; NaN while that is unknown",
+      (one) => one.lackingLedgers ?? Number.NaN,
     );
     gauge("quorumlog_bookie_connections", "Open connections of clients", (one) => one.connectionCount);
     gauge(

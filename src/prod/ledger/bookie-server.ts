@@ -105,7 +105,7 @@ export class BookieServer {
 
   private notReady(): readonly string[] {
     if (this.failure !== undefined) return [this.failure];
-    return this.node.bookie === undefined ? [this.waiting ?? "the bookie is starting"] : [];
+    return this.node.bookie === undefined ? [this.waiting ?? "the bookie is starting"] : this.node.notReady;
   }
 
   private returnWaits(reason: string): void {

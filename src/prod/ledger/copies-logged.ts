@@ -17,6 +17,7 @@ export function copiesLogged(logger: Pick<Logger, "info" | "warn">): Required<Mu
       if (ledgers > 0)
         logger.warn(`the disk is empty, and the other bookies give copies (ledgers: ${ledgers})`);
     },
+    refilled: () => logger.info("this bookie has all of its entries again"),
     lost: (bookie) => logger.warn(`bookie ${bookie} counts as lost: other bookies get copies of what it had`),
     repaired: (entries, lacking) => {
       if (entries > 0) logger.info(`made copies of entries that had been lost: ${entries}`);

@@ -1,6 +1,7 @@
 import type { Bookie } from "../../core/ledger/bookie/bookie.ts";
 import type { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import type { EntryStore } from "../../core/ledger/bookie/entry-store.ts";
+import { decodeAvailability } from "../../core/ledger/protocol/availability.ts";
 import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
 import { deferredSync } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
@@ -138,6 +139,8 @@ export class BookieWatch {
         );
       this.note(request);
     }
+    if (response.type === "list-entries" && response.availability !== undefined)
+      this.listed(response.ledgerId, decodeAvailability(response.availability));
     if (request.type !== "add" || status !== "EOK") return;
     const { ledgerId, entryId, flag, writeFlags = 0 } = request;
     if (wasFenced && flag !== "RECOVERY_ADD")
@@ -151,6 +154,13 @@ export class BookieWatch {
     if (!isSynced)
       this.ports.fail("told-once-synced", `it acknowledged entry ${entryId} of ledger ${ledgerId} too early`);
     this.note(request);
+  }
+
+  /** A copy can reach the disk although a crash prevented its acknowledgement. */
+  private listed(ledgerId: bigint, has: (entryId: number) => boolean): void {
+    const present = this.present.get(ledgerId) ?? new Set<number>();
+    for (const entryId of this.stored.get(ledgerId) ?? []) if (has(entryId)) present.add(entryId);
+    this.present.set(ledgerId, present);
   }
 
   private note({ ledgerId, entryId }: Told): void {

@@ -1,8 +1,12 @@
+import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
+import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
+import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
@@ -24,7 +28,32 @@ const journal = {
 };
 
 /** Half of the pauses and cuts are over before a bookie counts as lost. */
-const repair = { interval: 1 * second, lostAfter: 6 * second };
+export const repair: {
+  readonly interval: Micros;
+  readonly lostAfter: Micros;
+  readonly openLedgerGrace: Micros;
+} = {
+  interval: 1 * second,
+  lostAfter: 6 * second,
+  openLedgerGrace: 2 * second,
+};
+
+const statusInterval: Micros = 100 * millisecond;
+
+/** Sees what an operator sees of a bookie, and what its repairer does to open ledgers. */
+export interface RepairObserver {
+  /** The bookie is about to serve for the first time since it lost its disk. */
+  returned(bookie: BookieId): void;
+  status(bookie: BookieId, isReady: boolean, lackingLedgers: number | undefined): void;
+  /** A bookie that serves begins to recover the ledger at `path`. */
+  fences(bookie: BookieId, path: string, metadata: LedgerMetadata): void;
+}
+
+export interface BookieRoleOptions {
+  /** Of so many starts one is read-only; 0 for none. */
+  readonly readOnlyOneIn?: number;
+  readonly observer?: RepairObserver;
+}
 
 /** What is left to copy when the faults end is to be copied soon, though connections may be dead by then. */
 const hurried = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
@@ -37,13 +66,14 @@ class BookieMachine implements SimNode {
   private readonly metadata: SimMetadata;
   private node: BookieNode;
   private readonly readOnly: boolean;
+  private readonly observer: RepairObserver | undefined;
   private isStopping = false;
 
   constructor(
     cluster: LedgerCluster,
     { address, node }: MachineAddress,
     ports: MachinePorts,
-    readOnlyOneIn: number,
+    { readOnlyOneIn = 0, observer }: BookieRoleOptions,
   ) {
     this.readOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
     this.cluster = cluster;
@@ -51,7 +81,27 @@ class BookieMachine implements SimNode {
     this.ports = ports;
     this.metadata = cluster.metadata(ports);
     cluster.place(`${this.host}:${port}`, node);
+    this.observer = observer;
     this.node = this.create();
+    if (observer !== undefined) this.observe(observer, `${this.host}:${port}`);
+  }
+
+  private observe(observer: RepairObserver, id: BookieId): void {
+    const { metadata } = this;
+    const { clock } = this.ports;
+    const set = metadata.set.bind(metadata);
+    metadata.set = (path, data, version, done) => {
+      const isLedger = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1)) !== undefined;
+      const written = isLedger && this.node.bookie !== undefined ? decodeLedgerMetadata(data) : undefined;
+      if (written?.state === "IN_RECOVERY") observer.fences(id, path, written);
+      set(path, data, version, done);
+    };
+    const poll = (): void => {
+      if (this.isStopping) return;
+      observer.status(id, this.node.notReady.length === 0, this.node.lackingLedgers);
+      clock.at(clock.monotonic() + statusInterval, poll);
+    };
+    poll();
   }
 
   private create(): BookieNode {
@@ -60,6 +110,7 @@ class BookieMachine implements SimNode {
     const id = `${host}:${port}`;
     const wire: WireNetwork = {
       listen: (options, accept, done) => {
+        if (this.cluster.watch(id).isLost) this.observer?.returned(id);
         this.cluster.watch(id).started(this.node);
         const { bookie } = this.node;
         if (bookie !== undefined)
@@ -123,10 +174,7 @@ class BookieMachine implements SimNode {
   }
 }
 
-/**
- * Whole bookies, as they run in production.
- * @param readOnlyOneIn of so many starts one is read-only; 0 for none.
- */
-export function bookies(cluster: LedgerCluster, readOnlyOneIn = 0): Role {
-  return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, readOnlyOneIn) };
+/** Whole bookies, as they run in production. */
+export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
+  return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, options) };
 }

@@ -17,7 +17,7 @@ import { BookieWatch } from "./bookie-watch.ts";
 
 const root = "/ledgers";
 /** Shorter than many a pause, so that others take over from a process that then goes on. */
-const sessionTimeout = 2 * second;
+export const sessionTimeout: Micros = 2 * second;
 
 /** Production's, except that what takes minutes there takes seconds here. */
 export const limits: Partial<LedgerClientLimits> = { suspicionTime: 2_000 * millisecond };
@@ -32,6 +32,7 @@ export type ClusterPorts = Pick<MachinePorts | ClientHost, "clock" | "random" | 
 export class LedgerCluster {
   readonly root: string = root;
   readonly ensemble: SimEnsemble;
+  onLostDisk: (bookie: BookieId) => void = () => undefined;
   private readonly world: ServiceWorld;
   /** Of each process's present life. */
   private readonly sessions = new Map<string, SimMetadata>();
@@ -61,7 +62,9 @@ export class LedgerCluster {
           event.kind === "fault" && event.fault === "wipe"
             ? this.bookies.get(event.node as NodeId)
             : undefined;
-        if (bookie !== undefined) this.watch(bookie).lostDisk();
+        if (bookie === undefined) return;
+        this.watch(bookie).lostDisk();
+        this.onLostDisk(bookie);
       },
     });
     const { clock, process } = client();

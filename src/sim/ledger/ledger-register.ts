@@ -1,11 +1,16 @@
 import { writeSet } from "../../core/ledger/client/schedule.ts";
-import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { fragmentOf, lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import { dataOf } from "../metadata/outcomes.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
+
+export interface EntryRef {
+  readonly ledgerId: bigint;
+  readonly entryId: number;
+}
 
 /** All ledgers that the metadata knows. A closed one never changes its end. */
 export class LedgerRegister {
@@ -92,6 +97,29 @@ export class LedgerRegister {
         return `entry ${entryId} of ledger ${ledgerId} has ${copies.length} copies, not ${metadata.ackQuorumSize}`;
     }
     return undefined;
+  }
+
+  /** Whether readers look for the entry on this bookie. */
+  isPlacedOn(bookie: BookieId, { ledgerId, entryId }: EntryRef): boolean {
+    const metadata = this.ledgers.get(ledgerId);
+    if (metadata === undefined) return false;
+    const { bookies } = fragmentOf(metadata, entryId);
+    return writeSet(metadata, entryId).some((index) => bookies[index] === bookie);
+  }
+
+  /** The entries that the bookie has acknowledged and that belong on it, except those in the current ensemble of an open ledger. */
+  settledOn(bookie: BookieId): readonly EntryRef[] {
+    const entries: EntryRef[] = [];
+    for (const [ledgerId, metadata] of this.ledgers) {
+      const end =
+        metadata.state === "CLOSED" ? metadata.lastEntryId + 1 : lastFragment(metadata).firstEntryId;
+      for (let entryId = 0; entryId < end; entryId++) {
+        const entry = { ledgerId, entryId };
+        if (this.cluster.watch(bookie).has(ledgerId, entryId) && this.isPlacedOn(bookie, entry))
+          entries.push(entry);
+      }
+    }
+    return entries;
   }
 
   /** @param known whoever made a ledger knows of it. */

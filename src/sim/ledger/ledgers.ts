@@ -15,6 +15,7 @@ import type { ClusterPorts } from "./ledger-cluster.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
 import { LedgerRegister } from "./ledger-register.ts";
 import { LedgerTruth } from "./ledger-truth.ts";
+import { RepairWatch } from "./repair-watch.ts";
 
 const password = new TextEncoder().encode("secret");
 const thinks: Micros = 800 * millisecond;
@@ -61,10 +62,11 @@ class LedgerService implements SimService {
     this.world = world;
     this.cluster = new LedgerCluster(world);
     this.register = new LedgerRegister(world, this.cluster);
+    const observer = new RepairWatch(world, this.cluster, this.register);
     this.roles = {
       // One more may lose its disk once every entry has its copies again.
       bookie: {
-        ...bookies(this.cluster, readOnlyOneIn),
+        ...bookies(this.cluster, { readOnlyOneIn, observer }),
         harmedMax: 1,
         isWhole: (node) => this.cluster.hasReturned(node) && this.lackingCopies() === undefined,
       },

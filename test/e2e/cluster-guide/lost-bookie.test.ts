@@ -95,7 +95,9 @@ describe("e2e: bookies that lose their disks", function () {
     }
     await stop(2);
     const logs = "cat $DLOG_LOG_DIR/dlog-bookie-318[13].log";
-    await type(`timeout 40 bash -c 'until ${logs} | grep -q "ledgers that lack copies"; do sleep 0.5; done'`);
+    await type(
+      `timeout 40 bash -c 'until ${logs} | grep -q "ledgers that lack copies.*1 bookies are needed\\|ledgers that lack copies.* is lost"; do sleep 0.5; done'`,
+    );
     expect(await type(`${logs} | grep -c "bookie 127.0.0.1:3182 counts as lost"`)).to.equal("1\n");
   });
 });

@@ -99,9 +99,15 @@ export class BookieNode {
     return this.store;
   }
 
-  /** Ledgers that lack copies, where this bookie is the one that looks for them. */
-  get lackingLedgers(): number {
-    return this.aid?.lackingCount ?? 0;
+  /** Under-replicated ledgers in the cluster; undefined while that is unknown. */
+  get lackingLedgers(): number | undefined {
+    return this.aid?.lackingCount;
+  }
+
+  /** Why the bookie must not be counted on; empty when it is registered, has all of its entries and has disk space. */
+  get notReady(): readonly string[] {
+    const reasons = this.aid?.notReady ?? ["the bookie is starting"];
+    return this.full ? [...reasons, "the disk is full, so the bookie is read-only"] : reasons;
   }
 
   get connectionCount(): number {
@@ -158,7 +164,7 @@ export class BookieNode {
         events.collected?.(ledgers);
       },
     });
-    aid.begin();
+    aid.begin(disk);
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
     this.repeat("room", roomInterval, () => {

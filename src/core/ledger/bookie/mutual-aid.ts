@@ -3,6 +3,7 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { LedgerPorts } from "../client/bookies.ts";
 import { Bookies } from "../client/bookies.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
@@ -11,8 +12,8 @@ import { defaultLedgerClientLimits } from "../client/limits.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
-import type { RepairerOptions } from "../repair/repairer.ts";
-import { Repairer } from "../repair/repairer.ts";
+import type { RepairOptions } from "../repair/replication.ts";
+import { Replication } from "../repair/replication.ts";
 import { prepareReturn } from "../repair/return.ts";
 import type { EntryStore } from "./entry-store.ts";
 
@@ -22,10 +23,11 @@ export interface MutualAidOptions {
   readonly id: BookieId;
   /** The znode above the cluster's metadata, such as `/messaging/bookkeeper/ledgers`. */
   readonly root: string;
+  readonly ledgerDirectory: string;
   /** Of the bookie as a client of the others. */
   readonly clientLimits?: Partial<LedgerClientLimits> | undefined;
   /** Left out: this bookie copies nothing for others. */
-  readonly repair?: Pick<RepairerOptions, "interval" | "lostAfter"> | undefined;
+  readonly repair?: RepairOptions | undefined;
 }
 
 export interface MutualAidEvents {
@@ -33,6 +35,8 @@ export interface MutualAidEvents {
   returnWaits?(reason: string): void;
   /** It serves again, and gets copies of so many ledgers. */
   returned?(ledgers: number): void;
+  /** It has received all of those copies. */
+  refilled?(): void;
   /** Another bookie is lost, and ledgers count on it. */
   lost?(bookie: BookieId): void;
   repaired?(entries: number, lacking: ReadonlyMap<bigint, string>): void;
@@ -44,7 +48,7 @@ export class MutualAid {
   private readonly context: ClientContext;
   private readonly options: MutualAidOptions;
   private readonly events: MutualAidEvents;
-  private repairer: Repairer | undefined;
+  private replication: Replication | undefined;
   private isOver = false;
 
   private constructor(context: ClientContext, options: MutualAidOptions, events: MutualAidEvents) {
@@ -84,27 +88,33 @@ export class MutualAid {
     }
   }
 
-  begin(): void {
-    const { repair, id } = this.options;
-    if (repair === undefined || this.isOver) return;
-    this.repairer = new Repairer(
+  /** Call once the bookie is registered. */
+  begin(disk: Disk): void {
+    const { repair, id, ledgerDirectory } = this.options;
+    if (this.isOver) return;
+    this.replication = new Replication(
       this.context,
-      { id, ...repair },
+      { id, disk, ledgerDirectory, repair },
       {
         lost: (bookie) => this.events.lost?.(bookie),
         repaired: (entries, lacking) => this.events.repaired?.(entries, lacking),
+        refilled: () => this.events.refilled?.(),
       },
     );
   }
 
-  /** Ledgers that lack copies, where this bookie is the one that looks. */
-  get lackingCount(): number {
-    return this.repairer?.lackingCount ?? 0;
+  /** Under-replicated ledgers in the cluster; undefined while that is unknown. */
+  get lackingCount(): number | undefined {
+    return this.replication?.lackingLedgers;
+  }
+
+  get notReady(): readonly string[] {
+    return this.replication?.notReady ?? ["the bookie is not registered yet"];
   }
 
   stop(): void {
     this.isOver = true;
-    this.repairer?.stop();
+    this.replication?.stop();
     this.context.bookies.close();
   }
 }

@@ -1,19 +1,25 @@
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { mebibyte, millisecond } from "../../base/units.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { bookiesFor } from "../client/entry-read.ts";
+import { ReadWindow } from "../client/read-window.ts";
 import { placeInWriteSet } from "../client/schedule.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
+import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { decodeAvailability } from "../protocol/availability.ts";
 import { decodeEntry } from "../protocol/entry.ts";
-import { highPriority, lastEntry } from "../protocol/request.ts";
+import { freeDiskSpace, highPriority, lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
 /** Entries that are copied at the same time: few, for clients come first. */
 const copiesMax = 16;
+const copyBytesMax: number = 4 * mebibyte;
+/** A share is abandoned for this round once so many of its entries have no copy left. */
+const lostEntriesMax = 1_000;
+const checksPerTurnMax = 16_384;
 const busyDelay: Micros = 100 * millisecond;
 const attemptsMax = 50;
 
@@ -31,42 +37,83 @@ export interface Settled {
   readonly metadata: LedgerMetadata;
 }
 
-/** Gives a bookie entries that others have, byte for byte. @returns how many. */
+/** The entries up to `lastEntryId` that position `index` of fragment `at` stores. */
+export function shareOf(
+  { fragments }: LedgerMetadata,
+  at: number,
+  index: number,
+  lastEntryId: number,
+): Share {
+  const end = fragments[at + 1]?.firstEntryId ?? Number.POSITIVE_INFINITY;
+  return { first: (fragments[at] as Fragment).firstEntryId, last: Math.min(lastEntryId, end - 1), index };
+}
+
+type Has = (entryId: number) => boolean;
+
+/** @returns undefined when the bookie has the whole share. */
+export function* firstMissing(
+  clock: Clock,
+  metadata: LedgerMetadata,
+  { first, last, index }: Share,
+  has: Has,
+): Task<number | undefined> {
+  for (let entryId = first; entryId <= last; entryId++) {
+    if (placeInWriteSet(metadata, entryId, index) >= 0 && !has(entryId)) return entryId;
+    if ((entryId + 1) % checksPerTurnMax === 0)
+      yield* wait<void>((done) => clock.soon(() => done(undefined, undefined)));
+  }
+  return undefined;
+}
+
+/**
+ * Gives a bookie entries that others have, byte for byte. @returns how many.
+ * @throws LedgerFault unless the bookie has the whole share afterwards. An entry without any copy does not stop the others.
+ */
 export function copyShare(
   context: ClientContext,
   ledger: Settled,
   share: Share,
   to: BookieId,
-  has: (entryId: number) => boolean,
+  has: Has,
 ): Task<number> {
   return wait<number>((done) => {
+    const window = new ReadWindow({ entriesMax: copiesMax, bytesMax: copyBytesMax });
     let next = share.first;
     let open = 0;
     let copied = 0;
+    let lost = 0;
+    let firstError: Error | undefined;
     let isOver = false;
+    const finished = (error: Error | undefined, bytes = 0): void => {
+      open -= 1;
+      if (isOver) return;
+      firstError ??= error;
+      const isLost = error instanceof LedgerFault && error.code === "no-such-entry";
+      if (error === undefined) copied += 1;
+      else if (!isLost || ++lost > lostEntriesMax) next = Number.POSITIVE_INFINITY;
+      window.received(bytes);
+      advance();
+    };
     const advance = (): void => {
-      while (!isOver && open < copiesMax && next <= share.last) {
+      for (let checks = 0; !isOver && open < window.size && next <= share.last; checks++) {
+        if (checks === checksPerTurnMax) return context.clock.soon(advance);
         const entryId = next++;
         if (placeInWriteSet(ledger.metadata, entryId, share.index) < 0 || has(entryId)) continue;
         open += 1;
-        runTask(copyEntry(context, ledger, entryId, to), (error) => {
-          open -= 1;
-          copied += 1;
-          if (isOver) return;
-          if (error === undefined) return advance();
-          isOver = true;
-          done(error, copied);
-        });
+        runTask(copyEntry(context, ledger, entryId, to), (error, bytes) =>
+          context.clock.soon(() => finished(error, bytes)),
+        );
       }
       if (isOver || open > 0) return;
       isOver = true;
-      done(undefined, copied);
+      done(firstError, copied);
     };
     context.clock.soon(advance);
   });
 }
 
-function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to: BookieId): Task<void> {
+/** @returns the size of the entry. */
+function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to: BookieId): Task<number> {
   const { keys } = ledger;
   const body = yield* bodyOf(context, ledger, entryId, to);
   for (let attempt = 1; ; attempt++) {
@@ -79,7 +126,7 @@ function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to
       flag: "RECOVERY_ADD",
       priority: highPriority,
     });
-    if (answer?.status === "EOK") return;
+    if (answer?.status === "EOK") return body.length;
     if (answer?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)
       throw new LedgerFault(
         "bookies-unavailable",
@@ -101,9 +148,11 @@ function* bodyOf(
 ): Task<Uint8Array> {
   const { ledgerId, digest } = keys;
   const refusals: string[] = [];
+  let isLost = true;
   for (const bookie of bookiesFor(context.bookies, metadata, entryId)) {
     if (bookie === without) continue;
     const answer = yield* asked(context, bookie, { type: "read", ledgerId, entryId });
+    if (answer === undefined || answer.status === "ETOOMANYREQUESTS") isLost = false;
     if (answer?.type === "read" && answer.status === "EOK" && answer.body !== undefined) {
       try {
         decodeEntry(digest, answer.body, { ledgerId, entryId });
@@ -114,7 +163,9 @@ function* bodyOf(
     } else refusals.push(`${bookie}: ${answer?.status ?? "no answer"}`);
   }
   const text = `no copy of entry ${entryId} of ledger ${ledgerId} can be read (${refusals.join("; ")})`;
-  throw new LedgerFault("bookies-unavailable", text);
+  if (!isLost) throw new LedgerFault("bookies-unavailable", text);
+  const remedy = `if it is lost for good, \`bkshell deleteledger -l ${ledgerId}\` gives up the ledger`;
+  throw new LedgerFault("no-such-entry", `${text}; ${remedy}`);
 }
 
 type Asked = Parameters<ClientContext["bookies"]["ask"]>[1];
@@ -124,6 +175,11 @@ function asked(context: ClientContext, bookie: BookieId, question: Asked): Task<
   return wait<BookieResponse | undefined>((done: Done<BookieResponse | undefined>) =>
     bookies.ask(bookie, question, limits.readTimeout, (answer) => done(undefined, answer)),
   );
+}
+
+/** A registration outlives a crashed bookie until its session expires. */
+export function* answersRequests(context: ClientContext, bookie: BookieId): Task<boolean> {
+  return (yield* asked(context, bookie, { type: "bookie-info", requested: freeDiskSpace })) !== undefined;
 }
 
 /** Shuts writers of former times out at a bookie that may have forgotten that. */

@@ -10,7 +10,9 @@ import { lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
 import type { Settled, Share } from "./copies.ts";
-import { copyShare, entriesAt, fenceAt } from "./copies.ts";
+import { copyShare, entriesAt, fenceAt, shareOf } from "./copies.ts";
+import type { OpenLedgers } from "./open-ledgers.ts";
+import { findForRepair } from "./unreadable.ts";
 
 /** What is known of the bookies of a cluster. */
 export interface BookieFates {
@@ -26,9 +28,11 @@ export interface Repaired {
   readonly copied: number;
   /** Why there is more to do; undefined when every entry has all its copies. */
   readonly lacks: string | undefined;
+  /** Nothing can be done until an absent bookie returns or is lost. */
+  readonly isPostponed?: boolean;
 }
 
-const whole: Repaired = { copied: 0, lacks: undefined };
+export const whole: Repaired = { copied: 0, lacks: undefined };
 /** Others may change a ledger's metadata at the same time. */
 const attemptsMax = 10;
 
@@ -44,36 +48,45 @@ export function keysOf(ledgerId: bigint, { digestType, password }: LedgerMetadat
  * - A bookie that is lost is replaced by another one, which gets its entries first. Then the metadata names it, on condition that
  *   nobody has changed them: whoever reads meanwhile finds the other copies.
  * - A bookie that came back with an empty disk gets what it lacks.
- * - What the writer of an open ledger still writes is his: he replaces a lost bookie with his next entry. If he has not done so by now,
- *   he is gone or has nothing to write, and the ledger is closed behind its last entry.
+ * - The current ensemble of an open ledger belongs to its writer, which replaces a lost bookie with its next entry. The ledger is
+ *   fenced and closed only when `OpenLedgers` allows it.
  */
-export function* repairLedger(context: ClientContext, fates: BookieFates, ledgerId: bigint): Task<Repaired> {
+export function* repairLedger(
+  context: ClientContext,
+  fates: BookieFates,
+  open: OpenLedgers,
+  ledgerId: bigint,
+): Task<Repaired> {
   let copied = 0;
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
-    const held = yield* context.store.find(ledgerId);
+    const held = yield* findForRepair(context.store, ledgerId);
     // Deleted meanwhile.
     if (held === undefined) return whole;
-    const repair = new LedgerRepair(context, fates, held);
-    if (!repair.isDue) return { copied, lacks: undefined };
+    const repair = new LedgerRepair(context, fates, open, held);
+    if (!repair.isDue) return repair.result(copied);
     const keys = keysOf(ledgerId, held.metadata);
     if (keys === undefined) return { copied, lacks: `the metadata of ledger ${ledgerId} keep no password` };
     const isDone = yield* repair.run(keys);
     copied += repair.copied;
-    if (isDone) return { copied, lacks: undefined };
+    if (isDone) return repair.result(copied);
   }
   return { copied, lacks: `others change ledger ${ledgerId} all the time` };
 }
 
 class LedgerRepair {
   copied = 0;
+  /** Why a copy could not be made. */
+  lacks: string | undefined;
   private readonly context: ClientContext;
   private readonly fates: BookieFates;
+  private readonly open: OpenLedgers;
   private held: VersionedMetadata;
   private lastEntryId = -1;
 
-  constructor(context: ClientContext, fates: BookieFates, held: VersionedMetadata) {
+  constructor(context: ClientContext, fates: BookieFates, open: OpenLedgers, held: VersionedMetadata) {
     this.context = context;
     this.fates = fates;
+    this.open = open;
     this.held = held;
   }
 
@@ -90,20 +103,44 @@ class LedgerRepair {
     return createdIn !== undefined && !this.fates.isAway(bookie) && this.fates.isYounger(bookie, createdIn);
   }
 
+  /** The copies on an absent bookie do not count: it may return with an empty disk. */
+  result(copied: number): Repaired {
+    if (this.lacks !== undefined) return { copied, lacks: this.lacks };
+    const away = this.bookies.filter((bookie) => this.fates.isAway(bookie));
+    if (away.length === 0) return { copied, lacks: undefined };
+    return { copied, lacks: `bookie ${away[0]} is not registered`, isPostponed: true };
+  }
+
   /** @returns false when somebody has changed the metadata, and all has to be looked at again. */
   *run(keys: LedgerKeys): Task<boolean> {
     const { metadata } = this.held;
-    const { bookies } = lastFragment(metadata);
-    const isLeft = bookies.some((bookie) => this.fates.isLost(bookie));
-    if (metadata.state === "IN_RECOVERY" || (!isClosed(metadata) && isLeft)) {
+    if (metadata.state !== "IN_RECOVERY") this.lastEntryId = yield* this.settledUpTo(keys);
+    if (metadata.state === "IN_RECOVERY" || (yield* this.mayFence(keys))) {
       yield* recoverLedger(this.context, keys, this.held);
       return false;
     }
-    this.lastEntryId = yield* this.settledUpTo(keys);
     for (let at = 0; at < metadata.fragments.length; at++)
-      for (let index = 0; index < metadata.ensembleSize; index++)
-        if (!(yield* this.mend(keys, at, index))) return false;
+      for (let index = 0; index < metadata.ensembleSize; index++) {
+        try {
+          if (!(yield* this.mend(keys, at, index))) return false;
+        } catch (error) {
+          if (!(error instanceof LedgerFault)) throw error;
+          // The other positions still get their copies.
+          this.lacks ??= error.message;
+        }
+      }
     return true;
+  }
+
+  private *mayFence({ ledgerId }: LedgerKeys): Task<boolean> {
+    const { metadata } = this.held;
+    const lost = lastFragment(metadata).bookies.find((bookie) => this.fates.isLost(bookie));
+    if (isClosed(metadata) || lost === undefined) return false;
+    const reason = yield* this.open.reasonToWait(ledgerId, metadata, this.lastEntryId);
+    // The bookie may have returned meanwhile.
+    if (reason === undefined && this.fates.isLost(lost)) return true;
+    this.lacks = `bookie ${lost} is lost: ${reason ?? "it may have returned"}`;
+    return false;
   }
 
   /** Entries up to this one never change. */
@@ -116,16 +153,11 @@ class LedgerRepair {
   /** One place of one fragment. @returns false when somebody has changed the metadata. */
   private *mend(keys: LedgerKeys, at: number, index: number): Task<boolean> {
     const { metadata } = this.held;
-    const { fragments } = metadata;
-    const { firstEntryId: first, bookies } = fragments[at] as Fragment;
-    const last = Math.min(
-      this.lastEntryId,
-      (fragments[at + 1]?.firstEntryId ?? Number.POSITIVE_INFINITY) - 1,
-    );
-    const share: Share = { first, last, index };
-    const bookie = bookies[index] as BookieId;
+    const share = shareOf(metadata, at, index, this.lastEntryId);
+    const bookie = (metadata.fragments[at] as Fragment).bookies[index] as BookieId;
     const ledger: Settled = { keys, metadata };
-    if (this.fates.isLost(bookie)) return yield* this.replace(ledger, share, at);
+    const isWriters = !isClosed(metadata) && at === metadata.fragments.length - 1;
+    if (this.fates.isLost(bookie)) return isWriters || (yield* this.replace(ledger, share, at));
     if (!this.mayLack(bookie)) return true;
     if (isClosed(metadata)) yield* fenceAt(this.context, keys, bookie);
     const has = yield* entriesAt(this.context, keys.ledgerId, bookie);

@@ -1,11 +1,17 @@
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
-import type { ClientContext } from "../client/context.ts";
-import type { BookieFates } from "./ledger-repair.ts";
-import { repairLedger } from "./ledger-repair.ts";
+import type { Micros } from "../../base/units.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Repaired } from "./ledger-repair.ts";
 
 /** Ledgers that are repaired at the same time: one that waits for a bookie that does not answer holds up no other. */
 const ledgersMax = 4;
+const restIntervalsMax = 10;
+
+/** The pause after a round: as long as the round took, but between one and ten intervals. */
+export function restAfter(duration: Micros, interval: Micros): Micros {
+  return Math.max(interval, Math.min(duration, restIntervalsMax * interval));
+}
 
 /** One look at many ledgers. */
 export class RepairRound {
@@ -13,17 +19,19 @@ export class RepairRound {
   copied = 0;
   /** Ledgers that lack some still, and why. */
   readonly lacking: Map<bigint, string> = new Map();
-  private readonly context: ClientContext;
-  private readonly fates: BookieFates;
+  /** The lacking ledgers for which nothing can be done until an absent bookie returns or is lost. */
+  readonly postponed: Set<bigint> = new Set();
+  private readonly clock: Clock;
+  private readonly repairOne: (ledgerId: bigint) => Task<Repaired>;
   private isOver = false;
 
-  constructor(context: ClientContext, fates: BookieFates) {
-    this.context = context;
-    this.fates = fates;
+  constructor(clock: Clock, repairOne: (ledgerId: bigint) => Task<Repaired>) {
+    this.clock = clock;
+    this.repairOne = repairOne;
   }
 
   repairAll(ids: Iterable<bigint>): Task<void> {
-    const { clock } = this.context;
+    const { clock } = this;
     return wait<void>((done) => {
       const left = ids[Symbol.iterator]();
       let working = ledgersMax;
@@ -40,9 +48,10 @@ export class RepairRound {
 
   private *repair(ledgerId: bigint): Task<void> {
     try {
-      const { copied, lacks } = yield* repairLedger(this.context, this.fates, ledgerId);
+      const { copied, lacks, isPostponed } = yield* this.repairOne(ledgerId);
       this.copied += copied;
       if (lacks !== undefined) this.lacking.set(ledgerId, lacks);
+      if (isPostponed === true) this.postponed.add(ledgerId);
     } catch (error) {
       this.lacking.set(ledgerId, (error as Error).message);
     }

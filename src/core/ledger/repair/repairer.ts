@@ -2,27 +2,29 @@ import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
-import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
+import type { Znode } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import type { ClientContext } from "../client/context.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import { bookieIds } from "../metadata/registration.ts";
 import type { BookieFates } from "./ledger-repair.ts";
-import { RepairRound } from "./repair-round.ts";
+import { repairLedger } from "./ledger-repair.ts";
+import type { Membership } from "./membership.ts";
+import { OpenLedgers } from "./open-ledgers.ts";
+import { RepairRound, restAfter } from "./repair-round.ts";
+import { repairerPath } from "./report.ts";
 
-/** Where the bookie that repairs ledgers says so. */
-const place = "underreplication/repairer";
-/** After a round it rests for as long as that took, but for no more than so many intervals. */
-const restMax = 10;
+/** The default of BookKeeper's `openLedgerRereplicationGracePeriod`. */
+const openLedgerGraceDefault: Micros = 30 * second;
 
 export interface RepairerOptions {
   /** The bookie that runs it. */
   readonly id: BookieId;
   readonly interval: Micros;
-  /** A bookie that is away for longer is lost. */
-  readonly lostAfter: Micros;
+  /** How long the writer of an open ledger has to replace a lost bookie, once a spare one is available. */
+  readonly openLedgerGrace?: Micros | undefined;
 }
 
 export interface RepairerEvents {
@@ -32,11 +34,14 @@ export interface RepairerEvents {
   repaired(entries: number, lacking: ReadonlyMap<bigint, string>): void;
 }
 
-/** What the cluster's bookies were when a round began. */
-interface Seen {
-  readonly registered: ReadonlySet<BookieId>;
-  /** The transaction in which each one began, with an empty disk. */
-  readonly born: ReadonlyMap<BookieId, bigint>;
+/** The result of checking all ledgers. */
+interface Survey {
+  readonly epoch: string;
+  readonly lacking: Map<bigint, string>;
+  /** The lacking ledgers that are tried again in every round. */
+  retried: readonly bigint[];
+  /** Absent bookies that postponed ledgers wait for. */
+  readonly awaited: Set<BookieId>;
 }
 
 /**
@@ -45,36 +50,31 @@ interface Seen {
  */
 export class Repairer {
   private readonly context: ClientContext;
+  private readonly membership: Membership;
   private readonly options: RepairerOptions;
   private readonly events: RepairerEvents;
+  private readonly open: OpenLedgers;
   private timer: Timer | undefined;
   private present: RepairRound | undefined;
   private isOver = false;
-  private isElected = false;
-  private readonly awaySince = new Map<BookieId, Micros>();
   private readonly toldLost = new Set<BookieId>();
-  /** With these bookies all ledgers have been looked at. */
-  private seenWith: string | undefined;
-  private lacking: ReadonlyMap<bigint, string> = new Map();
+  private survey: Survey | undefined;
+  /** Entries that were copied since the last `repaired` event, and whether that event named ledgers. */
+  private copied = 0;
+  private hadLacking = false;
 
-  constructor(context: ClientContext, options: RepairerOptions, events: RepairerEvents) {
+  constructor(
+    context: ClientContext,
+    membership: Membership,
+    options: RepairerOptions,
+    events: RepairerEvents,
+  ) {
     this.context = context;
+    this.membership = membership;
     this.options = options;
     this.events = events;
+    this.open = new OpenLedgers(context, options.openLedgerGrace ?? openLedgerGraceDefault);
     this.plan(options.interval);
-  }
-
-  private get metadata(): Metadata {
-    return this.context.store.port;
-  }
-
-  private get root(): string {
-    return this.context.store.root;
-  }
-
-  /** Ledgers that lack copies, as far as this one knows. */
-  get lackingCount(): number {
-    return this.lacking.size;
   }
 
   private plan(after: Micros): void {
@@ -83,97 +83,80 @@ export class Repairer {
       const begun = clock.monotonic();
       runTask(this.round(), () => {
         // What a lost connection left undone comes in the next round.
-        if (this.isOver) return;
-        const { interval } = this.options;
-        this.plan(Math.max(interval, Math.min(clock.monotonic() - begun, restMax * interval)));
+        if (!this.isOver) this.plan(restAfter(clock.monotonic() - begun, this.options.interval));
       });
     });
   }
 
   private *round(): Task<void> {
+    const { membership } = this;
     if (!(yield* this.elected())) {
-      this.lacking = new Map();
+      this.survey = undefined;
+      this.open.retain(new Map());
       return;
     }
-    const seen = yield* this.look();
-    const present = [...seen.registered].map((bookie) => `${bookie} ${seen.born.get(bookie)}`);
-    const lost = [...this.awaySince.keys()].filter((bookie) => this.isLost(bookie));
-    const bookies = [...present.sort(), "", ...lost.sort()].join("\n");
-    const former = this.lacking;
-    if (bookies === this.seenWith && former.size === 0) return;
-    const round = new RepairRound(this.context, this.fatesOf(seen));
+    const { epoch } = membership;
+    if (epoch === undefined || this.isOver) return;
+    for (const bookie of this.toldLost) if (!membership.isAway(bookie)) this.toldLost.delete(bookie);
+    const survey = yield* this.repair(epoch);
+    const lacking = survey.lacking.size;
+    // A round during which the membership changed proves nothing.
+    if (this.isOver || membership.epoch !== epoch) return;
+    if (this.copied > 0 || lacking > 0 || this.hadLacking) this.events.repaired(this.copied, survey.lacking);
+    this.copied = 0;
+    this.hadLacking = lacking > 0;
+    if (membership.reportedLacking !== lacking) yield* membership.publish({ epoch, lacking });
+  }
+
+  /** Checks all ledgers when the membership has changed or a bookie has become lost, and otherwise those whose repair failed. */
+  private *repair(epoch: string): Task<Survey> {
+    const { context, membership, survey: former } = this;
+    const isValid = former?.epoch === epoch && ![...former.awaited].some((one) => membership.isLost(one));
+    const survey: Survey = isValid ? former : { epoch, lacking: new Map(), retried: [], awaited: new Set() };
+    if (isValid && survey.retried.length === 0) return survey;
+    const fates = this.fatesFor(survey);
+    const round = new RepairRound(context.clock, (id) => repairLedger(context, fates, this.open, id));
     this.present = round;
-    if (bookies === this.seenWith) yield* round.repairAll(former.keys());
-    else yield* this.context.store.list((ids) => round.repairAll(ids));
-    if (this.isOver) return;
-    const { copied, lacking } = round;
-    this.seenWith = bookies;
-    this.lacking = lacking;
-    if (copied > 0 || lacking.size > 0 || former.size > 0) this.events.repaired(copied, lacking);
+    if (isValid) yield* round.repairAll(survey.retried);
+    else yield* context.store.list((ids) => round.repairAll(ids));
+    if (this.isOver) return survey;
+    for (const ledgerId of survey.retried) survey.lacking.delete(ledgerId);
+    for (const [ledgerId, reason] of round.lacking) survey.lacking.set(ledgerId, reason);
+    survey.retried = [...round.lacking.keys()].filter((ledgerId) => !round.postponed.has(ledgerId));
+    this.survey = survey;
+    this.open.retain(survey.lacking);
+    this.copied += round.copied;
+    return survey;
   }
 
   /** A hint, for the sake of less work. Who has the place is asked each time: the answer to whoever took it may have been lost. */
   private *elected(): Task<boolean> {
-    const { metadata, root } = this;
+    const { port, root } = this.context.store;
     const id = new TextEncoder().encode(this.options.id);
-    const wasElected = this.isElected;
-    this.isElected = false;
     try {
-      const { data } = yield* wait<Znode>((done) => metadata.get(`${root}/${place}`, done));
-      this.isElected = sameBytes(data, id);
+      const { data } = yield* wait<Znode>((done) => port.get(`${root}/${repairerPath}`, done));
+      return sameBytes(data, id);
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
-      yield* createBelow(metadata, root, place, id, "ephemeral");
-      this.isElected = true;
+      yield* createBelow(port, root, repairerPath, id, "ephemeral");
+      return true;
     }
-    if (this.isElected && !wasElected) this.seenWith = undefined;
-    return this.isElected;
   }
 
-  private *look(): Task<Seen> {
-    const { metadata, root } = this;
-    const { writable, readOnly } = yield* bookieIds(metadata, root);
-    const registered = new Set([...writable, ...readOnly]);
-    const born = new Map<BookieId, bigint>();
-    for (const bookie of yield* wait<readonly string[]>((done) =>
-      metadata.children(`${root}/cookies`, done),
-    )) {
-      const stat = yield* wait<ZnodeStat | undefined>((done) =>
-        metadata.exists(`${root}/cookies/${bookie}`, done),
-      );
-      if (stat !== undefined) born.set(bookie, stat.createdIn);
-      if (!registered.has(bookie)) this.noteAway(bookie);
-    }
-    for (const bookie of registered) {
-      this.awaySince.delete(bookie);
-      this.toldLost.delete(bookie);
-    }
-    return { registered, born };
-  }
-
-  private noteAway(bookie: BookieId): void {
-    if (!this.awaySince.has(bookie)) this.awaySince.set(bookie, this.context.clock.monotonic());
-  }
-
-  private isLost(bookie: BookieId): boolean {
-    const since = this.awaySince.get(bookie);
-    return since !== undefined && this.context.clock.monotonic() - since >= this.options.lostAfter;
-  }
-
-  private fatesOf({ registered, born }: Seen): BookieFates {
+  private fatesFor({ awaited }: Survey): BookieFates {
+    const { membership } = this;
     return {
       isLost: (bookie) => {
-        // Some are known from ledgers alone.
-        if (!registered.has(bookie)) this.noteAway(bookie);
-        const isLost = this.isLost(bookie);
+        const isLost = membership.isLost(bookie);
+        if (!isLost && membership.isAway(bookie)) awaited.add(bookie);
         if (isLost && !this.toldLost.has(bookie)) {
           this.toldLost.add(bookie);
           this.events.lost(bookie);
         }
         return isLost;
       },
-      isAway: (bookie) => !registered.has(bookie),
-      isYounger: (bookie, createdIn) => (born.get(bookie) ?? 0n) > createdIn,
+      isAway: (bookie) => membership.isAway(bookie),
+      isYounger: (bookie, createdIn) => membership.isYounger(bookie, createdIn),
     };
   }
 

@@ -1,12 +1,15 @@
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
+import type { ZnodeStat } from "../../io/metadata.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
 import { recoverLedger } from "../client/recovery.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
+import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { keysOf } from "./ledger-repair.ts";
+import { findForRepair } from "./unreadable.ts";
 
 /**
  * Prepares the return of a bookie that has lost its disk, before it serves again. It must not answer "never seen" for an entry that it
@@ -24,9 +27,14 @@ export function* prepareReturn(
   let count = 0;
   // Whatever this bookie ever answered for was in the metadata before.
   yield* wait<void>((done) => store.port.sync(store.root, done));
+  // A bookie without a cookie is new to the cluster, so an unreadable ledger that does not name it cannot depend on it.
+  const cookie = yield* wait<ZnodeStat | undefined>((done) =>
+    store.port.exists(`${store.root}/cookies/${id}`, done),
+  );
   yield* store.list(function* (ids) {
     for (const ledgerId of ids) {
-      const closed = yield* closeFor(context, id, ledgerId);
+      const held = yield* findForRepair(store, ledgerId, cookie === undefined ? id : undefined);
+      const closed = held && (yield* closeFor(context, id, ledgerId, held));
       if (closed === undefined) continue;
       count += 1;
       fence(closed);
@@ -36,9 +44,12 @@ export function* prepareReturn(
 }
 
 /** @returns undefined when no writer may count on the bookie. */
-function* closeFor(context: ClientContext, id: BookieId, ledgerId: bigint): Task<LedgerKeys | undefined> {
-  const held = yield* context.store.find(ledgerId);
-  if (held === undefined) return undefined;
+function* closeFor(
+  context: ClientContext,
+  id: BookieId,
+  ledgerId: bigint,
+  held: VersionedMetadata,
+): Task<LedgerKeys | undefined> {
   const { metadata } = held;
   if (!metadata.fragments.some(({ bookies }) => bookies.includes(id))) return undefined;
   const keys = keysOf(ledgerId, metadata);

@@ -1,0 +1,188 @@
+import type { Task } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
+import { isMetadataFault } from "../../io/metadata.ts";
+import type { ClientContext } from "../client/context.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { bookieIds } from "../metadata/registration.ts";
+import type { RepairReport } from "./report.ts";
+import { readReport, writeReport } from "./report.ts";
+
+/** Their children change whenever a bookie registers, leaves or starts from an empty disk. */
+const directories = ["cookies", "available", "available/readonly"] as const;
+/** After this many intervals without a poll, an absent bookie may have returned and left again unobserved. */
+const gapIntervalsMax = 3;
+
+export interface MembershipOptions {
+  /** Between two polls. Watches trigger additional ones. */
+  readonly interval: Micros;
+  /** A bookie that is not registered for this long is lost. */
+  readonly lostAfter: Micros;
+}
+
+interface View {
+  readonly epoch: string;
+  readonly registered: ReadonlySet<BookieId>;
+  /** The transaction that created each bookie's cookie, when it started from an empty disk. */
+  readonly born: ReadonlyMap<BookieId, bigint>;
+}
+
+/**
+ * Tracks which bookies are registered, how long the others have been absent, and the latest repair report. It runs on every bookie and
+ * independently of repair rounds, so that an absence is measured correctly however long a round takes and whichever bookie is elected.
+ */
+export class Membership {
+  private readonly clock: Clock;
+  private readonly metadata: Metadata;
+  private readonly root: string;
+  private readonly options: MembershipOptions;
+  private readonly unsubscribe: () => void;
+  private readonly watched = new Set<string>();
+  private readonly awaySince = new Map<BookieId, Micros>();
+  private view: View = { epoch: "", registered: new Set(), born: new Map() };
+  private report: RepairReport | undefined;
+  /** Counts the events that invalidate the view. */
+  private changes = 0;
+  /** The value of `changes` when the last successful poll began. */
+  private polledChanges = -1;
+  private polledAt: Micros = 0;
+  private isConnected = true;
+  private isPolling = false;
+  private isStopped = false;
+  private timer: Timer | undefined;
+
+  constructor({ clock, store }: ClientContext, options: MembershipOptions) {
+    this.clock = clock;
+    this.metadata = store.port;
+    this.root = store.root;
+    this.options = options;
+    this.unsubscribe = this.metadata.onSession((state) => {
+      this.isConnected = state === "connected";
+      this.invalidate();
+    });
+    this.poll();
+  }
+
+  /** Whether a metadata server has answered recently enough for this bookie's registration to be valid. */
+  get isReachable(): boolean {
+    return this.isConnected && this.clock.monotonic() < this.metadata.leaseUntil();
+  }
+
+  /** Identifies the current membership: it changes with every registration and cookie. Undefined while that is unknown. */
+  get epoch(): string | undefined {
+    return this.isReachable && this.polledChanges === this.changes ? this.view.epoch : undefined;
+  }
+
+  /** Under-replicated ledgers in the cluster. Undefined until a repair round has finished in the current epoch. */
+  get reportedLacking(): number | undefined {
+    const { report, epoch } = this;
+    return report !== undefined && report.epoch === epoch ? report.lacking : undefined;
+  }
+
+  *publish(report: RepairReport): Task<void> {
+    yield* writeReport(this.metadata, this.root, report);
+    this.report = report;
+  }
+
+  isAway(bookie: BookieId): boolean {
+    return !this.view.registered.has(bookie);
+  }
+
+  /** False while the membership is unknown. */
+  isLost(bookie: BookieId): boolean {
+    if (this.epoch === undefined || !this.isAway(bookie)) return false;
+    // A bookie without a cookie is known only from the ledgers that name it.
+    const since = this.awaySince.get(bookie) ?? this.clock.monotonic();
+    this.awaySince.set(bookie, since);
+    return this.clock.monotonic() - since >= this.options.lostAfter;
+  }
+
+  /** Whether the bookie started from an empty disk after the given transaction. */
+  isYounger(bookie: BookieId, createdIn: bigint): boolean {
+    return (this.view.born.get(bookie) ?? 0n) > createdIn;
+  }
+
+  private invalidate(): void {
+    this.changes += 1;
+    if (this.isConnected) this.poll();
+  }
+
+  private poll(): void {
+    if (this.isPolling || this.isStopped) return;
+    this.isPolling = true;
+    this.timer?.cancel();
+    const { changes, clock } = this;
+    runTask(this.refresh(), (error) => {
+      this.isPolling = false;
+      this.polledChanges = error === undefined ? changes : -1;
+      if (this.isStopped) return;
+      if (changes !== this.changes && this.isConnected) this.poll();
+      else this.timer = clock.at(clock.monotonic() + this.options.interval, () => this.poll());
+    });
+  }
+
+  private *refresh(): Task<void> {
+    const parts: string[] = [];
+    for (const directory of directories) {
+      yield* this.watch(directory);
+      const stat = yield* this.stat(directory);
+      parts.push(stat === undefined ? "-" : `${stat.createdIn}.${stat.childrenVersion}`);
+    }
+    // The epoch is read before the bookies, so a concurrent change leaves it outdated and never the view.
+    const epoch = parts.join("/");
+    if (epoch !== this.view.epoch) this.adopt(yield* this.readView(epoch));
+    this.polledAt = this.clock.monotonic();
+    this.report = yield* readReport(this.metadata, this.root);
+  }
+
+  private *watch(directory: string): Task<void> {
+    if (this.watched.has(directory)) return;
+    this.watched.add(directory);
+    const fired = (): void => {
+      this.watched.delete(directory);
+      this.invalidate();
+    };
+    try {
+      yield* wait<readonly string[]>((done) => this.metadata.children(this.pathOf(directory), done, fired));
+    } catch (fault) {
+      this.watched.delete(directory);
+      if (!isMetadataFault(fault, "no-node")) throw fault;
+    }
+  }
+
+  private *readView(epoch: string): Task<View> {
+    const { metadata, root } = this;
+    const { writable, readOnly } = yield* bookieIds(metadata, root);
+    const born = new Map<BookieId, bigint>();
+    const cookies = yield* wait<readonly string[]>((done) => metadata.children(this.pathOf("cookies"), done));
+    for (const bookie of cookies) {
+      const stat = yield* this.stat(`cookies/${bookie}`);
+      if (stat !== undefined) born.set(bookie, stat.createdIn);
+    }
+    return { epoch, registered: new Set([...writable, ...readOnly]), born };
+  }
+
+  private adopt(view: View): void {
+    const now = this.clock.monotonic();
+    if (now - this.polledAt > gapIntervalsMax * this.options.interval) this.awaySince.clear();
+    this.view = view;
+    for (const bookie of view.born.keys()) if (!this.awaySince.has(bookie)) this.awaySince.set(bookie, now);
+    for (const bookie of view.registered) this.awaySince.delete(bookie);
+  }
+
+  private stat(below: string): Task<ZnodeStat | undefined> {
+    return wait<ZnodeStat | undefined>((done) => this.metadata.exists(this.pathOf(below), done));
+  }
+
+  private pathOf(below: string): string {
+    return `${this.root}/${below}`;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+    this.unsubscribe();
+  }
+}

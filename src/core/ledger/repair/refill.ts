@@ -1,0 +1,132 @@
+import type { Task } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { ZnodeStat } from "../../io/metadata.ts";
+import { readWholeFile, replaceFile } from "../bookie/small-file.ts";
+import type { ClientContext } from "../client/context.ts";
+import { isClosed } from "../client/context.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { copyShare, entriesAt, firstMissing, shareOf } from "./copies.ts";
+import type { Repaired } from "./ledger-repair.ts";
+import { keysOf, whole } from "./ledger-repair.ts";
+import type { Membership } from "./membership.ts";
+import { RepairRound, restAfter } from "./repair-round.ts";
+import { repairerPath } from "./report.ts";
+import { findForRepair } from "./unreadable.ts";
+
+/** In the ledger directory once the refill is complete. It holds the transaction that created the cookie, so it is void for any other. */
+const markerName = "refilled";
+
+export interface RefillOptions {
+  readonly id: BookieId;
+  readonly disk: Disk;
+  readonly ledgerDirectory: string;
+  readonly interval: Micros;
+  /** Whether this bookie takes part in the election of the repairer. */
+  readonly isCandidate: boolean;
+}
+
+/**
+ * Verifies that a bookie stores its share of every ledger that is older than its disk. Until that is proven the bookie is not ready.
+ * The proof depends on no other process and on nothing in memory, so it survives restarts of this bookie and of the repairer.
+ */
+export class Refill {
+  /** Ledgers of which this bookie lacks entries, and why. Undefined until all ledgers have been checked. */
+  lacking: ReadonlyMap<bigint, string> | undefined;
+  private readonly context: ClientContext;
+  private readonly membership: Membership;
+  private readonly options: RefillOptions;
+  private readonly completed: () => void;
+  private round: RepairRound | undefined;
+  private timer: Timer | undefined;
+  private isStopped = false;
+
+  /** @param completed is called when a bookie that lacked entries has all of them. */
+  constructor(context: ClientContext, membership: Membership, options: RefillOptions, completed: () => void) {
+    this.context = context;
+    this.membership = membership;
+    this.options = options;
+    this.completed = completed;
+    this.run();
+  }
+
+  private run(): void {
+    const { clock } = this.context;
+    const begun = clock.monotonic();
+    // A pass that fails leaves the status as it was, and is repeated.
+    runTask(this.pass(), () => {
+      if (this.isStopped || this.lacking?.size === 0) return;
+      const now = clock.monotonic();
+      this.timer = clock.at(now + restAfter(now - begun, this.options.interval), () => this.run());
+    });
+  }
+
+  private *pass(): Task<void> {
+    const { id, disk, ledgerDirectory } = this.options;
+    const born = (yield* this.stat(`cookies/${id}`))?.createdIn;
+    if (born === undefined || this.isStopped) return;
+    const marker = yield* readWholeFile(disk, `${ledgerDirectory}/${markerName}`);
+    if (marker !== undefined && new TextDecoder().decode(marker) === String(born)) {
+      this.lacking = new Map();
+      return;
+    }
+    const former = this.lacking;
+    const copies = yield* this.isRepairerIdle();
+    if (this.isStopped) return;
+    const round = new RepairRound(this.context.clock, (ledgerId) => this.check(ledgerId, born, copies));
+    this.round = round;
+    if (former === undefined) yield* this.context.store.list((ids) => round.repairAll(ids));
+    else yield* round.repairAll(former.keys());
+    // If the metadata was replaced meanwhile, ledgers that exist appeared to be deleted.
+    if ((yield* this.stat(`cookies/${id}`))?.createdIn !== born || this.isStopped) return;
+    this.lacking = round.lacking;
+    if (round.lacking.size > 0) return;
+    if (former !== undefined) this.completed();
+    // Without the marker, for example on a full disk, the next start checks again.
+    yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(born)));
+  }
+
+  /** The elected repairer makes the copies. This bookie fetches what is still missing after its round, or when there is no repairer. */
+  private *isRepairerIdle(): Task<boolean> {
+    if (this.membership.reportedLacking !== undefined) return true;
+    return !this.options.isCandidate && (yield* this.stat(repairerPath)) === undefined;
+  }
+
+  private *check(ledgerId: bigint, born: bigint, copies: boolean): Task<Repaired> {
+    const { context } = this;
+    const { id } = this.options;
+    const held = yield* findForRepair(context.store, ledgerId, id);
+    if (held === undefined || (held.createdIn ?? 0n) > born) return whole;
+    const { metadata } = held;
+    // The bookie closed every ledger whose current ensemble contained it before it served again.
+    const last = isClosed(metadata) ? metadata.lastEntryId : lastFragment(metadata).firstEntryId - 1;
+    const shares = metadata.fragments
+      .map(({ bookies }, at) => shareOf(metadata, at, bookies.indexOf(id), last))
+      .filter((share) => share.index >= 0 && share.first <= share.last);
+    if (shares.length === 0) return whole;
+    const has = yield* entriesAt(context, ledgerId, id);
+    const keys = copies ? keysOf(ledgerId, metadata) : undefined;
+    let copied = 0;
+    for (const share of shares) {
+      const missing = yield* firstMissing(context.clock, metadata, share, has);
+      if (missing === undefined) continue;
+      if (keys === undefined) return { copied, lacks: `entry ${missing} has not been copied yet` };
+      copied += yield* copyShare(context, { keys, metadata }, share, id, has);
+    }
+    return { copied, lacks: undefined };
+  }
+
+  private stat(below: string): Task<ZnodeStat | undefined> {
+    const { port, root } = this.context.store;
+    return wait<ZnodeStat | undefined>((done) => port.exists(`${root}/${below}`, done));
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+    this.round?.stop();
+  }
+}

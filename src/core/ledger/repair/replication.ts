@@ -1,0 +1,68 @@
+import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { ClientContext } from "../client/context.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import type { MembershipOptions } from "./membership.ts";
+import { Membership } from "./membership.ts";
+import { Refill } from "./refill.ts";
+import type { RepairerEvents, RepairerOptions } from "./repairer.ts";
+import { Repairer } from "./repairer.ts";
+
+/** For a bookie that does not repair for others. */
+const observerInterval: Micros = 5 * second;
+
+export type RepairOptions = MembershipOptions & Omit<RepairerOptions, "id">;
+
+export interface ReplicationOptions {
+  readonly id: BookieId;
+  readonly disk: Disk;
+  readonly ledgerDirectory: string;
+  /** Undefined: this bookie copies nothing for others. */
+  readonly repair?: RepairOptions | undefined;
+}
+
+export interface ReplicationEvents extends RepairerEvents {
+  /** This bookie lacked entries, and now has all of them. */
+  refilled(): void;
+}
+
+/** A registered bookie's part in restoring lost copies, and the status that it reports about them. */
+export class Replication {
+  private readonly membership: Membership;
+  private readonly refill: Refill;
+  private readonly repairer: Repairer | undefined;
+
+  constructor(context: ClientContext, options: ReplicationOptions, events: ReplicationEvents) {
+    const { id, disk, ledgerDirectory, repair } = options;
+    const { interval = observerInterval, lostAfter = Number.POSITIVE_INFINITY } = repair ?? {};
+    this.membership = new Membership(context, { interval, lostAfter });
+    const own = { id, disk, ledgerDirectory, interval, isCandidate: repair !== undefined };
+    this.refill = new Refill(context, this.membership, own, () => events.refilled());
+    this.repairer = repair && new Repairer(context, this.membership, { id, ...repair }, events);
+  }
+
+  /** Under-replicated ledgers in the cluster. Undefined while that is unknown; 0 only on proof. */
+  get lackingLedgers(): number | undefined {
+    const own = this.refill.lacking?.size;
+    const reported = this.membership.reportedLacking;
+    if (own !== undefined && reported !== undefined) return Math.max(own, reported);
+    return own || reported || undefined;
+  }
+
+  /** Why this bookie must not be counted on; empty when it may. */
+  get notReady(): readonly string[] {
+    const reasons = this.membership.isReachable ? [] : ["no metadata server answers"];
+    const { lacking } = this.refill;
+    if (lacking === undefined) return [...reasons, "checking whether this bookie has all of its entries"];
+    const [first] = lacking;
+    if (first === undefined) return reasons;
+    return [...reasons, `waiting for copies (ledgers: ${lacking.size}); ledger ${first[0]}: ${first[1]}`];
+  }
+
+  stop(): void {
+    this.repairer?.stop();
+    this.refill.stop();
+    this.membership.stop();
+  }
+}

@@ -1,0 +1,40 @@
+import type { Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
+import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
+import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import { createBelow } from "../metadata/ledger-ids.ts";
+
+/** The ephemeral znode of the elected repairer. It holds the bookie's id. */
+export const repairerPath = "underreplication/repairer";
+/** One line: `formatVersion epoch lacking`. */
+const reportPath = "underreplication/report";
+
+/** The result of a repair round, which the elected repairer publishes for all bookies. */
+export interface RepairReport {
+  /** The membership epoch in which the round began. The report is void in any other. */
+  readonly epoch: string;
+  /** Under-replicated ledgers. */
+  readonly lacking: number;
+}
+
+/** @returns undefined when there is no report, or none in a format that this version reads. */
+export function* readReport(metadata: Metadata, root: string): Task<RepairReport | undefined> {
+  try {
+    const { data } = yield* wait<Znode>((done) => metadata.get(`${root}/${reportPath}`, done));
+    const [, epoch, lacking] = /^1 (\S+) (\d{1,15})$/.exec(new TextDecoder().decode(data)) ?? [];
+    return epoch === undefined ? undefined : { epoch, lacking: Number(lacking) };
+  } catch (fault) {
+    if (isMetadataFault(fault, "no-node")) return undefined;
+    throw fault;
+  }
+}
+
+export function* writeReport(metadata: Metadata, root: string, { epoch, lacking }: RepairReport): Task<void> {
+  const data = new TextEncoder().encode(`1 ${epoch} ${lacking}`);
+  try {
+    yield* wait<ZnodeStat>((done) => metadata.set(`${root}/${reportPath}`, data, anyVersion, done));
+  } catch (fault) {
+    if (!isMetadataFault(fault, "no-node")) throw fault;
+    yield* createBelow(metadata, root, reportPath, data, "persistent");
+  }
+}

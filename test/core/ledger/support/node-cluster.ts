@@ -1,0 +1,172 @@
+import type { Done } from "#core/base/task";
+import { wait } from "#core/base/task";
+import { kibibyte, second } from "#core/base/units";
+import type { BookieConfig } from "#core/ledger/bookie/bookie-node";
+import { BookieNode } from "#core/ledger/bookie/bookie-node";
+import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
+import type { CreateLedger } from "#core/ledger/client/ledgers";
+import { Ledgers } from "#core/ledger/client/ledgers";
+import { formatCluster } from "#core/ledger/metadata/cluster";
+import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";
+import { LedgerStore } from "#core/ledger/metadata/ledger-store";
+import { SimEnsemble } from "#sim/metadata/ensemble";
+import { SimMetadata } from "#sim/metadata/sim-metadata";
+import { DiskWorld, SimDisk } from "#sim/world/disk";
+import type { SimProcess } from "#sim/world/process";
+import { LedgerWorld } from "./ledger-world.ts";
+
+export const root = "/ledgers";
+export const password = new Uint8Array(0);
+export const repair = { interval: second, lostAfter: 20 * second, openLedgerGrace: 10 * second };
+
+const journal = {
+  segmentBytes: 256 * kibibyte,
+  reserveBytes: 32 * kibibyte,
+  batchBytesMax: 64 * kibibyte,
+  readBytesMax: 64 * kibibyte,
+  indexIntervalBytes: 8 * kibibyte,
+  aheadBytes: 32 * kibibyte,
+};
+
+/** A whole bookie on a simulated machine. */
+export class BookieHost {
+  readonly id: string;
+  readonly machine: SimProcess;
+  /** What it has reported through its events. */
+  readonly events: string[] = [];
+  node!: BookieNode;
+  metadata!: SimMetadata;
+  disk!: DiskWorld;
+  isServing = false;
+  private readonly cluster: NodeCluster;
+  private readonly config: Partial<BookieConfig>;
+
+  constructor(cluster: NodeCluster, number: number, config: Partial<BookieConfig>) {
+    this.cluster = cluster;
+    this.config = config;
+    this.id = `10.0.1.${number}:3181`;
+    this.machine = cluster.world.process(`b${number}`);
+    cluster.world.network.place(this.id, this.machine);
+    this.replaceDisk();
+    this.start();
+  }
+
+  replaceDisk(): void {
+    const { world } = this.cluster;
+    this.disk = new DiskWorld(world.scheduler, this.machine, world);
+  }
+
+  start(): void {
+    const { id, machine, events } = this;
+    const { world, ensemble } = this.cluster;
+    world.begin(machine);
+    const clock = world.clock(machine);
+    this.metadata = new SimMetadata(ensemble, machine, clock, 2 * second);
+    const config: BookieConfig = {
+      ...{ id, root, listen: id, journal, repair, limits: defaultBookieLimits },
+      ...{ journalDirectory: "journal", ledgerDirectory: "ledgers", journalName: "/j", ledgerName: "/l" },
+      ...{ service: { endpoints: [], properties: [] }, readOnly: false, connectionsMax: 100 },
+      ...{ collectInterval: 900 * second, checkpointInterval: second },
+      ...this.config,
+    };
+    const ports = {
+      ...{ clock, disk: new SimDisk(this.disk), metadata: this.metadata },
+      ...{ wire: world.wirePort(machine), random: world.randomPort(machine) },
+      capacity: () => ({ total: 1, free: 1 }),
+    };
+    const thrown = (error: Error | undefined): void => {
+      if (error !== undefined) throw error;
+    };
+    this.node = new BookieNode(config, ports, {
+      failed: thrown,
+      readOnly: () => undefined,
+      lost: (bookie) => events.push(`lost ${bookie}`),
+      returnWaits: (reason) => events.push(reason),
+    });
+    this.node.start((error) => {
+      thrown(error);
+      this.isServing = true;
+    });
+  }
+
+  kill(): void {
+    this.isServing = false;
+    this.machine.life += 1;
+    this.machine.up = false;
+    this.cluster.world.network.processGone(this.machine, "kill");
+    this.disk.processGone("kill");
+  }
+
+  get isReady(): boolean {
+    return this.isServing && this.node.notReady.length === 0;
+  }
+
+  entryIds(ledgerId: bigint): readonly number[] {
+    return this.cluster.call((done) => this.node.entries?.entryIds(ledgerId, done));
+  }
+}
+
+/** Whole bookies, a metadata ensemble and one client, without faults other than those that a test injects. */
+export class NodeCluster extends LedgerWorld {
+  readonly ensemble = new SimEnsemble(this.world);
+  readonly bookies: BookieHost[] = [];
+  readonly session: SimMetadata;
+  readonly store: LedgerStore;
+  readonly client: Ledgers;
+
+  constructor(bookies: number, config: Partial<BookieConfig> = {}) {
+    super();
+    const { world } = this;
+    const machine = this.machine("client");
+    const clock = world.clock(machine);
+    const metadata = new SimMetadata(this.ensemble, machine, clock);
+    this.session = metadata;
+    this.store = new LedgerStore(metadata, root, "hierarchical");
+    const ports = { clock, metadata, random: world.randomPort(machine), network: world.wirePort(machine) };
+    this.client = new Ledgers(ports, { root });
+    this.run(formatCluster(metadata, root, { layout: "hierarchical", instanceId: "i-1" }));
+    for (let n = 0; n < bookies; n++) this.addBookie(config);
+    this.until(() => this.isAllWell, "a healthy cluster");
+  }
+
+  addBookie(config: Partial<BookieConfig> = {}): BookieHost {
+    const bookie = new BookieHost(this, this.bookies.length + 1, config);
+    this.bookies.push(bookie);
+    return bookie;
+  }
+
+  /** What an operator waits for before replacing the next disk. */
+  get isAllWell(): boolean {
+    return this.bookies.every((one) => one.isReady && one.node.lackingLedgers === 0);
+  }
+
+  call<T>(make: (done: Done<T>) => void): T {
+    return this.run(wait<T>(make));
+  }
+
+  create(options: Partial<CreateLedger> = {}): LedgerWriter {
+    const all: CreateLedger = {
+      ...{ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, digestType: "CRC32C", password },
+      ...{ customMetadata: new Map(), ownEntryIds: false, deferredSync: false },
+      ...options,
+    };
+    return this.call((done) => this.client.create(all, done));
+  }
+
+  append(writer: LedgerWriter, payload: Uint8Array = new Uint8Array(10)): number {
+    return this.call((done) => writer.append(payload, done));
+  }
+
+  /** A closed ledger with this many small entries. */
+  written(entries: number, options: Partial<CreateLedger> = {}): bigint {
+    const writer = this.create(options);
+    for (let n = 0; n < entries; n++) writer.append(new Uint8Array(10), () => undefined);
+    this.call((done) => writer.close(done));
+    return writer.ledgerId;
+  }
+
+  stored(ledgerId: bigint): LedgerMetadata {
+    return this.run(this.store.read(ledgerId)).metadata;
+  }
+}
