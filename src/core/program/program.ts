@@ -35,8 +35,7 @@ const newline = 10;
  */
 export abstract class Program<Command, Outcome = void> implements Application {
   private readonly maps = new Map<string, StateMap<unknown>>();
-  /** What takes back the changes of the command that is being executed; undefined while there is none. */
-  private undo: (() => void)[] | undefined;
+  private isExecuting = false;
 
   /**
    * The command that came from outside, or a reason to refuse it: whoever may append sends what he likes. Looks at the input only.
@@ -55,11 +54,8 @@ export abstract class Program<Command, Outcome = void> implements Application {
   /** A part of the state. The name stands in snapshots: keep it from one version of the program to the next. */
   protected map<V>(name: string): StateMap<V> {
     if (this.maps.has(name)) throw new TypeError(`the program has two maps called ${name}`);
-    const map = new StateMap<V>((undo) => {
-      if (this.undo === undefined)
-        throw new TypeError(`only execute changes the state, and ${name} is part of it`);
-      this.undo.push(undo);
-    });
+    const map = new StateMap<V>(name);
+    if (this.isExecuting) map.begin();
     this.maps.set(name, map as StateMap<unknown>);
     return map;
   }
@@ -81,19 +77,22 @@ export abstract class Program<Command, Outcome = void> implements Application {
     } catch (error) {
       return refused(error);
     }
-    const undo: (() => void)[] = [];
-    this.undo = undo;
+    this.isExecuting = true;
+    for (const map of this.maps.values()) map.begin();
+    let end: "commit" | "roll-back" = "roll-back";
     try {
       const outcome = this.execute(command, { index, term });
       if (outcome instanceof Promise)
         throw new TypeError("execute may not be async: the next command follows at once");
-      return toldOutcome({ ok: outcome });
+      const told = toldOutcome({ ok: outcome });
+      end = "commit";
+      return told;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      for (const change of undo.splice(0).reverse()) change();
       return refused(error);
     } finally {
-      this.undo = undefined;
+      this.isExecuting = false;
+      for (const map of this.maps.values()) map.end(end);
     }
   }
 
@@ -137,15 +136,20 @@ function* chunksOf(
     lines = [];
     length = 0;
   }
-  for (const { name, entries } of maps) {
-    for (const [key, { order, value }] of entries) {
-      const line = `${JSON.stringify([name, key, order, value])}\n`;
-      lines.push(line);
-      length += line.length;
-      if (length > snapshotChunkBytesMax / 8) yield* written();
+  try {
+    for (const { name, entries } of maps) {
+      for (const [key, { order, value }] of entries) {
+        const line = `${JSON.stringify([name, key, order, value])}\n`;
+        lines.push(line);
+        length += line.length;
+        if (length > snapshotChunkBytesMax / 8) yield* written();
+      }
     }
+    yield* written();
+  } finally {
+    // An abandoned snapshot releases the maps that it has not reached, or the next snapshot would fail.
+    for (const { entries } of maps) entries.return?.();
   }
-  yield* written();
 }
 
 function* linesOf(chunks: Iterable<Uint8Array>): Generator<string> {

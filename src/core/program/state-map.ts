@@ -1,4 +1,5 @@
 import { SnapshotMap } from "../commitlog/snapshot-map.ts";
+import { deepCopy } from "./deep-copy.ts";
 
 interface Kept<V> {
   /** Keys are walked in the order in which they were added, which a snapshot alone would not keep. */
@@ -6,23 +7,24 @@ interface Kept<V> {
   readonly value: V;
 }
 
-/** Told before a key changes. */
-export type Changing = (undo: () => void) => void;
-
 /**
  * Part of a program's state: a map that comes back after a restart, and is the same on every node. Its keys are walked in the
- * order in which they were added.
+ * order in which they were added. Values are what JSON can say.
  *
- * Values are what JSON can say. Set another value instead of changing one in place.
+ * Stored objects are never handed out. A command works on copies, which replace the stored values when it succeeds, so
+ * neither a refusal nor a snapshot in progress sees its edits. Outside a command every read returns a new copy.
  */
 export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   private readonly map = new SnapshotMap<Kept<V>>();
-  private readonly changing: Changing;
+  private readonly name: string;
   private added = 0;
+  /** Reverts the changes of the running command, last one first; undefined outside a command. */
+  private undo: (() => void)[] | undefined;
+  /** Keys whose present value the running command can reach. */
+  private readonly lent = new Set<string>();
 
-  /** @param changing throws where the state may not change. */
-  constructor(changing: Changing) {
-    this.changing = changing;
+  constructor(name: string) {
+    this.name = name;
   }
 
   get size(): number {
@@ -34,16 +36,25 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   }
 
   get(key: string): Readonly<V> | undefined {
-    return this.map.get(key)?.value;
+    const kept = this.map.get(key);
+    return kept && this.lend(key, kept.value);
+  }
+
+  private lend(key: string, stored: V): V {
+    if (typeof stored !== "object" || stored === null || this.lent.has(key)) return stored;
+    const copy = deepCopy(stored);
+    if (this.undo !== undefined) this.set(key, copy);
+    return copy;
   }
 
   set(key: string, value: V): this {
     const before = this.map.get(key);
     this.changing(() => {
       if (before === undefined) this.map.delete(key);
-      else this.map.set(key, before);
+      else this.replace(key, before.value);
     });
     this.put(key, { order: before?.order ?? this.added, value });
+    if (typeof value === "object") this.lent.add(key);
     return this;
   }
 
@@ -55,16 +66,41 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
     return this.map.delete(key);
   }
 
+  private changing(undo: () => void): void {
+    if (this.undo === undefined)
+      throw new TypeError(`only execute changes the state, and ${this.name} is part of it`);
+    this.undo.push(undo);
+  }
+
+  /** For `Program`: a command begins. */
+  begin(): void {
+    this.undo = [];
+  }
+
+  /** For `Program`: the command has ended. Objects that it still holds are no longer part of the state. */
+  end(outcome: "commit" | "roll-back"): void {
+    if (outcome === "roll-back") for (const revert of this.undo?.reverse() ?? []) revert();
+    else for (const key of this.lent) this.replace(key, deepCopy(this.map.get(key)?.value as V));
+    this.undo = undefined;
+    if (this.lent.size > 0) this.lent.clear();
+  }
+
+  /** Changes the value of a key that exists, and keeps its position. */
+  private replace(key: string, value: V): void {
+    const kept = this.map.get(key);
+    if (kept !== undefined) this.map.set(key, { order: kept.order, value });
+  }
+
   *keys(): IterableIterator<string> {
     yield* this.map.keys();
   }
 
   *values(): IterableIterator<Readonly<V>> {
-    for (const [, { value }] of this.map.entries()) yield value;
+    for (const [, value] of this.entries()) yield value;
   }
 
   *entries(): IterableIterator<[string, Readonly<V>]> {
-    for (const [key, { value }] of this.map.entries()) yield [key, value];
+    for (const [key, { value }] of this.map.entries()) yield [key, this.lend(key, value)];
   }
 
   [Symbol.iterator](): IterableIterator<[string, Readonly<V>]> {

@@ -8,6 +8,7 @@ import type { GroupConfig, NodeConfig } from "../../core/node/config.ts";
 import { OwnNetwork } from "../../core/node/own-network.ts";
 import type { CommandOf, OutcomeOf } from "../../core/program/codec.ts";
 import { decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
+import { deepCopy } from "../../core/program/deep-copy.ts";
 import type { Turns } from "../base/turn.ts";
 import { checkedSwitch } from "../client/client-input.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
@@ -61,7 +62,10 @@ export class ProgramCalls<P extends Application> {
   async query<T>(ask: (program: P) => T, options: ReadOptions = {}): Promise<T> {
     const { linearizable = true, ...call } = options;
     if (checkedSwitch(linearizable, "linearizable")) await this.log.readIndex(call, this.self);
-    return ask(this.application);
+    // An application without StateMaps returns its live objects.
+    const detached = (answer: T): T => (answer === (this.application as unknown) ? answer : deepCopy(answer));
+    const answer = ask(this.application);
+    return answer instanceof Promise ? answer.then(detached) : detached(answer);
   }
 
   close(): Promise<void> {

@@ -198,3 +198,34 @@ describe("a program on three servers", function () {
     }
   });
 });
+
+describe("a query", () => {
+  /** Has no StateMap: its state is an ordinary array. */
+  class Lengths implements Application {
+    readonly lengths: number[] = [];
+
+    apply({ body }: Command): Uint8Array {
+      this.lengths.push(body.length);
+      return new Uint8Array(0);
+    }
+
+    snapshot(): Iterator<Uint8Array> {
+      return [][Symbol.iterator]();
+    }
+
+    restore(): void {}
+  }
+
+  it("returns a copy, which the caller may edit", async () => {
+    const group = new Group(await freePorts(2), () => new Lengths());
+    try {
+      const server = await group.start(0);
+      await server.propose(new Uint8Array(3));
+      (await server.query(({ lengths }) => lengths)).push(4);
+      (await server.query(async ({ lengths }) => ({ lengths }))).lengths.push(5);
+      expect(await server.query(({ lengths }) => lengths)).to.deep.equal([3]);
+    } finally {
+      await group.stop();
+    }
+  }).timeout(30_000);
+});
