@@ -53,15 +53,25 @@ function causeOf({ cause }: LogError): string | undefined {
   return cause instanceof LogError ? cause.code : undefined;
 }
 
+const unknownAppend =
+  "the entry may be in the log or may not. Look with `quorumlog log tail --last 20` before you append it again.";
+const unknownMembers = "the change may be under way. Check `quorumlog log members` before you try again.";
+const unknownOutcomes: { readonly [command in LogRequest["command"]]?: string } = {
+  transfer:
+    "leadership may have moved, or may move yet. Look who leads with `quorumlog log status` before you try again.",
+  add: unknownMembers,
+  remove: unknownMembers,
+  trim: "the trim may still complete. It is safe to run the command again, with a longer --timeout.",
+  readonly: "the node's mode may have changed. It is safe to run the command again.",
+};
+
 function advice(request: LogRequest, error: LogError): string {
   if (isStream(request))
     return error.code === "outcome-unknown"
       ? `The next ${batchEntriesMax} at most may be in the log or may not: look with \`quorumlog log tail --last ${batchEntriesMax}\` before you append the rest.`
       : "What was appended stands: append the rest of the input when this is mended.";
   if (error.code === "outcome-unknown")
-    return request.command === "transfer"
-      ? "The outcome is unknown: leadership may have moved, or may move yet. Look who leads with `quorumlog log status` before you try again."
-      : "The outcome is unknown: the entry may be in the log or may not. Look with `quorumlog log tail --last 20` before you append it again.";
+    return `The outcome is unknown: ${unknownOutcomes[request.command] ?? unknownAppend}`;
   if (faultExitCode(error) === exitCodes.unavailable && request.command === "readonly")
     return `Node ${request.node} cannot be reached: is it running, and is --peers right? Nothing was changed.`;
   if (faultExitCode(error) === exitCodes.unavailable)

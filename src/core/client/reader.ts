@@ -26,7 +26,18 @@ interface Ask {
   readonly target: Target;
   readonly deadline: Micros;
   readonly pace: Pace;
+  /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
+  readonly attempts: { isOpen: boolean; isUncertain: boolean };
 }
+
+type NewAsk = Omit<Ask, "pace" | "attempts">;
+
+/** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
+const changes: { readonly [kind in Question["kind"]]?: string } = {
+  trim: "the log may or may not be trimmed",
+  "change-members": "the members may or may not change",
+  "set-read-only": "the node's read-only mode may or may not change",
+};
 
 /** Redirects that a call follows at once; further ones wait, or two nodes with stale hints would keep it spinning. */
 const redirectsAtOnceMax = 2;
@@ -63,14 +74,15 @@ export class Reader {
     return false;
   }
 
-  ask(question: Omit<Ask, "pace">): void {
-    const ask = { ...question, pace: this.paceOf(question) };
+  ask(question: NewAsk): void {
+    const attempts = { isOpen: false, isUncertain: false };
+    const ask = { ...question, pace: this.paceOf(question), attempts };
     this.asks.set(ask.call, ask);
     this.queued.add(ask);
     this.earliest = Math.min(this.earliest, ask.deadline);
   }
 
-  private paceOf({ question, target }: Omit<Ask, "pace">): Pace {
+  private paceOf({ question, target }: NewAsk): Pace {
     const delays = { min: this.config.retryDelayMin, max: this.config.retryDelayMax };
     const fresh = { backoff: new Backoff(delays, this.draw), attempt: 0, notBefore: 0, trying: false };
     if (!isRead(question)) return fresh;
@@ -89,7 +101,10 @@ export class Reader {
       if (link === undefined) this.failFast(ask, turn);
       else {
         ask.pace.trying = ask.pace.attempt > 0;
-        link.request(requestOf(ask.question), this.waiterOf(this.take(ask)), turn);
+        ask.attempts.isOpen = true;
+        // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
+        const extra = ask.question.kind === "trim" ? Math.max(ask.deadline - turn.now, 0) : 0;
+        link.request(requestOf(ask.question), this.waiterOf(this.take(ask)), turn, extra);
       }
     }
     if (this.queued.size === 0) this.queued = new Set();
@@ -124,13 +139,18 @@ export class Reader {
   }
 
   private waiterOf(sent: readonly Ask[]): Waiter {
-    const left = (): Ask[] => {
-      for (const { pace } of sent) pace.trying = false;
+    const left = (isUncertain: boolean): Ask[] => {
+      for (const { pace, attempts } of sent) {
+        pace.trying = false;
+        attempts.isOpen = false;
+        attempts.isUncertain ||= isUncertain;
+      }
       return sent.filter((ask) => this.asks.has(ask.call));
     };
     return {
-      answered: (response, link, turn) => this.answered(left(), response, link, turn),
-      lost: (_link, turn) => this.again(left(), turn.now),
+      answered: (response, link, turn) =>
+        this.answered(left(response.type !== "fault" || response.retry === "unknown"), response, link, turn),
+      lost: (_link, turn) => this.again(left(true), turn.now),
     };
   }
 
@@ -198,7 +218,7 @@ export class Reader {
 
   private fail(ask: Ask, error: LogError, turn: Turn): void {
     this.remove(ask);
-    turn.out.push({ type: "failed", call: ask.call, error });
+    turn.out.push({ type: "failed", call: ask.call, error: finalError(ask, error) });
   }
 
   /** @returns whether the call was one of these. */
@@ -229,6 +249,13 @@ export class Reader {
     }
     return earliest;
   }
+}
+
+/** A change that a node may have accepted is never reported as one that did not happen. */
+function finalError({ question, attempts }: Ask, cause: LogError): LogError {
+  const change = changes[question.kind];
+  if (change === undefined || !(attempts.isOpen || attempts.isUncertain)) return cause;
+  return new LogError("outcome-unknown", `${change}: ${cause.message}`, { cause });
 }
 
 function mayAsk({ pace }: Ask, now: Micros): boolean {

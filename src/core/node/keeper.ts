@@ -47,6 +47,8 @@ export interface KeeperOptions {
 
 /** How often a trim that an operator asked for looks how far it is. */
 const lookInterval: Micros = 20 * millisecond;
+/** Trim requests that may wait at one time. */
+const trimRequestsMax = 1_024;
 
 /**
  * Takes snapshots and lets the log's oldest entries go. The order keeps every node able to restart, and to help another:
@@ -74,6 +76,9 @@ export class Keeper {
   private ready: { readonly index: number; readonly done: Done<void> } | undefined;
   /** Told once no snapshot is being written. */
   private idle: (() => void) | undefined;
+  /** The requests that wait for each trim in progress, by its index. */
+  private readonly trims = new Map<number, Done<number>[]>();
+  private trimRequests = 0;
 
   constructor(options: KeeperOptions) {
     this.options = options;
@@ -138,15 +143,32 @@ export class Keeper {
 
   /**
    * An operator lets the entries before an index go. The start moves behind the latest snapshot before that; where there is none yet,
-   * one is taken, which serves the next time at the latest.
+   * one is taken, which serves the next time at the latest. A request that is sent again joins the trim in progress.
    */
   trimBefore(before: number, done: Done<number>): void {
+    if (this.trimRequests >= trimRequestsMax)
+      return done(new LogError("pending-full", `${this.trimRequests} trim requests are already waiting`), 0);
+    this.trimRequests += 1;
+    const joined = this.trims.get(before);
+    if (joined !== undefined) return void joined.push(done);
+    const waiting = [done];
+    this.trims.set(before, waiting);
+    this.runTrim(before, (error, first) => {
+      this.trims.delete(before);
+      this.trimRequests -= waiting.length;
+      for (const one of waiting) one(error, first);
+    });
+  }
+
+  private runTrim(before: number, done: Done<number>): void {
     let [asked, moved] = [false, false];
     this.lacksRoom = false;
     this.applied();
     const look = (): void => {
       const { clock, commitLog, store } = this.options;
-      const fail = (code: FaultCode, why: string): void => done(new LogError(code, why), 0);
+      // Another leader may still commit the new start.
+      const fail = (code: FaultCode, why: string): void =>
+        done(new LogError(code, why, moved ? { retry: "unknown" } : {}), 0);
       if (this.stopped) return fail("stopping", "the node is stopping");
       if (!this.options.leads()) return fail("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
@@ -154,6 +176,8 @@ export class Keeper {
         return fail("unavailable", "not every member was heard to read a log without its first entries");
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
+      // With a snapshot at or after the index, another one would serve neither this trim nor the next.
+      asked ||= store.snapshots.all.some(({ end }) => end.index >= before);
       if (format < trimmedFormatVersion) {
         if (!this.proposing) this.propose({ kind: "format", version: trimmedFormatVersion });
       } else if (ready && snapshot !== undefined && snapshot.end.index > start.index) {

@@ -190,7 +190,10 @@ export class Roster {
 
   /** Told the members once the change is committed. */
   change(change: MembersChange, done: Done<readonly MemberStatus[]>): void {
-    const fail = (code: FaultCode, why: string): void => done(new LogError(code, why), []);
+    // Another leader may still commit what this one has proposed.
+    let proposed = false;
+    const fail = (code: FaultCode, why: string): void =>
+      done(new LogError(code, why, proposed ? { retry: "unknown" } : {}), []);
     const { clock, leads, membership, self, groupFormat } = this.options;
     const look = (): void => {
       if (this.stopped) return fail("stopping", "the node is stopping");
@@ -210,7 +213,8 @@ export class Roster {
       if (next === seen.members)
         return this.options.view.isChanging ? again() : done(undefined, this.status());
       if (change.kind === "remove" && change.node === self) return this.leave(fail);
-      if (!this.propose(next, again)) again();
+      if (this.propose(next, again)) proposed = true;
+      else again();
     };
     const again = (): void => void clock.at(clock.monotonic() + lookInterval / 5, look);
     look();

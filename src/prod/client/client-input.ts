@@ -94,7 +94,7 @@ export class EntryCopies {
 
   /** @throws LogError bad-configuration. */
   ofAll(batch: readonly (Uint8Array | string)[]): readonly Uint8Array[] {
-    if (Array.isArray(batch)) return batch.map((data) => this.of(data));
+    if (Array.isArray(batch)) return Array.from(batch, (data) => this.of(data));
     throw new LogError("bad-configuration", `the entries are ${kindOf(batch)}; allowed: an array of them`);
   }
 }

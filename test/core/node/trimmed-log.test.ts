@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import type { NodeId } from "#core/base/brand";
 import type { LogError } from "#core/base/errors";
 import type { Group } from "#core/node/group";
 import { TrimmedGroup } from "./trimmed-group.ts";
@@ -84,6 +85,31 @@ describe("a group that keeps only the latest part of its log", () => {
     // The log goes on in the files of what went.
     trimmed.append(80);
     for (const node of cluster.nodes) expect(trimmed.filesOf(node)).to.not.include("segment-0000000000");
+  });
+
+  it("takes one snapshot for a trim, however often the request is sent", () => {
+    const trimmed = new TrimmedGroup(8, 3, () => undefined);
+    const { nodes } = trimmed.cluster;
+    trimmed.append(20);
+    const leader = trimmed.groupOf(nodes.find((node) => trimmed.groupOf(node).leader === node) as NodeId);
+    const snapshots = (): number[] =>
+      nodes.map((node) => trimmed.filesOf(node).filter((name) => name.startsWith("snapshot-")).length);
+    const answers: unknown[] = [];
+    const send = (before: number, times: number, secondsBetween: number): void => {
+      for (let n = 0; n < times; n++) {
+        leader.trim(before, (error, first) => answers.push(error ?? first));
+        trimmed.run(secondsBetween);
+      }
+      trimmed.run(2);
+    };
+    send(10, 3, 1);
+    expect(answers.splice(0)).to.deep.equal([0, 0, 0]);
+    expect(snapshots()).to.deep.equal([1, 1, 1]);
+    send(1_000, 1, 0);
+    const [first] = answers.splice(0) as [number];
+    send(1_000, 5, 0);
+    // The entries that moved the start and asked for the snapshot, once.
+    expect(answers).to.deep.equal(Array(5).fill(first + 2));
   });
 
   it("is trimmed on a full disk too, as long as the reserve has room for the snapshot", () => {
