@@ -94,6 +94,38 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(await first({ from: "end", signal: AbortSignal.timeout(300) })).to.equal("nothing");
   });
 
+  it("copies the caller's buffer and start position", async () => {
+    await using client = new StreamClient({ namespace });
+    await client.create("reused");
+    const buffer = Buffer.alloc(3);
+    const words = ["one", "two", "six"];
+    const [from] = await Promise.all(words.map((word) => client.append("reused", buffer.fill(word))));
+    const records = client.read("reused", { from: from as Dlsn });
+    Object.assign(from as Dlsn, { slot: 1 });
+    const read: string[] = [];
+    await client.append("reused", "end");
+    for await (const { data } of records) if (read.push(text(data)) === words.length) break;
+    expect(read).to.deep.equal(words);
+  });
+
+  it("refuses impossible arguments for good, without failing other appends", async () => {
+    await using client = new StreamClient({ namespace });
+    await client.create("args");
+    const calls = [
+      client.append("", "x"),
+      client.append(undefined as never, "x"),
+      client.append("args", "x", { txid: 1n << 64n }),
+      client.append("args", new Uint8Array(5_000_000)),
+      client.read("../x").next(),
+      client.read("args", { from: "first" as never }).next(),
+      client.create("😀"),
+    ].map((call) => call.then(String, ({ code, retry }) => `${code} ${retry}`));
+    expect(await client.append("args", "fine")).to.include({ entryId: 0, slot: 0 });
+    const bad = "bad-arguments never";
+    const expected = [bad, bad, bad, "record-too-large never", bad, bad, "bad-configuration never"];
+    expect(await Promise.all(calls)).to.deep.equal(expected);
+  });
+
   it("names what is wrong", async () => {
     await using client = new StreamClient({ namespace });
     const fault = await client.append("no-such", "x").then(

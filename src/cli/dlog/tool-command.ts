@@ -1,8 +1,9 @@
 import type { Task } from "../../core/base/task.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { streamFaultOf } from "../../core/stream/fault.ts";
+import { isStreamName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
-import { isStreamName, StreamStore } from "../../core/stream/stream-store.ts";
+import { StreamStore } from "../../core/stream/stream-store.ts";
 import { settled } from "../../prod/ledger/cluster-tools.ts";
 import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
 import { UsageError } from "../usage-error.ts";

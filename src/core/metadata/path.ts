@@ -1,13 +1,3 @@
-/** Whether a znode may have this path. Source: observed, and ZooKeeper's Programmer's Guide, "Data model". */
-export function isPath(path: string): boolean {
-  if (!path.startsWith("/") || badCharacters.test(path)) return false;
-  if (path === "/") return true;
-  return !path.endsWith("/") && !/\/(\/|\.\.?(\/|$))/.test(path);
-}
-
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are the ones that a path may not have
-const badCharacters = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
-
 /** The parent of a path that has a slash. */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf("/");

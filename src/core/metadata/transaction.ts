@@ -1,9 +1,10 @@
 import { unreachable } from "../base/assert.ts";
+import { isPath } from "../io/znode-path.ts";
 import type { Identity } from "./acl.ts";
 import { permits, storedAcl } from "./acl.ts";
 import type { ErrorCode } from "./codes.ts";
 import { createFlags, errors, permissions } from "./codes.ts";
-import { isPath, numbered, parentOf } from "./path.ts";
+import { numbered, parentOf } from "./path.ts";
 import type {
   Acl,
   CreateRequest,

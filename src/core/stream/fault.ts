@@ -1,4 +1,5 @@
 import type { Retry } from "../base/errors.ts";
+import { LogError } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 
@@ -67,6 +68,7 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
   }
   if (error instanceof MetadataFault) {
     if (["bad-version", "node-exists"].includes(error.code)) return told("stream-taken");
+    if (error.code === "bad-arguments") return told("bad-arguments");
     if (error.code === "no-node")
       return new StreamFault("no-such-stream", `there is no stream ${stream}`, error);
     // Which znode it was about helps nobody.
@@ -74,6 +76,9 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
       return new StreamFault("unavailable", `stream ${stream}: no metadata server answers`, error);
     return told(error.code === "closed" ? "closed" : "unavailable");
   }
+  // Stored records or metadata that cannot be decoded.
+  if (error instanceof LogError && ["malformed-frame", "wrong-version", "damaged"].includes(error.code))
+    return told("damaged");
   // A bug is no fault of the world: it goes on up.
   throw error;
 }

@@ -6,7 +6,7 @@ import type { Clock } from "../io/clock.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import type { ProxyLink, ProxyNetwork, ProxyOutcome } from "./proxy-protocol.ts";
-import { isTurnedAway } from "./proxy-protocol.ts";
+import { isTurnedAway, writeFault } from "./proxy-protocol.ts";
 
 interface Write {
   readonly id: number;
@@ -102,6 +102,8 @@ export class ProxyClient {
   write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
     const refuse = (fault: StreamFault): void => this.clock.soon(() => done(fault, undefined as never));
     if (this.isClosed) return refuse(new StreamFault("closed", "the client was closed"));
+    const invalid = writeFault(stream, payload);
+    if (invalid !== undefined) return refuse(invalid);
     if (this.pendingBytes + payload.length > this.limits.pendingBytesMax)
       return refuse(new StreamFault("pending-full", `${this.pendingBytes} bytes wait for proxies`));
     this.ids += 1;

@@ -1,5 +1,7 @@
 import type { Dlsn } from "./dlsn.ts";
-import type { StreamFault } from "./fault.ts";
+import { StreamFault } from "./fault.ts";
+import { recordBytesMax } from "./record.ts";
+import { nameFault } from "./stream-name.ts";
 
 /** A record on its way to a proxy. */
 export interface ProxyWrite {
@@ -14,6 +16,15 @@ export interface ProxyWrite {
   /** By default the proxy's time. */
   readonly txid: bigint | undefined;
   readonly payload: Uint8Array;
+}
+
+/** Why no proxy can ever write this record; undefined if one can. Clients and proxies both check it first. */
+export function writeFault(stream: string, { length }: Uint8Array): StreamFault | undefined {
+  if (length <= recordBytesMax) return nameFault(stream);
+  return new StreamFault(
+    "record-too-large",
+    `a record of ${length} bytes, where ${recordBytesMax} are allowed`,
+  );
 }
 
 /** Where the record is; or that it is not there: who owns the stream, or why it was not written. */

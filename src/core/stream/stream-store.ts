@@ -1,4 +1,3 @@
-import { LogError } from "../base/errors.ts";
 import type { Call, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Metadata, MetadataOperation, MetadataResult, Watch, Znode, ZnodeStat } from "../io/metadata.ts";
@@ -7,9 +6,8 @@ import { StreamFault } from "./fault.ts";
 import { makeParents } from "./parents.ts";
 import type { Segment } from "./segment.ts";
 import { decodeSegment, encodeSegment, isCompletedName, isSegmentName, segmentName } from "./segment.ts";
+import { checkNewName, partition } from "./stream-name.ts";
 
-/** The partition of a stream that has none. */
-const partition = "<default>";
 const readAttemptsMax = 5;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
@@ -38,12 +36,6 @@ function* retried<T>(call: Call<T>): Task<T> {
   }
 }
 
-/** Whether a stream may have this name. */
-export function isStreamName(name: string): boolean {
-  const isPath = /^[^\s/.<][^\s/]*(\/[^\s/]+)*$/.test(name) && name.length <= 512;
-  return isPath && !name.split("/").some((part) => part === "." || part === "..");
-}
-
 /** The streams of one namespace, as DistributedLog keeps them. */
 export class StreamStore {
   private readonly metadata: Metadata;
@@ -61,11 +53,7 @@ export class StreamStore {
 
   /** Makes a stream, all of it or nothing. @returns false when there was one. @throws LogError bad-configuration for a name that none may have. */
   *create(stream: string): Task<boolean> {
-    if (!isStreamName(stream))
-      throw new LogError(
-        "bad-configuration",
-        `no name for a stream: ${JSON.stringify(stream.slice(0, 100))}`,
-      );
+    checkNewName(stream);
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     const nodes: readonly (readonly [string, Uint8Array])[] = [
@@ -131,8 +119,8 @@ export class StreamStore {
     );
     return {
       all: all.filter((one, at) => all[at - 1]?.sequence !== one.sequence),
-      segments: { last: Number(decoder.decode(segments.data) || 0), version: segments.stat.version },
-      txid: { last: BigInt(decoder.decode(txid.data) || 0), version: txid.stat.version },
+      segments: { last: Number(counterOf(stream, segments)), version: segments.stat.version },
+      txid: { last: counterOf(stream, txid), version: txid.stat.version },
     };
   }
 
@@ -276,6 +264,16 @@ export class StreamStore {
 
   private *multi(operations: readonly MetadataOperation[]): Task<readonly MetadataResult[]> {
     return yield* wait<readonly MetadataResult[]>((done) => this.metadata.multi(operations, done));
+  }
+}
+
+function counterOf(stream: string, { data }: Znode): bigint {
+  const text = decoder.decode(data);
+  try {
+    return BigInt(text);
+  } catch (cause) {
+    const why = `its metadata has ${JSON.stringify(text.slice(0, 40))} where a number belongs`;
+    throw new StreamFault("damaged", `stream ${stream} is corrupt: ${why}`, cause);
   }
 }
 

@@ -7,6 +7,7 @@ import { anyVersion, isMetadataFault, MetadataFault } from "../io/metadata.ts";
 import type { Dlsn } from "./dlsn.ts";
 import type { StreamFaultCode } from "./fault.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
+import { writeFault } from "./proxy-protocol.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { StreamWriter } from "./stream-writer.ts";
 
@@ -70,6 +71,8 @@ export class WriteProxy {
   /** @param done is told who owns the stream when it is somebody else. */
   write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Written>): void {
     if (this.closed) return this.refuse(done, new StreamFault("closed", "the proxy is stopping"));
+    const invalid = writeFault(stream, payload);
+    if (invalid !== undefined) return this.refuse(done, invalid);
     const write = { payload, txid, done };
     const owned = this.owned.get(stream);
     if (owned?.writer !== undefined) return this.append(stream, owned.writer, write);

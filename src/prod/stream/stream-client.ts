@@ -1,13 +1,14 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Done, Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
+import { isMetadataFault } from "../../core/io/metadata.ts";
+import { deepCopy } from "../../core/program/deep-copy.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { firstDlsn } from "../../core/stream/dlsn.ts";
 import { StreamFault, streamFaultOf } from "../../core/stream/fault.ts";
 import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
+import { checkNewName, nameFault } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
-import type { ReadFrom } from "../../core/stream/stream-reader.ts";
 import { StreamReader } from "../../core/stream/stream-reader.ts";
 import {
   checkedObject,
@@ -16,11 +17,13 @@ import {
   checkedTimeoutMs,
   checkedTls,
   checkKeys,
+  EntryCopies,
 } from "../client/client-input.ts";
 import type { TlsOptions } from "../client/client-options.ts";
 import { contextFor } from "../client/tls-options.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
+import { checkedFrom, checkedTxid } from "./stream-input.ts";
 
 export interface StreamClientOptions {
   /** `distributedlog://HOST:PORT/PATH`. */
@@ -55,6 +58,7 @@ export class StreamClient {
   private readonly cluster: StreamCluster;
   private readonly proxies: ProxyClient;
   private readonly readers = new Set<StreamReader>();
+  private readonly copies = new EntryCopies();
   private members: ProxyMembers | undefined;
   private ports: Promise<StreamPorts> | undefined;
   private isClosed = false;
@@ -68,10 +72,20 @@ export class StreamClient {
     this.proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(checkedTls(options.tls))));
   }
 
-  /** Makes a stream. @returns false when there was one. */
+  /**
+   * Makes a stream.
+   * @returns false when there was one.
+   * @throws LogError bad-configuration for an invalid name; StreamFault, with `outcome-unknown` if the stream may exist now.
+   */
   async create(stream: string): Promise<boolean> {
+    checkNewName(stream);
     const { store } = await this.opened();
-    return await this.run(stream, store.create(stream));
+    return await this.run(stream, store.create(stream)).catch((fault: Error) => {
+      const lost = ["connection-lost", "session-expired", "closed"] as const;
+      if (!lost.some((code) => isMetadataFault(fault.cause, code))) throw fault;
+      const text = `${fault.message}; the stream may or may not have been created, and calling create again is safe`;
+      throw new StreamFault("outcome-unknown", text, fault);
+    });
   }
 
   /** Names of the streams. */
@@ -81,29 +95,40 @@ export class StreamClient {
   }
 
   /**
-   * Adds a record. Records of one stream land in the order of the calls, without waiting for each other.
+   * Adds a record. Records of one stream land in the order of the calls, without waiting for each other. The data is
+   * copied before the call returns.
    * @returns its place, once it is safe. @throws StreamFault: where its `retry` is "unknown", the record may be there.
    */
-  append(stream: string, data: Uint8Array | string, { txid }: AppendRecordOptions = {}): Promise<Dlsn> {
-    const payload = typeof data === "string" ? new TextEncoder().encode(data) : data;
-    if (!(payload instanceof Uint8Array))
-      return Promise.reject(new StreamFault("bad-arguments", "data is neither text nor a Uint8Array"));
-    if (!this.isClosed)
-      this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
-        this.proxies.know(all),
-      );
-    this.cluster.turns.enter();
-    return promised((done) => this.proxies.write(stream, payload, txid, done));
+  append(stream: string, data: Uint8Array | string, options: AppendRecordOptions = {}): Promise<Dlsn> {
+    return promised((done) => {
+      const invalid = nameFault(stream);
+      if (invalid !== undefined) throw invalid;
+      if (typeof data !== "string" && !(data instanceof Uint8Array))
+        throw new StreamFault("bad-arguments", "data is neither text nor a Uint8Array");
+      const txid = options?.txid === undefined ? undefined : checkedTxid(options.txid);
+      const payload = typeof data === "string" ? new TextEncoder().encode(data) : this.copies.of(data);
+      if (!this.isClosed)
+        this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
+          this.proxies.know(all),
+        );
+      this.cluster.turns.enter();
+      this.proxies.write(stream, payload, txid, done);
+    });
   }
 
   /** Every record from a place on, and then each new one as soon as it is safe. */
-  async *read(
-    stream: string,
-    { from = "start", signal: given }: ReadStreamOptions = {},
-  ): AsyncGenerator<StreamRecord> {
+  read(stream: string, { from = "start", signal }: ReadStreamOptions = {}): AsyncGenerator<StreamRecord> {
+    // The generator starts later, when the caller may have changed its object.
+    return this.records(stream, deepCopy(from), signal);
+  }
+
+  private async *records(stream: string, from: unknown, given?: AbortSignal): AsyncGenerator<StreamRecord> {
+    const invalid = nameFault(stream);
+    if (invalid !== undefined) throw invalid;
+    const position = checkedFrom(from);
     const signal = checkedSignal(given === undefined ? {} : { signal: given });
     const ports = await this.opened();
-    const reader = new StreamReader(ports, stream, placeOf(from));
+    const reader = new StreamReader(ports, stream, position);
     const close = (): void => {
       this.cluster.turns.enter();
       this.readers.delete(reader);
@@ -155,12 +180,6 @@ export class StreamClient {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-function placeOf(from: NonNullable<ReadStreamOptions["from"]>): ReadFrom {
-  if (from === "start") return { dlsn: firstDlsn };
-  if (from === "last" || from === "end") return from;
-  return "txid" in from ? from : { dlsn: from };
 }
 
 function promised<T>(call: (done: Done<T>) => void): Promise<T> {

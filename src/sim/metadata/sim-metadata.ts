@@ -15,7 +15,7 @@ import type {
   ZnodeStat,
 } from "../../core/io/metadata.ts";
 import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../core/io/metadata.ts";
-import { isPath } from "../../core/metadata/path.ts";
+import { isPath } from "../../core/io/znode-path.ts";
 import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
 import { Conversation } from "./conversation.ts";

@@ -62,6 +62,30 @@ describe("write proxies", function () {
       .with.property("code", "no-such-stream");
   });
 
+  it("refuse impossible names for good, and serve every name that a stream can have", () => {
+    const rig = withStreams("a/b", "größe", "constructor");
+    const { write } = proxyOf(rig, "a:1");
+    for (const name of ["", "../x", "a//b", "a/", "/a", "a\u0000", "😀", "x".repeat(2_000_000)])
+      expect(() => write(name, "one"), name.slice(0, 9))
+        .to.throw("no name for a stream")
+        .that.includes({ code: "bad-arguments", retry: "never" });
+    for (const name of ["a/b", "größe", "constructor"]) expect(write(name, "one")).to.have.property("dlsn");
+    // Only DistributedLog's own tools create such a stream.
+    expect(() => write("a b", "one")).to.throw("there is no stream a b");
+    for (const name of ["😀", "a\u0001", "a/b/<default>/lock/0"])
+      expect(() => rig.run(rig.ports().store.create(name))).to.throw("no name for a stream");
+  });
+
+  it("refuse writes of a stream whose metadata is corrupt, and go on with the others", () => {
+    const rig = withStreams("s", "t");
+    const { write, metadata } = proxyOf(rig, "a:1");
+    rig.ask((done) => metadata.set("/ns/s/<default>/maxtxid", bytes("many"), -1, done));
+    expect(() => write("s", "one"))
+      .to.throw("corrupt")
+      .with.property("code", "damaged");
+    expect(write("t", "one")).to.have.property("dlsn");
+  });
+
   it("announce themselves below their namespace, until they go", () => {
     const rig = withStreams();
     const [a, b] = [rig.ports().metadata, rig.ports().metadata];

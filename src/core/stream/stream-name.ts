@@ -1,0 +1,40 @@
+import { LogError } from "../base/errors.ts";
+import { isPath } from "../io/znode-path.ts";
+import { StreamFault } from "./fault.ts";
+
+/** The partition of a stream that has none: the znode below the stream's that holds its metadata. */
+export const partition = "<default>";
+/** Of a stream that another tool created. It keeps every request to a metadata server far below its size limit. */
+const existingNameLengthMax = 4_096;
+
+/** Whether a new stream may have this name. */
+export function isStreamName(name: string): boolean {
+  if (!canExist(name) || name.length > 512 || /^[.<]|\s/.test(name)) return false;
+  // It would be created inside the metadata of another stream.
+  return !name.split("/").includes(partition);
+}
+
+/** Less strict than `isStreamName`, because DistributedLog's tools accept more names. */
+function canExist(name: unknown): boolean {
+  return (
+    typeof name === "string" && name !== "" && name.length <= existingNameLengthMax && isPath(`/${name}`)
+  );
+}
+
+/** @returns why no stream can have this name; undefined if one can. */
+export function nameFault(name: string): StreamFault | undefined {
+  return canExist(name) ? undefined : new StreamFault("bad-arguments", invalidName(name));
+}
+
+/** @throws LogError bad-configuration unless a new stream may have this name. */
+export function checkNewName(name: string): void {
+  if (!isStreamName(name)) throw new LogError("bad-configuration", invalidName(name));
+}
+
+function invalidName(name: unknown): string {
+  const shown =
+    typeof name === "string" ? JSON.stringify(name.slice(0, 100)) : `a value of type ${typeof name}`;
+  const rule =
+    'Use 1 to 512 characters without spaces, control characters or emoji, not starting with "." or "<"';
+  return `no name for a stream: ${shown}. ${rule}; no part between slashes may be empty, ".", ".." or "${partition}".`;
+}
