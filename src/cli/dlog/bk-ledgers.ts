@@ -99,16 +99,17 @@ async function ledgermetadata({ settings, idFormat }: BkShell, { options }: Dash
   if (source === undefined && options.has("update")) throw new UsageError("-update needs -restorefromfile");
   const restored = source === undefined ? undefined : metadataIn(source);
   return await LedgerTools.use(settings, async (tools) => {
-    const known = await tools.run(tools.metadataOf(id));
     const ledgerId = ledgerIdText(id, idFormat);
     if (restored !== undefined) {
-      if (known !== undefined && !options.has("update")) {
+      const version = await tools.run(tools.versionOf(id));
+      if (version !== undefined && !options.has("update")) {
         complain(`ledger ${ledgerId} exists; -update replaces its metadata`);
         return false;
       }
-      await tools.run(tools.restore(id, restored));
+      await tools.run(tools.restore(id, restored, version));
       return true;
     }
+    const known = await tools.run(tools.metadataOf(id));
     if (known === undefined) {
       complain(`there is no ledger ${ledgerId}`);
       return false;

@@ -98,9 +98,21 @@ export function statusTable({ group, leader, nodes }: StatusReport): string {
   return [`group ${group}, leader ${leader ?? "unknown"}`, table(statusHead, rows), ...unheard].join("\n");
 }
 
+/** Whether a member leads and a majority can vote: for scripts, which read the exit code. */
+export function isHealthy({ leader, nodes }: StatusReport): boolean {
+  const voting = nodes.filter(canVote);
+  // A leader that died or failed a moment ago is still named by the nodes that have not missed it yet.
+  const led = leader !== null && !nodes.some((node) => node.id === leader && !canVote(node));
+  return led && voting.length * 2 > nodes.length;
+}
+
+function canVote(node: StatusRow): boolean {
+  return node.role !== "unreachable" && node.standing === undefined;
+}
+
 /** What to do where too few nodes can vote for anybody to lead; "" elsewhere. */
 export function statusAdvice({ nodes }: StatusReport): string {
-  const able = nodes.filter((node) => node.role !== "unreachable" && node.standing === undefined);
+  const able = nodes.filter(canVote);
   if (able.length * 2 > nodes.length) return "";
   return `A majority cannot vote, so nobody leads: start the nodes that are unreachable. ${lostForGood}`;
 }

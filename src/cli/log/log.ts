@@ -21,6 +21,7 @@ import {
   dataFields,
   endUnread,
   entryJson,
+  isHealthy,
   statusAdvice,
   statusTable,
   unreachableRow,
@@ -257,14 +258,6 @@ function votersBy(answers: readonly Answer[]): readonly string[] | undefined {
 function newestLeader(seen: readonly NodeStatus[]): string | null {
   const led = seen.filter(({ leader }) => leader !== "").sort((a, b) => b.term - a.term);
   return led[0]?.leader ?? null;
-}
-
-/** Whether somebody leads and a majority answers: for scripts, which read the exit code. */
-function isHealthy({ leader, nodes }: StatusReport): boolean {
-  const answering = nodes.filter(({ role }) => role !== "unreachable");
-  // The dead leader of a moment ago is still named by those who have not missed it yet.
-  const led = leader !== null && !nodes.some(({ id, role }) => id === leader && role === "unreachable");
-  return led && answering.length * 2 > nodes.length;
 }
 
 /** Why no status came: nobody can be reached, or time ran out before that was known. */

@@ -6,11 +6,13 @@ import type { ClientPorts } from "../client/client.ts";
 import { Client } from "../client/client.ts";
 import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
+import type { Standing } from "../io/trace.ts";
 import type { MetadataLog } from "./server.ts";
 
 /** What a server asks of the group on its own node. */
 export interface OwnGroup {
   readonly leader: NodeId | "";
+  status(): { readonly standing: Standing };
   append(batch: AppendBatch, done: Done<unknown>): void;
 }
 
@@ -51,6 +53,10 @@ export class GroupLog implements MetadataLog {
 
   get hasLeader(): boolean {
     return (this.group()?.leader ?? "") !== "";
+  }
+
+  get isMember(): boolean {
+    return this.group()?.status().standing === "member";
   }
 
   append(body: Uint8Array, failed: () => void): void {

@@ -21,6 +21,8 @@ export interface MetadataLog {
   readonly leads: boolean;
   /** Whether this node knows who leads. */
   readonly hasLeader: boolean;
+  /** False while this node has lost its disk and not caught up, is repairing corrupt records, or has failed. */
+  readonly isMember: boolean;
   /** Appends an entry once, behind those of earlier calls. @param failed told when it may never come to be. */
   append(body: Uint8Array, failed: () => void): void;
   /** Appends an entry if this node leads, and drops it if not. */
@@ -118,9 +120,9 @@ export class MetadataServer implements StateListener {
     return this.options.superDigest;
   }
 
-  /** Without a leader nothing can be written, and clients are sent away soon. */
+  /** Without a leader nothing can be written. A server that does not count towards the quorum must not appear as a follower. */
   get isServing(): boolean {
-    return this.options.log.hasLeader;
+    return this.options.log.hasLeader && this.options.log.isMember;
   }
 
   get mode(): "standalone" | "leader" | "follower" {

@@ -1,6 +1,6 @@
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
-import { isMetadataFault } from "../../core/io/metadata.ts";
+import type { ZnodeStat } from "../../core/io/metadata.ts";
 import type { LedgerPorts } from "../../core/ledger/client/bookies.ts";
 import { Bookies } from "../../core/ledger/client/bookies.ts";
 import { EntryStream } from "../../core/ledger/client/entry-stream.ts";
@@ -14,6 +14,7 @@ import { digestOf } from "../../core/ledger/protocol/digest.ts";
 import type { Entry } from "../../core/ledger/protocol/entry.ts";
 import { decodeEntry } from "../../core/ledger/protocol/entry.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
+import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { Turns } from "../base/turn.ts";
 import { whenAnswered } from "../metadata/when-answered.ts";
 import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
@@ -81,25 +82,21 @@ export class LedgerTools {
     return settled(task);
   }
 
-  /** @returns undefined when there is no such ledger. */
+  /** @returns undefined when there is no such ledger. @throws LedgerFault bad-metadata, which names the ledger. */
   *metadataOf(id: bigint): Task<LedgerMetadata | undefined> {
-    try {
-      return (yield* this.store.read(id)).metadata;
-    } catch (fault) {
-      if (isMetadataFault(fault, "no-node")) return undefined;
-      throw fault;
-    }
+    return (yield* findForRepair(this.store, id))?.metadata;
   }
 
-  /** Makes a ledger's metadata anew, or replaces it. */
-  *restore(id: bigint, metadata: LedgerMetadata): Task<void> {
-    try {
-      yield* this.store.create(id, metadata);
-    } catch (fault) {
-      if (!isMetadataFault(fault, "node-exists")) throw fault;
-      const { version } = yield* this.store.read(id);
-      yield* this.store.write(id, metadata, version);
-    }
+  /** The version of the ledger's znode, readable or not; undefined when there is none. */
+  *versionOf(id: bigint): Task<number | undefined> {
+    const { store } = this;
+    return (yield* wait<ZnodeStat | undefined>((done) => store.port.exists(store.pathOf(id), done)))?.version;
+  }
+
+  /** Creates a ledger's metadata, or replaces the given version of it. */
+  *restore(id: bigint, metadata: LedgerMetadata, version: number | undefined): Task<void> {
+    if (version === undefined) yield* this.store.create(id, metadata);
+    else yield* this.store.write(id, metadata, version);
   }
 
   /** Entries in order. An open ledger ends at the last one that is known to be acknowledged. */

@@ -1,5 +1,6 @@
 import { Server } from "@grpc/grpc-js";
 import type { Logger } from "pino";
+import { assert } from "../../core/base/assert.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { runTask } from "../../core/base/task.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
@@ -19,6 +20,7 @@ import type { ProxySettings } from "./proxy-config.ts";
 import { streamsService } from "./proxy-messages.ts";
 import { ProxyMetrics } from "./proxy-metrics.ts";
 import { ProxyPort } from "./proxy-port.ts";
+import { ProxyReadiness } from "./proxy-readiness.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 
 export interface ProxyPlace {
@@ -47,6 +49,7 @@ export class ProxyServer {
   private readonly grpc = new Server(serverOptions);
   private readonly port: ProxyPort;
   private proxy: WriteProxy | undefined;
+  private readiness: ProxyReadiness | undefined;
   private member: string | undefined;
   private readonly silence = new Silence();
   private isStopping = false;
@@ -64,7 +67,7 @@ export class ProxyServer {
     };
     this.metrics = new ProxyMetrics(() => this.proxy?.streams ?? 0);
     const pages = {
-      notReady: () => (this.member === undefined ? ["the proxy has not announced itself"] : []),
+      notReady: () => this.notReady(),
       metrics: () => this.metrics.text(),
     };
     const { host, tls } = settings;
@@ -72,6 +75,25 @@ export class ProxyServer {
     this.port = new ProxyPort(this.grpc, tls, (why, from) =>
       logger.debug({ from }, `a TLS handshake failed: ${why}`),
     );
+  }
+
+  private notReady(): readonly string[] {
+    if (this.isStopping) return ["the proxy is stopping"];
+    if (this.member === undefined || this.readiness === undefined)
+      return ["the proxy has not announced itself"];
+    return this.readiness.notReady;
+  }
+
+  private watchDependencies(): Promise<void> {
+    const { clock, metadata, bookies, turns } = this.cluster;
+    assert(bookies !== undefined, "the cluster is open");
+    const readiness = new ProxyReadiness(
+      { clock, metadata, ...bookies },
+      this.settings.streams.ackQuorumSize,
+    );
+    this.readiness = readiness;
+    turns.enter();
+    return new Promise((resolve) => readiness.start(resolve));
   }
 
   /** @throws LogError */
@@ -95,6 +117,7 @@ export class ProxyServer {
         },
       });
       await this.port.listen({ host, port: place.port });
+      await this.watchDependencies();
       await this.announce();
       this.unwatch = logSilence(metadata, cluster.servers, this.logger);
       metadata.onSession((state) => {
@@ -148,6 +171,7 @@ export class ProxyServer {
   async stop(): Promise<void> {
     this.isStopping = true;
     this.unwatch();
+    this.readiness?.stop();
     const { metadata, turns } = this.cluster;
     const { member, proxy } = this;
     turns.enter();

@@ -25,6 +25,8 @@ export class StreamCluster {
   readonly servers: string;
   /** Told each time that a bookie fails. */
   suspected: (bookie: string) => void = () => undefined;
+  /** The session and the znode of the bookies, once the cluster is open. */
+  bookies: { readonly ledgerMetadata: ZookeeperMetadata; readonly root: string } | undefined;
   private readonly uri: string;
   private readonly zkTimeoutMs: number;
   private ledgerMetadata: ZookeeperMetadata | undefined;
@@ -63,6 +65,7 @@ export class StreamCluster {
     }
     const { clock, turns } = this;
     const metadata = this.ledgerMetadata ?? this.metadata;
+    this.bookies = { ledgerMetadata: metadata, root };
     const network = new WireTcp({ turns });
     const suspected = (bookie: string): void => this.suspected(bookie);
     this.ledgers = new Ledgers({ clock, random: new HostRandom(), network, metadata, suspected }, { root });

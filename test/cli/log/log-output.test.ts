@@ -4,6 +4,7 @@ import {
   dataFields,
   entryJson,
   entryLine,
+  isHealthy,
   statusAdvice,
   statusTable,
   table,
@@ -74,6 +75,19 @@ describe("what `quorumlog log` prints", () => {
     const away = unreachableRow("n2", "refused");
     expect(adviceFor(votes("n0"), votes("n1"), away)).to.equal("");
     expect(adviceFor(votes("n0"), wiped, away)).to.contain("`quorumlog recover --help`");
+  });
+
+  it("is healthy only with a leader and a majority that can vote", () => {
+    const node = (id: string, standing?: string) => ({
+      id: nodeId(id),
+      role: "follower",
+      ...healthy,
+      standing,
+    });
+    const healthOf = (...nodes) => isHealthy({ group: "g", cluster: null, leader: "n0", nodes });
+    expect(healthOf(node("n0"), node("n1"), node("n2", "wiped"))).to.equal(true);
+    expect(healthOf(node("n0"), node("n1", "wiped"), unreachableRow("n2", "refused"))).to.equal(false);
+    expect(healthOf(node("n0", "failed"), node("n1"), node("n2"))).to.equal(false);
   });
 
   it("has every key of a status for a node that cannot be reached, null where nothing is known", () => {

@@ -115,6 +115,8 @@ describe("e2e: the tools of streams and ledgers", function () {
     await bkshell("deleteledger", `-l ${id} -f`, 1);
     expect(await list()).to.equal("");
     await bkshell("ledgermetadata", `-l ${id} -restorefromfile saved`);
+    await bkshell("ledgermetadata", `-l ${id} -restorefromfile saved`, 1);
+    await bkshell("ledgermetadata", `-l ${id} -restorefromfile saved -update`);
     expect(await bkshell("listledgers", "-m")).to.match(
       new RegExp(
         `^ledgerID: ${id}\\nLedgerMetadata\\{.*state=CLOSED, length=1\\d+, lastEntryId=149,.*\\}\\n$`,

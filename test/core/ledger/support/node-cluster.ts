@@ -1,6 +1,7 @@
 import type { Done } from "#core/base/task";
 import { wait } from "#core/base/task";
 import { kibibyte, second } from "#core/base/units";
+import type { Clock } from "#core/io/clock";
 import type { BookieConfig } from "#core/ledger/bookie/bookie-node";
 import { BookieNode } from "#core/ledger/bookie/bookie-node";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
@@ -111,6 +112,7 @@ export class BookieHost {
 export class NodeCluster extends LedgerWorld {
   readonly ensemble = new SimEnsemble(this.world);
   readonly bookies: BookieHost[] = [];
+  readonly clock: Clock;
   readonly session: SimMetadata;
   readonly store: LedgerStore;
   readonly client: Ledgers;
@@ -121,6 +123,7 @@ export class NodeCluster extends LedgerWorld {
     const machine = this.machine("client");
     const clock = world.clock(machine);
     const metadata = new SimMetadata(this.ensemble, machine, clock);
+    this.clock = clock;
     this.session = metadata;
     this.store = new LedgerStore(metadata, root, "hierarchical");
     const ports = { clock, metadata, random: world.randomPort(machine), network: world.wirePort(machine) };

@@ -58,6 +58,7 @@ export class OwnLog {
         return leads();
       },
       hasLeader: true,
+      isMember: true,
       append: (body) => this.append(body),
       propose: (body) => {
         if (leads()) this.append(body);

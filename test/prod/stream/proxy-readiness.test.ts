@@ -1,0 +1,25 @@
+import { expect } from "chai";
+import { second } from "#core/base/units";
+import { ProxyReadiness } from "#prod/stream/proxy-readiness";
+import { NodeCluster, root } from "../../core/ledger/support/node-cluster.ts";
+
+describe("the readiness of a write proxy", () => {
+  it("ends without metadata or without an ack quorum of bookies", () => {
+    const cluster = new NodeCluster(3);
+    const { session, clock } = cluster;
+    const readiness = new ProxyReadiness({ clock, metadata: session, ledgerMetadata: session, root }, 2);
+    const later = () => {
+      cluster.pass(10 * second);
+      return readiness.notReady;
+    };
+    readiness.start();
+    cluster.bookies[0].kill();
+    expect(later()).to.deep.equal([]);
+    session.cut = true;
+    expect(later()).to.deep.equal(["no metadata server answers"]);
+    session.cut = false;
+    expect(later()).to.deep.equal([]);
+    cluster.bookies[1].kill();
+    expect(later()).to.deep.equal(["a record needs 2 bookies; writable: 1"]);
+  });
+});
