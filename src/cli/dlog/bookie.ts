@@ -1,5 +1,6 @@
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
 import { BookieServer } from "../../prod/ledger/bookie-server.ts";
+import { withOwnCluster } from "../../prod/ledger/former-metadata.ts";
 import { runService } from "../run-service.ts";
 import { showUsage } from "../show-usage.ts";
 
@@ -17,11 +18,14 @@ export async function bookieCommand(args: readonly string[]): Promise<number> {
   const readOnly = args.includes("--readonly") || args.includes("-r");
   return await runService("dlog bookie", (logger) => {
     const settings = loadBookieSettings(file, readOnly);
-    const server = new BookieServer(settings, logger);
+    let server: BookieServer | undefined;
     return {
-      start: (waits) => server.start(waits),
-      stop: () => server.stop(),
-      serves: () => `bookie ${server.id} serves${settings.readOnly ? ", read-only" : ""}`,
+      start: async (waits) => {
+        server = new BookieServer(await withOwnCluster(settings), logger);
+        await server.start(waits);
+      },
+      stop: async () => await server?.stop(),
+      serves: () => `bookie ${server?.id} serves${settings.readOnly ? ", read-only" : ""}`,
     };
   });
 }

@@ -42,7 +42,7 @@ export const namesrv: DashOption = {
   short: "n",
   long: "namesrvAddr",
   value: "host:port",
-  about: "the name service; 127.0.0.1:9876 by default",
+  about: "the name service; by default NAMESRV_ADDR, or 127.0.0.1:9876",
 };
 export const option = (short: string, long: string, value: string, about: string): DashOption => ({
   short,

@@ -32,7 +32,9 @@ export async function mqadminCommand([name = "", ...args]: readonly string[]): P
   let admin: Admin | undefined;
   try {
     const { options } = readDashOptions(command.options, args);
-    admin = new Admin(options.get("n") ?? "127.0.0.1:9876");
+    admin = new Admin(
+      options.get("n") ?? (process.env["NAMESRV_ADDR"]?.split(";")[0]?.trim() || "127.0.0.1:9876"),
+    );
     await command.run(admin, options);
     return exitCodes.ok;
   } catch (error) {

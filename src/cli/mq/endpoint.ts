@@ -1,4 +1,5 @@
 import { GrpcEndpoint } from "../../prod/broker/grpc-endpoint.ts";
+import { loadEndpointSettings } from "../../prod/broker/port-config.ts";
 import { runService } from "../run-service.ts";
 import { showUsage } from "../show-usage.ts";
 import { optionsOf, placeOf } from "./service-options.ts";
@@ -9,8 +10,9 @@ export async function endpointCommand(args: readonly string[]): Promise<number> 
   if (options === undefined)
     return showUsage("Usage: mqproxy [-c <configuration file>] [-n HOST:PORT;HOST:PORT] [-p PORT]\n", args);
   return await runService("mqproxy", (logger) => {
-    const { host, port, tls } = placeOf(options, 8_081, logger);
-    const endpoint = new GrpcEndpoint((options.get("n") ?? "127.0.0.1:9876").split(";"), tls);
+    const settings = loadEndpointSettings(options.get("c"));
+    const { host, port, tls, nameServers } = placeOf(options, settings, logger);
+    const endpoint = new GrpcEndpoint(options.get("n")?.split(";") ?? nameServers, tls);
     return {
       start: () => endpoint.start(host, port),
       stop: () => endpoint.stop(),

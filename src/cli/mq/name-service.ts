@@ -2,6 +2,7 @@ import { NameService } from "../../core/broker/name-service.ts";
 import { remotingProtocol } from "../../core/broker/remoting.ts";
 import { joinAddress } from "../../prod/base/address.ts";
 import { Turns } from "../../prod/base/turn.ts";
+import { loadNameServerSettings } from "../../prod/broker/port-config.ts";
 import { logContained } from "../../prod/wire/contained-log.ts";
 import { WireTcp } from "../../prod/wire/wire-tcp.ts";
 import { runService } from "../run-service.ts";
@@ -16,7 +17,7 @@ export async function nameServiceCommand(args: readonly string[]): Promise<numbe
   if (options === undefined) return showUsage("Usage: mqnamesrv [-c <configuration file>] [-p PORT]\n", args);
   const service = new NameService();
   return await runService("mqnamesrv", (logger) => {
-    const { host, port, tls } = placeOf(options, 9_876, logger);
+    const { host, port, tls } = placeOf(options, loadNameServerSettings(options.get("c")), logger);
     let close = (): void => undefined;
     return {
       start: () =>

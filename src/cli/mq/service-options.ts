@@ -1,6 +1,5 @@
 import type { Logger } from "pino";
 import type { PortSettings } from "../../prod/broker/port-config.ts";
-import { loadPortSettings } from "../../prod/broker/port-config.ts";
 
 type Options = ReadonlyMap<string, string>;
 
@@ -19,17 +18,12 @@ export function optionsOf(
   return options;
 }
 
-/** What a configuration file says, if there is one; the command line counts more. @throws LogError bad-configuration. */
-export function placeOf(
+/** Logs the warnings of a configuration; the command line's port counts more than its own. */
+export function placeOf<Settings extends PortSettings>(
   options: Options,
-  usualPort: number,
+  settings: Settings,
   logger: Logger,
-): PortSettings & { readonly port: number } {
-  const file = options.get("c");
-  const settings =
-    file === undefined
-      ? { host: "127.0.0.1", port: undefined, tls: undefined, warnings: [] }
-      : loadPortSettings(file);
+): Settings {
   for (const warning of settings.warnings) logger.warn(warning);
-  return { ...settings, port: Number(options.get("p") ?? settings.port ?? usualPort) };
+  return { ...settings, port: Number(options.get("p") ?? settings.port) };
 }

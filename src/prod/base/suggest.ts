@@ -1,5 +1,5 @@
 /** Changes of one letter (insert, remove, replace, swap neighbours) that make `b` of `a`. */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   // Three rows that take turns: a file may hold many words that nobody knows.
   const newRow = (): number[] => Array.from({ length: b.length + 1 }, (_, j) => j);
   let [before, row, next] = [newRow(), newRow(), newRow()];

@@ -1,10 +1,15 @@
-import * as path from "node:path";
 import type { PeerAddress } from "../../core/node/config.ts";
-import { isHost, splitAddress } from "../base/address.ts";
+import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import type { ServerTls } from "../config/config.ts";
-import { OriginalConfig, trueOrFalse, wholeNumber } from "../config/original-config.ts";
+import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
+import type { Machine } from "../config/machine.ts";
+import { thisMachine } from "../config/machine.ts";
+import { OriginalConfig } from "../config/original-config.ts";
+import { anyDirectory, hostName, oneDirectory, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
 import { readServerTls, tlsRules } from "../config/original-tls.ts";
+import { nameServersOf, nameServersRule } from "./port-config.ts";
+import { storeDirectory } from "./store-directory.ts";
 
 /** What a broker's configuration file says, as far as it has a meaning here. */
 export interface BrokerSettings {
@@ -41,25 +46,23 @@ const rules = {
     fits: (value: string) => /^[\w-]{1,127}$/.test(value),
   },
   brokerName: groupName("RaftNode00"),
-  brokerIP1: { fallback: "127.0.0.1", allowed: "an address", fits: isHost },
+  brokerIP1: hostName("127.0.0.1"),
+  bindAddress: hostName("0.0.0.0"),
   listenPort: wholeNumber(1, 65_535, 10_911),
-  namesrvAddr: {
-    fallback: "127.0.0.1:9876",
-    allowed: "host:port, with ; between several",
-    fits: (value: string) => value.split(";").every((one) => /^[^\s:;]+:\d{1,5}$/.test(one.trim())),
+  namesrvAddr: nameServersRule,
+  storePathRootDir: { ...anyDirectory, fits: (value: string) => !/\t/.test(value) },
+  storePathCommitLog: oneDirectory,
+  storePathDLedgerCommitLog: oneDirectory,
+  brokerId: wholeNumber(-1, 1_000_000, 0),
+  brokerRole: {
+    fallback: "ASYNC_MASTER",
+    allowed: "ASYNC_MASTER, SYNC_MASTER or SLAVE",
+    normalise: (value: string) => value.toUpperCase(),
+    fits: (value: string) => /^(A?SYNC_MASTER|SLAVE)$/.test(value),
   },
-  storePathRootDir: {
-    fallback: "/tmp/rmqstore/node00",
-    allowed: "one directory",
-    fits: (value: string) => !/\t/.test(value),
-    isPath: true,
-  },
-  storePathCommitLog: {
-    fallback: "",
-    allowed: "one directory",
-    fits: (value: string) => !/[\t,]/.test(value),
-    isPath: true,
-  },
+  totalReplicas: wholeNumber(1, 255, 1),
+  inSyncReplicas: wholeNumber(1, 255, 1),
+  minInSyncReplicas: wholeNumber(1, 255, 1),
   dLegerSelfId: {
     fallback: "n0",
     allowed: "n and a number",
@@ -77,18 +80,25 @@ const rules = {
   ...tlsRules,
 };
 
+type Config = OriginalConfig<keyof typeof rules>;
+
+/** The keys that a broker honours. */
+export const brokerSettingKeys: readonly string[] = Object.keys(rules);
+
 /** @throws LogError bad-configuration, one line for each thing that is wrong. */
-export function loadBrokerSettings(file: string): BrokerSettings {
-  const config = new OriginalConfig(file, rules);
+export function loadBrokerSettings(file: string, machine: Machine = thisMachine()): BrokerSettings {
+  const config: Config = new OriginalConfig(file, rules, rocketmqBrokerKeys, machine.environment);
   const peers = parsePeers(config.value("dLegerPeers")) ?? [];
   const self = config.value("dLegerSelfId");
+  const name = config.value("brokerName");
   const host = config.value("brokerIP1");
   const own = peers.filter(({ node }) => node === self);
   if (own.length === 0) config.problems.push(`dLegerSelfId is ${self}; allowed: one of dLegerPeers`);
-  if (config.value("enableDLegerCommitLog") === "false")
-    config.warnings.push("enableDLegerCommitLog is false: this broker keeps a replicated log all the same");
+  if (![host, "0.0.0.0"].includes(config.value("bindAddress")))
+    config.refuse("bindAddress", `A broker listens on brokerIP1, here ${host}. Set that key instead.`);
+  checkReplication(config, peers.length);
   const group = config.value("dLegerGroup");
-  if (group !== "" && group !== config.value("brokerName"))
+  if (group !== "" && group !== name)
     config.warnings.push(
       `dLegerGroup is ${group}: the group has the name of the broker here, as RocketMQ advises`,
     );
@@ -99,15 +109,11 @@ export function loadBrokerSettings(file: string): BrokerSettings {
   const tls = readServerTls(config, { file, node: self, dials: true, places });
   const settings = {
     cluster: config.value("brokerClusterName"),
-    name: config.value("brokerName"),
+    name,
     port: Number(config.value("listenPort")),
     host,
-    nameServices: config
-      .value("namesrvAddr")
-      .split(";")
-      .map((one) => one.trim()),
-    directory: config.value("storePathRootDir"),
-    commitLog: config.value("storePathCommitLog") || path.join(config.value("storePathRootDir"), "commitlog"),
+    nameServices: nameServersOf(config, machine.environment),
+    ...storeDirectory(config, { name, self }, machine),
     self,
     peers,
     tls,
@@ -116,4 +122,25 @@ export function loadBrokerSettings(file: string): BrokerSettings {
   };
   config.check();
   return settings;
+}
+
+/** Keys of master/slave replication are accepted where the Raft group gives at least what they ask for. */
+function checkReplication(config: Config, members: number): void {
+  const isEnabled = config.flag("enableDLegerCommitLog");
+  if (!isEnabled && members > 1)
+    config.refuse("enableDLegerCommitLog", "The members of dLegerPeers always replicate. Set it to true.");
+  else if (!isEnabled)
+    config.warnings.push("enableDLegerCommitLog is false: this broker keeps a replicated log all the same");
+  // In a group of several the election assigns role and id, as in RocketMQ.
+  const alone = `This broker would run as the only member of its group. ${raftOnly}`;
+  if (config.value("brokerRole") !== "ASYNC_MASTER" && members === 1) config.refuse("brokerRole", alone);
+  if (config.number("brokerId") > 0 && members === 1) config.refuse("brokerId", alone);
+  const majority = Math.floor(members / 2) + 1;
+  const given = { totalReplicas: members, inSyncReplicas: majority, minInSyncReplicas: majority };
+  for (const key of ["totalReplicas", "inSyncReplicas", "minInSyncReplicas"] as const)
+    if (config.number(key) > given[key])
+      config.refuse(
+        key,
+        `A message is acknowledged once ${majority} of ${members} members have it. ${raftOnly}`,
+      );
 }

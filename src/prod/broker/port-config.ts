@@ -1,29 +1,79 @@
-import { isHost } from "../base/address.ts";
 import type { ServerTls } from "../config/config.ts";
-import { OriginalConfig, wholeNumber } from "../config/original-config.ts";
+import type { Environment } from "../config/environment.ts";
+import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
+import { OriginalConfig } from "../config/original-config.ts";
+import type { Rule } from "../config/original-rules.ts";
+import { hostName, serverList, wholeNumber } from "../config/original-rules.ts";
 import { readServerTls, tlsRules } from "../config/original-tls.ts";
 
 /** Where a name service or an endpoint listens. */
 export interface PortSettings {
   readonly host: string;
-  /** Undefined when the file says nothing of it. */
-  readonly port: number | undefined;
+  readonly port: number;
   readonly tls: ServerTls | undefined;
   readonly warnings: readonly string[];
 }
 
-const rules = {
-  listenPort: wholeNumber(1, 65_535, 1),
-  bindAddress: { fallback: "127.0.0.1", allowed: "a host name or an address", fits: isHost },
-  ...tlsRules,
+export interface EndpointSettings extends PortSettings {
+  readonly nameServers: readonly string[];
+}
+
+export const nameServersRule: Rule = serverList("127.0.0.1:9876", 9_876, ";");
+
+const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules };
+const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
+const endpointRules = {
+  grpcServerPort: wholeNumber(1, 65_535, 8_081),
+  listenPort: wholeNumber(1, 65_535, 8_081),
+  namesrvAddr: nameServersRule,
+  ...portRules,
 };
 
-/** @throws LogError bad-configuration, one line for each thing that is wrong. */
-export function loadPortSettings(file: string): PortSettings {
-  const config = new OriginalConfig(file, rules);
+/** The keys that a name server honours, and those of the gRPC proxy. */
+export const nameServerKeys: readonly string[] = Object.keys(nameServerRules);
+export const endpointKeys: readonly string[] = Object.keys(endpointRules);
+
+type Reader<Key extends string> = Pick<
+  OriginalConfig<Key>,
+  "file" | "has" | "value" | "problems" | "warnings"
+>;
+
+/** As in RocketMQ, the variable `NAMESRV_ADDR` counts when the file has no `namesrvAddr`. */
+export function nameServersOf(config: Reader<"namesrvAddr">, environment: Environment): readonly string[] {
+  const variable = environment["NAMESRV_ADDR"]?.trim() ?? "";
+  if (config.has("namesrvAddr") || variable === "") return config.value("namesrvAddr").split(";");
+  const list = nameServersRule.normalise?.(variable) ?? variable;
+  if (!nameServersRule.fits(list))
+    config.problems.push(`NAMESRV_ADDR is ${JSON.stringify(variable)}; allowed: ${nameServersRule.allowed}`);
+  return list.split(";");
+}
+
+function listening(config: Reader<keyof typeof portRules>): Omit<PortSettings, "port"> {
   const host = config.value("bindAddress");
-  const tls = readServerTls(config, { file, dials: true, places: [{ key: "bindAddress", host }] });
-  const port = config.has("listenPort") ? Number(config.value("listenPort")) : undefined;
+  const places = [{ key: "bindAddress", host }];
+  const tls = readServerTls(config, { file: config.file, dials: true, places });
+  return { host, tls, warnings: config.warnings };
+}
+
+/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+export function loadNameServerSettings(
+  file: string | undefined,
+  environment: Environment = process.env,
+): PortSettings {
+  const config = new OriginalConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
+  const settings = { ...listening(config), port: config.number("listenPort") };
   config.check();
-  return { host, port, tls, warnings: config.warnings };
+  return settings;
+}
+
+/** @param file properties, or RocketMQ's `rmq-proxy.json`. @throws LogError bad-configuration. */
+export function loadEndpointSettings(
+  file: string | undefined,
+  environment: Environment = process.env,
+): EndpointSettings {
+  const config = new OriginalConfig(file, endpointRules, rocketmqProxyKeys, environment);
+  const port = config.number(config.either("listenPort", "grpcServerPort"));
+  const settings = { ...listening(config), port, nameServers: nameServersOf(config, environment) };
+  config.check();
+  return settings;
 }

@@ -17,7 +17,7 @@ export interface ConfigFile {
   readonly stray: readonly { readonly line: number; readonly text: string }[];
 }
 
-const fileBytesMax = 64 * 1_024;
+export const fileBytesMax: number = 64 * 1_024;
 
 /**
  * Reads a file of properties (`key=value`, as Java's). A line without `=` or `:` after an unknown word, and a line
@@ -25,12 +25,16 @@ const fileBytesMax = 64 * 1_024;
  * @throws Error of the file system, or when it is no regular file, no text, or larger than a configuration is.
  */
 export function readConfigFile(file: string, isKnown: (key: string) => boolean): ConfigFile {
+  return parseConfig(textOf(readSmallFile(file, fileBytesMax)), isKnown);
+}
+
+export function parseConfig(text: string, isKnown: (key: string) => boolean): ConfigFile {
   const settings: FileSetting[] = [];
   const stray: { line: number; text: string }[] = [];
-  for (const node of new Properties(textOf(readSmallFile(file, fileBytesMax))).nodes) {
+  for (const node of new Properties(text).nodes) {
     if (node.type !== "property") continue;
     const { key, startingLineNumber: line } = node;
-    const sets = isKnown(key) || (node.separatorChar !== undefined && !/^\d+$/.test(key));
+    const sets = (node.separatorChar !== undefined && !/^\d+$/.test(key)) || isKnown(key);
     if (sets) settings.push({ key, value: node.value.trim(), written: node.escapedValue.trim(), line });
     else stray.push({ line, text: node.rawLines.join(" ").trim().slice(0, 120) });
   }

@@ -1,94 +1,192 @@
+import * as fs from "node:fs";
 import { LogError } from "../../core/base/errors.ts";
 import { whyUnreadable } from "../base/read-file.ts";
 import { visible } from "../base/visible.ts";
-import type { FileSetting } from "./config-file.ts";
-import { readConfigFile, whyMisread } from "./config-file.ts";
+import type { ConfigFile, FileSetting } from "./config-file.ts";
+import { whyMisread } from "./config-file.ts";
+import type { Environment } from "./environment.ts";
+import type { KeyTable, Restriction } from "./key-table.ts";
+import { accepts, familyOf, KeySorter, words } from "./key-table.ts";
+import { readOriginalFile } from "./original-file.ts";
+import type { Rule } from "./original-rules.ts";
 
-/** What one key may say. */
-export interface Rule {
-  readonly fallback: string;
-  readonly allowed: string;
-  readonly fits: (value: string) => boolean;
-  /** Escapes in it are surely not meant. */
-  readonly isPath?: boolean;
-}
-
-export const wholeNumber = (low: number, high: number, fallback: number): Rule => ({
-  fallback: String(fallback),
-  allowed: `a whole number from ${low} to ${high}`,
-  fits: (value) => /^\d{1,15}$/.test(value) && Number(value) >= low && Number(value) <= high,
-});
-
-export const trueOrFalse: Rule = {
-  fallback: "false",
-  allowed: "true or false",
-  fits: (value) => /^(true|false)$/.test(value),
-};
+const strayLinesMax = 10;
+const unknownKeysMax = 50;
+const shown = (text: string): string => visible(text.slice(0, 96));
 
 /**
- * A configuration file that was written for an original (BookKeeper, DistributedLog). Keys of theirs without a meaning here are
- * named in one warning.
+ * A configuration file that was written for an Apache server. Each key is honoured (it has a rule), harmless (named in
+ * one warning) or refused. A near miss of an honoured or refused key is refused too; other unknown keys get a warning.
  */
 export class OriginalConfig<Key extends string> {
   readonly warnings: string[] = [];
   readonly problems: string[] = [];
-  private readonly file: string;
+  readonly file: string;
+  /** The file sets no key at all. */
+  readonly isEmpty: boolean;
   private readonly rules: { readonly [key in Key]: Rule };
-  private readonly given = new Map<Key, FileSetting>();
+  private readonly sorter: KeySorter;
+  private readonly locations: string[] = [];
+  private readonly given = new Map<string, FileSetting>();
 
-  /** @throws LogError bad-configuration when there is no such file: its values are not judged then. */
-  constructor(file: string, rules: { readonly [key in Key]: Rule }) {
-    this.file = file;
+  /**
+   * @param file undefined for a server that was given none: the environment is still checked.
+   * @throws LogError bad-configuration when the file cannot be read: its values are not judged then.
+   */
+  constructor(
+    file: string | undefined,
+    rules: { readonly [key in Key]: Rule },
+    table: KeyTable,
+    environment: Environment,
+  ) {
+    this.file = file ?? "a configuration file";
     this.rules = rules;
+    this.sorter = new KeySorter(Object.keys(rules), table);
+    let contents: ConfigFile = { settings: [], stray: [] };
     try {
-      this.read();
+      const isKnown = (key: string): boolean => this.sorter.classOf(key).kind !== "unknown";
+      if (file !== undefined) contents = readOriginalFile(file, isKnown, table.isJson === true);
     } catch (error) {
       const why = whyUnreadable(error as NodeJS.ErrnoException);
       throw new LogError("bad-configuration", `cannot read ${file}: ${why}`);
     }
+    this.isEmpty = contents.settings.length === 0;
+    for (const { line, text } of contents.stray.slice(0, strayLinesMax))
+      this.warnings.push(`${file}:${line} sets nothing and is left out: ${visible(text)}`);
+    this.sort(contents.settings, table.product);
+    for (const variable of table.javaVariables ?? []) this.checkJava(variable, environment[variable] ?? "");
   }
 
-  private isKey(key: string): key is Key {
-    return Object.hasOwn(this.rules, key);
-  }
-
-  private read(): void {
-    const { file, given, warnings } = this;
-    const unused: string[] = [];
-    const { settings, stray } = readConfigFile(file, (key) => this.isKey(key));
-    for (const setting of settings) {
-      if (this.isKey(setting.key)) given.set(setting.key, setting);
-      else unused.push(visible(setting.key.slice(0, 64)));
+  private sort(settings: readonly FileSetting[], product: string): void {
+    const harmless: string[] = [];
+    const unknown: string[] = [];
+    // As in Java, the last line for a key counts.
+    for (const setting of new Map(settings.map((one) => [one.key, one])).values()) {
+      const { key, value, line } = setting;
+      const origin = `${this.file}:${line}`;
+      const found = this.sorter.classOf(key);
+      if (found.kind === "honoured") this.given.set(key, setting);
+      else if (found.kind === "unknown") unknown.push(`${shown(key)} (line ${line})`);
+      else if (found.kind === "misspelt")
+        this.problems.push(`unknown key ${shown(key)} (${origin}); did you mean ${shown(found.meant)}?`);
+      else if (found.kind === "restricted" && !accepts(found.restriction, value))
+        this.problems.push(refusalOf(key, value, origin, found.restriction));
+      else harmless.push(shown(key));
     }
-    for (const { line, text } of stray) {
-      // A line that was copied with its number means what it says behind it.
-      const [, key = "", value = ""] = /^\d+\s+(\w+)\s*=\s*(.*)$/.exec(text) ?? [];
-      if (this.isKey(key)) given.set(key, { key, value, written: value, line });
-      else if (warnings.length < 10)
-        warnings.push(`${file}:${line} sets nothing and is left out: ${visible(text)}`);
-    }
-    const shown = unused.slice(0, 50).join(", ");
-    if (unused.length > 0) warnings.push(`these keys have no meaning here and are left out: ${shown}`);
+    if (harmless.length > 0) this.warnings.push(`these keys have no effect here: ${harmless.join(", ")}`);
+    if (unknown.length > 0)
+      this.warnings.push(
+        `ignoring unknown keys in ${this.file}, which are not settings of this server or of ${product}: ` +
+          unknown.slice(0, unknownKeysMax).join(", "),
+      );
   }
 
+  /** This server is not a JVM, so a safety key among the JVM's options would be ignored. */
+  private checkJava(variable: string, options: string): void {
+    for (const option of words(options)) {
+      const [, name, value = ""] = /^-D([^=]+)=(.*)$/.exec(option) ?? [];
+      if (name === undefined) continue;
+      const key = this.sorter.bare(name);
+      const found = this.sorter.classOf(key);
+      const origin = `variable ${variable}`;
+      if (found.kind === "restricted" && !accepts(found.restriction, value))
+        this.problems.push(refusalOf(name, value, origin, found.restriction));
+      else if (found.kind === "honoured" && !this.given.has(key))
+        this.problems.push(`${shown(name)} (${origin}) is not read from there. Set ${key} in ${this.file}.`);
+    }
+  }
+
+  /** A key with an empty value is not set. */
   has(key: Key): boolean {
-    return this.given.has(key);
+    return (this.given.get(key)?.value ?? "") !== "";
   }
 
-  /** The key's value, or what holds without one. A wrong one becomes a problem. */
+  /** The first of several names for one setting that the file uses. */
+  either(key: Key, older: Key): Key {
+    if (this.has(key) && this.has(older) && this.value(key) !== this.value(older))
+      this.warnings.push(`${this.named(older)} is overridden by ${this.named(key)}`);
+    return this.has(key) || !this.has(older) ? key : older;
+  }
+
+  /** The keys of a numbered family such as `server.N`. */
+  numbered(family: Key): readonly FileSetting[] {
+    return [...this.given.values()].filter(({ key }) => familyOf(key) === family);
+  }
+
+  /** The key's value, or its default. A wrong value becomes a problem. */
   value(key: Key): string {
     const rule: Rule = this.rules[key];
     const set = this.given.get(key);
     if (set === undefined || set.value === "") return rule.fallback;
-    const misread = rule.isPath === true ? whyMisread(set.written) : undefined;
-    if (rule.fits(set.value) && misread === undefined) return set.value;
-    const allowed = misread ?? `allowed: ${rule.allowed}`;
-    this.problems.push(`${key} is ${JSON.stringify(set.value)} (${this.file}:${set.line}); ${allowed}`);
+    const value = rule.normalise?.(set.value) ?? set.value;
+    const misread = rule.isPath === true ? whyPathMisread(set.written) : undefined;
+    // Earlier releases took such a path as it is written, and may have stored data there.
+    const isInUse = misread !== undefined && fs.existsSync(value);
+    if (isInUse) once(this.warnings, `${this.named(key)}: ${misread}; using it because it exists`);
+    else if (misread !== undefined) once(this.problems, `${this.named(key)}; ${misread}`);
+    if (misread !== undefined && !isInUse) return rule.fallback;
+    if (rule.fits(value)) return value;
+    this.wrong(key, rule.allowed);
     return rule.fallback;
+  }
+
+  number(key: Key): number {
+    return Number(this.value(key));
+  }
+
+  flag(key: Key): boolean {
+    return this.value(key) === "true";
+  }
+
+  /** `key is "value" (file:line)`, or that it is not set. */
+  named(key: string): string {
+    const set = this.given.get(key);
+    if (set === undefined) return `${key} is not set`;
+    return `${key} is ${visible(JSON.stringify(set.value))} (${this.origin(key)})`;
+  }
+
+  /** `file:line` of a key that is set. */
+  origin(key: string): string {
+    return `${this.file}:${this.given.get(key)?.line ?? 0}`;
+  }
+
+  wrong(key: string, allowed: string): void {
+    once(this.problems, `${this.named(key)}; allowed: ${allowed}`);
+  }
+
+  /** Refuses a value that does not go with other keys, or with what is on disk. @param advice why, and what to do. */
+  refuse(key: Key, advice: string): void {
+    once(this.problems, `${this.named(key)}. ${advice}`);
+  }
+
+  /**
+   * Warns that data is in a place that the file does not name. A refusal repeats it: somebody who corrects a misspelt
+   * directory key has to move the data too.
+   */
+  foundData(warning: string): void {
+    this.warnings.push(warning);
+    this.locations.push(warning);
   }
 
   /** @throws LogError bad-configuration, one line for each thing that is wrong. */
   check(): void {
-    if (this.problems.length > 0) throw new LogError("bad-configuration", this.problems.join("\n"));
+    if (this.problems.length === 0) return;
+    throw new LogError("bad-configuration", [...this.problems, ...this.locations].join("\n"));
   }
+}
+
+function once(lines: string[], line: string): void {
+  if (!lines.includes(line)) lines.push(line);
+}
+
+function refusalOf(key: string, value: string, origin: string, { accepted, advice }: Restriction): string {
+  // Keys without an accepted value include passwords.
+  if (accepted.length === 0) return `${shown(key)} (${origin}) is not supported. ${advice}`;
+  return `${shown(key)}=${shown(value)} (${origin}) is not supported; allowed: ${accepted[0]}. ${advice}`;
+}
+
+function whyPathMisread(written: string): string | undefined {
+  if (/^["'“‘]|["'”’;]$/.test(written)) return "quotes and a final ; would be part of the name: remove them";
+  if (/^~|\$[{A-Z]/.test(written)) return "~ and variables are not expanded: write the full path";
+  return whyMisread(written);
 }

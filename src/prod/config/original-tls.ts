@@ -3,8 +3,8 @@ import type { TlsSetting } from "../tls/tls-files.ts";
 import { readTls } from "../tls/tls-files.ts";
 import type { ServerTls } from "./config.ts";
 import { exposureOf } from "./exposure.ts";
-import type { Rule } from "./original-config.ts";
-import { trueOrFalse } from "./original-config.ts";
+import type { Rule } from "./original-rules.ts";
+import { trueOrFalse } from "./original-rules.ts";
 
 const pemFile: Rule = { fallback: "", allowed: "a file in PEM form", fits: () => true, isPath: true };
 

@@ -1,14 +1,32 @@
 import * as os from "node:os";
-import { isHost } from "../base/address.ts";
+import { joinAddress } from "../base/address.ts";
 import { exposureOf } from "../config/exposure.ts";
-import type { Rule } from "../config/original-config.ts";
-import { OriginalConfig, trueOrFalse, wholeNumber } from "../config/original-config.ts";
+import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
+import type { Machine } from "../config/machine.ts";
+import { thisMachine } from "../config/machine.ts";
+import { OriginalConfig } from "../config/original-config.ts";
+import type { Rule } from "../config/original-rules.ts";
+import {
+  anyText,
+  hostName,
+  oneDirectory,
+  serverList,
+  trueOrFalse,
+  wholeNumber,
+} from "../config/original-rules.ts";
+import { bookieDirectories } from "./bookie-directories.ts";
+
+/** Where a cluster of bookies keeps its metadata. */
+export interface MetadataPlace {
+  readonly zkServers: string;
+  readonly ledgersRoot: string;
+}
 
 /** What a configuration file of a bookie says, as far as it has a meaning here. */
-export interface BookieSettings {
-  readonly zkServers: string;
+export interface BookieSettings extends MetadataPlace {
   readonly zkTimeoutMs: number;
-  readonly ledgersRoot: string;
+  /** Where a release that ignored `metadataServiceUri` may have registered this bookie, and the cluster id in its cookie. */
+  readonly formerMetadata?: (MetadataPlace & { readonly instanceId: string }) | undefined;
   readonly host: string;
   readonly port: number;
   readonly advertised: string;
@@ -26,41 +44,34 @@ export interface BookieSettings {
   readonly warnings: readonly string[];
 }
 
-const directory = (fallback: string): Rule => ({
-  isPath: true,
-  fallback,
-  allowed: "one directory",
-  fits: (value) => !/[,\t]/.test(value),
-});
-const host = /^(\[[^\]]+\]|[^:,\s]+):\d{1,5}(\/[^,]*)?$/;
+const zkServers = serverList("localhost:2181", 2_181, ",");
+const isZnode = (value: string): boolean => /^(\/[^/\s]+)+$/.test(value);
 
-/** The keys of Apache's `bookie.conf` that mean something here. */
+/** The layout in the scheme is not needed: the cluster's znode `LAYOUT` has it. */
+function placeOfUri(uri: string): MetadataPlace | undefined {
+  const form = /^zk(?:\+(?:null|flat|hierarchical|longhierarchical))?:\/\/([^/]+)(\/.*?)\/?$/i;
+  const [, hosts = "", ledgersRoot = ""] = form.exec(uri) ?? [];
+  const servers = zkServers.normalise?.(hosts) ?? "";
+  return zkServers.fits(servers) && isZnode(ledgersRoot) ? { zkServers: servers, ledgersRoot } : undefined;
+}
+
 const rules = {
-  zkServers: {
-    fallback: "localhost:2181",
-    allowed: "host:port, with commas between several",
-    fits: (value) => value.split(",").every((one) => host.test(one.trim())),
+  metadataServiceUri: {
+    fallback: "",
+    allowed: "zk+hierarchical://host:port;host:port/path",
+    fits: (value) => placeOfUri(value) !== undefined,
   },
+  zkServers,
   zkTimeout: wholeNumber(100, 600_000, 10_000),
-  zkLedgersRootPath: {
-    fallback: "/ledgers",
-    allowed: "the path of a znode",
-    fits: (value) => /^(\/[^/\s]+)+$/.test(value),
-  },
+  zkLedgersRootPath: { fallback: "/ledgers", allowed: "the path of a znode", fits: isZnode },
   bookiePort: wholeNumber(1, 65_535, 3_181),
-  advertisedAddress: {
-    fallback: "",
-    allowed: "a host name or an address",
-    fits: (value) => value === "" || isHost(value),
-  },
-  listenHost: {
-    fallback: "",
-    allowed: "a host name or an address",
-    fits: (value) => value === "" || isHost(value),
-  },
-  journalDirectory: directory("/tmp/data/bk/journal"),
-  ledgerDirectories: directory("/tmp/data/bk/ledgers"),
-  indexDirectories: directory(""),
+  bookieId: anyText(""),
+  advertisedAddress: hostName(""),
+  listenHost: hostName(""),
+  journalDirectory: oneDirectory,
+  journalDirectories: oneDirectory,
+  ledgerDirectories: oneDirectory,
+  indexDirectories: oneDirectory,
   codahaleStatsHttpPort: wholeNumber(0, 65_535, 0),
   gcWaitTime: wholeNumber(100, 2_000_000_000, 900_000),
   flushInterval: wholeNumber(10, 2_000_000_000, 10_000),
@@ -70,44 +81,66 @@ const rules = {
   allowInsecure: trueOrFalse,
 } satisfies { readonly [key: string]: Rule };
 
-/**
- * Reads a bookie's configuration. Keys of the original without a meaning here are named in one warning.
- * @throws LogError bad-configuration, one line for each thing that is wrong.
- */
-export function loadBookieSettings(file: string, readOnly = false): BookieSettings {
-  const config = new OriginalConfig(file, rules);
-  const { warnings, problems } = config;
-  const value = config.value.bind(config);
-  const advertised = value("advertisedAddress") || os.hostname();
-  const listen = value("listenHost") || advertised;
+type Config = OriginalConfig<keyof typeof rules>;
+
+/** The keys that a bookie honours. */
+export const bookieKeys: readonly string[] = Object.keys(rules);
+
+/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+export function loadBookieSettings(
+  file: string,
+  readOnly = false,
+  machine: Machine = thisMachine(),
+): BookieSettings {
+  const config: Config = new OriginalConfig(file, rules, bookkeeperKeys, machine.environment);
+  const advertised = config.value("advertisedAddress") || os.hostname();
+  const host = config.value("listenHost") || advertised;
+  const port = config.number("bookiePort");
+  const id = joinAddress(advertised, port);
+  if (![id, ""].includes(config.value("bookieId")))
+    config.refuse("bookieId", `A bookie's id is advertisedAddress:bookiePort, here ${id}. Remove this line.`);
+  const { cookie, ...directories } = bookieDirectories(config, id, machine);
   const settings: BookieSettings = {
-    zkServers: value("zkServers"),
-    zkTimeoutMs: Number(value("zkTimeout")),
-    ledgersRoot: value("zkLedgersRootPath"),
-    host: listen,
-    port: Number(value("bookiePort")),
+    ...metadataOf(config, cookie?.instanceId),
+    ...directories,
+    zkTimeoutMs: config.number("zkTimeout"),
+    host,
+    port,
     advertised,
-    journalDirectory: value("journalDirectory"),
-    ledgerDirectory: value("ledgerDirectories"),
-    httpPort: Number(value("codahaleStatsHttpPort")),
-    collectIntervalMs: Number(value("gcWaitTime")),
-    checkpointIntervalMs: Number(value("flushInterval")),
-    readOnly: readOnly || value("forceReadOnlyBookie") === "true",
-    repairs: value("autoRecoveryDaemonEnabled") === "true",
-    lostAfterSeconds: Number(value("lostBookieRecoveryDelay")),
-    warnings,
+    httpPort: config.number("codahaleStatsHttpPort"),
+    collectIntervalMs: config.number("gcWaitTime"),
+    checkpointIntervalMs: config.number("flushInterval"),
+    readOnly: config.flag("forceReadOnlyBookie") || readOnly,
+    repairs: config.flag("autoRecoveryDaemonEnabled"),
+    lostAfterSeconds: config.number("lostBookieRecoveryDelay"),
+    warnings: config.warnings,
   };
-  if (![settings.ledgerDirectory, ""].includes(value("indexDirectories")))
-    warnings.push("indexDirectories is left out: the index is in ledgerDirectories");
-  const allowInsecure = value("allowInsecure") === "true";
-  const key = config.has("listenHost") ? "listenHost" : "advertisedAddress";
-  const exposure = exposureOf({ key, host: listen, hasTls: false, allowInsecure });
-  if (exposure?.allowed !== undefined)
-    problems.push(
-      `others than this machine would reach this bookie without encryption or authentication, at ${listen} (${key}); ` +
-        "allowed: 127.0.0.1, or allowInsecure=true",
-    );
-  else if (exposure !== undefined) warnings.push(exposure.warning);
+  checkExposure(config, host);
   config.check();
   return settings;
+}
+
+/** As in BookKeeper, `metadataServiceUri` overrides the two older keys. */
+function metadataOf(
+  config: Config,
+  instanceId: string | undefined,
+): Pick<BookieSettings, "zkServers" | "ledgersRoot" | "formerMetadata"> {
+  const older = { zkServers: config.value("zkServers"), ledgersRoot: config.value("zkLedgersRootPath") };
+  const place = placeOfUri(config.value("metadataServiceUri")) ?? older;
+  if (place.zkServers === older.zkServers && place.ledgersRoot === older.ledgersRoot) return place;
+  for (const key of ["zkServers", "zkLedgersRootPath"] as const)
+    if (config.has(key)) config.warnings.push(`${config.named(key)}, but metadataServiceUri overrides it`);
+  return { ...place, formerMetadata: instanceId === undefined ? undefined : { ...older, instanceId } };
+}
+
+function checkExposure(config: Config, host: string): void {
+  const key = config.has("listenHost") ? "listenHost" : "advertisedAddress";
+  const exposure = exposureOf({ key, host, hasTls: false, allowInsecure: config.flag("allowInsecure") });
+  if (exposure?.allowed !== undefined)
+    config.refuse(
+      key,
+      `Refusing to listen on ${host} without encryption or authentication. ` +
+        `Set ${key}=127.0.0.1, or allowInsecure=true.`,
+    );
+  else if (exposure !== undefined) config.warnings.push(exposure.warning);
 }

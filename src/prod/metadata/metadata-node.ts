@@ -143,6 +143,7 @@ function limitsOf(config: ZookeeperConfig): MetadataLimits {
     leaderlessMax: config.tickMs * config.syncLimit * millisecond,
     firstLeaderMax: config.tickMs * config.initLimit * millisecond,
     connectionsPerAddressMax: config.connectionsPerAddressMax,
+    connectionsMax: config.connectionsMax || defaultMetadataLimits.connectionsMax,
   };
 }
 

@@ -7,10 +7,13 @@ import { fourLetterWords } from "../../core/metadata/codes.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { isHost, joinAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
-import { visible } from "../base/visible.ts";
 import type { ServerTls } from "../config/config.ts";
-import { readConfigFile } from "../config/config-file.ts";
+import type { Environment } from "../config/environment.ts";
 import { exposureOf } from "../config/exposure.ts";
+import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
+import { OriginalConfig } from "../config/original-config.ts";
+import { anyDirectory, anyText, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
+import { tlsRules } from "../config/original-tls.ts";
 import type { TlsSetting } from "../tls/tls-files.ts";
 import { readTls } from "../tls/tls-files.ts";
 
@@ -28,6 +31,8 @@ export interface ZookeeperConfig {
   readonly initLimit: number;
   readonly syncLimit: number;
   readonly connectionsPerAddressMax: number;
+  /** 0: the usual limit. */
+  readonly connectionsMax: number;
   readonly extendedTypes: boolean;
   readonly superDigest: string;
   /** Four-letter words that are answered. */
@@ -42,231 +47,223 @@ export interface ZookeeperConfig {
 export interface ZookeeperServer extends PeerAddress {
   readonly id: number;
   readonly host: string;
+  /** What follows the `;` of its line: where its clients connect. */
+  readonly client?: { readonly host: string | undefined; readonly port: number } | undefined;
 }
 
-interface NumberRule {
-  readonly fallback: number;
-  readonly low: number;
-  readonly high: number;
-}
-
-const numbers: { readonly [key: string]: NumberRule } = {
-  clientPort: { fallback: 2_181, low: 1, high: 65_535 },
-  secureClientPort: { fallback: -1, low: 1, high: 65_535 },
-  tickTime: { fallback: 2_000, low: 10, high: 600_000 },
-  initLimit: { fallback: 10, low: 1, high: 1_000_000 },
-  syncLimit: { fallback: 5, low: 1, high: 1_000_000 },
-  maxClientCnxns: { fallback: 60, low: 0, high: 1_000_000 },
-  minSessionTimeout: { fallback: -1, low: -1, high: 86_400_000 },
-  maxSessionTimeout: { fallback: -1, low: -1, high: 86_400_000 },
+const rules = {
+  dataDir: anyDirectory,
+  dataLogDir: anyDirectory,
+  clientPort: wholeNumber(1, 65_535, 2_181),
+  clientPortAddress: anyText("127.0.0.1"),
+  secureClientPort: wholeNumber(1, 65_535, -1),
+  secureClientPortAddress: anyText("0.0.0.0"),
+  tickTime: wholeNumber(10, 600_000, 2_000),
+  initLimit: wholeNumber(1, 1_000_000, 10),
+  syncLimit: wholeNumber(1, 1_000_000, 5),
+  maxClientCnxns: wholeNumber(0, 1_000_000, 60),
+  maxCnxns: wholeNumber(0, 1_000_000, 0),
+  minSessionTimeout: wholeNumber(-1, 86_400_000, -1),
+  maxSessionTimeout: wholeNumber(-1, 86_400_000, -1),
+  "server.N": anyText(""),
+  standaloneEnabled: { ...trueOrFalse, fallback: "true" },
+  "4lw.commands.whitelist": anyText("srvr"),
+  extendedTypesEnabled: trueOrFalse,
+  "DigestAuthenticationProvider.superDigest": anyText(""),
+  ...tlsRules,
 };
 
-const texts: readonly string[] = [
-  "dataDir",
-  "dataLogDir",
-  "clientPortAddress",
-  "secureClientPortAddress",
-  "tlsCert",
-  "tlsKey",
-  "tlsCa",
-  "tlsClientAuth",
-  "4lw.commands.whitelist",
-  "allowInsecure",
-  "extendedTypesEnabled",
-  "DigestAuthenticationProvider.superDigest",
-];
+type Config = OriginalConfig<keyof typeof rules>;
 
-const serverKey = /^server\.(\d+)$/;
-const serverValue = /^(\[[^\]]+\]|[^:[\]]+):(\d{1,5})(:\d{1,5})?(:participant)?(;.*)?$/;
+/** The keys that a metadata server honours. */
+export const metadataKeys: readonly string[] = Object.keys(rules);
+
+const hostPattern = String.raw`(\[[^\]]+\]|[^:;[\]]+)`;
+const serverValue = new RegExp(
+  `^${hostPattern}:(\\d{1,5})(?::\\d{1,5})?(?::participant)?(?:;\\s*(?:(?:${hostPattern}:)?(\\d{1,5}))?)?$`,
+);
 const myidBytesMax = 64;
+const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
+const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, "");
 
 /**
- * Reads a configuration file of ZooKeeper. Keys of the original that mean nothing here are named in one warning.
+ * Reads a configuration file of ZooKeeper.
  * @throws LogError bad-configuration, one line for each thing that is wrong.
  */
-export function loadZookeeperConfig(file: string): ZookeeperConfig {
-  const reader = new ConfigReader(file);
-  const config = reader.config();
-  if (reader.problems.length > 0) throw new LogError("bad-configuration", reader.problems.join("\n"));
-  return config;
+export function loadZookeeperConfig(file: string, environment: Environment = process.env): ZookeeperConfig {
+  const config: Config = new OriginalConfig(file, rules, zookeeperKeys, environment);
+  const dataDir = config.value("dataDir");
+  if (!config.has("dataDir")) config.wrong("dataDir", "a directory");
+  const servers = serversOf(config);
+  const serverId = serverIdOf(config, dataDir, servers);
+  const own = servers.find(({ id }) => id === serverId);
+  const tls = tlsOf(config, own);
+  const tickMs = config.number("tickTime");
+  const [low, high] = [config.number("minSessionTimeout"), config.number("maxSessionTimeout")];
+  const sessionTimeoutMsMin = low === -1 ? 2 * tickMs : low;
+  const sessionTimeoutMsMax = high === -1 ? 20 * tickMs : high;
+  if (sessionTimeoutMsMin > sessionTimeoutMsMax)
+    config.wrong("minSessionTimeout", "at most maxSessionTimeout");
+  const words = config
+    .value("4lw.commands.whitelist")
+    .split(",")
+    .map((word) => word.trim());
+  const loaded: ZookeeperConfig = {
+    dataDir,
+    dataLogDir: dataLogDirOf(config, dataDir),
+    doors: doorsOf(config, own, tls !== undefined),
+    tls,
+    tickMs,
+    sessionTimeoutMsMin,
+    sessionTimeoutMsMax,
+    initLimit: config.number("initLimit"),
+    syncLimit: config.number("syncLimit"),
+    connectionsPerAddressMax: config.number("maxClientCnxns"),
+    connectionsMax: config.number("maxCnxns"),
+    extendedTypes: config.flag("extendedTypesEnabled"),
+    superDigest: config.value("DigestAuthenticationProvider.superDigest"),
+    words: new Set(words.includes("*") ? fourLetterWords : words),
+    serverId,
+    servers,
+    warnings: config.warnings,
+  };
+  for (const { host } of servers) checkExposure(config, "server.N", host, tls !== undefined);
+  config.check();
+  return loaded;
 }
 
-class ConfigReader {
-  readonly problems: string[] = [];
-  private readonly warnings: string[] = [];
-  private readonly file: string;
-  private readonly given = new Map<string, { readonly value: string; readonly line: number }>();
+/** All data is in `dataLogDir`, so adding that key later would start the server with an empty tree. */
+function dataLogDirOf(config: Config, dataDir: string): string {
+  const dataLogDir = config.value("dataLogDir") || dataDir;
+  const [before, now] = [dataDir, dataLogDir].map((one) => path.join(one, "quorumlog")) as [string, string];
+  if (dataDir !== "" && fs.existsSync(path.join(before, "metadata")) && !fs.existsSync(now))
+    config.refuse(
+      "dataLogDir",
+      `This server's data is in ${before}. Move it to ${now}, or remove this line.`,
+    );
+  return dataLogDir;
+}
 
-  constructor(file: string) {
-    this.file = file;
-    const unused: string[] = [];
-    const known = (key: string): boolean => key in numbers || texts.includes(key) || serverKey.test(key);
-    try {
-      const { settings, stray } = readConfigFile(file, known);
-      for (const { key, value, line } of settings) {
-        if (known(key)) this.given.set(key, { value, line });
-        else unused.push(visible(key.slice(0, 64)));
-      }
-      for (const { line, text } of stray.slice(0, 10))
-        this.warnings.push(`${file}:${line} sets nothing and is left out: ${visible(text)}`);
-    } catch (error) {
-      this.problems.push(`cannot read ${file}: ${whyUnreadable(error as NodeJS.ErrnoException)}`);
-    }
-    const shown = unused.slice(0, 50).join(", ");
-    if (unused.length > 0) this.warnings.push(`these keys have no meaning here and are left out: ${shown}`);
-  }
-
-  private wrong(key: string, allowed: string): void {
-    const set = this.given.get(key);
-    const where =
-      set === undefined ? "is not set" : `is ${JSON.stringify(set.value)} (${this.file}:${set.line})`;
-    this.problems.push(`${key} ${where}; allowed: ${allowed}`);
-  }
-
-  private number(key: string): number {
-    const { fallback, low, high } = numbers[key] as NumberRule;
-    const text = this.given.get(key)?.value;
-    if (text === undefined) return fallback;
-    const value = /^-?\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= low && value <= high) return value;
-    this.wrong(key, `a whole number from ${low} to ${high}`);
-    return fallback;
-  }
-
-  private text(key: string): string | undefined {
-    const value = this.given.get(key)?.value;
-    return value === "" ? undefined : value;
-  }
-
-  config(): ZookeeperConfig {
-    const dataDir = this.text("dataDir");
-    if (dataDir === undefined && this.problems.length === 0) this.wrong("dataDir", "a directory");
-    const servers = this.servers();
-    const serverId = this.serverId(dataDir ?? "", servers);
-    const tls = this.tls(servers.find(({ id }) => id === serverId));
-    const tickMs = this.number("tickTime");
-    const [low, high] = [this.number("minSessionTimeout"), this.number("maxSessionTimeout")];
-    const sessionTimeoutMsMin = low === -1 ? 2 * tickMs : low;
-    const sessionTimeoutMsMax = high === -1 ? 20 * tickMs : high;
-    if (sessionTimeoutMsMin > sessionTimeoutMsMax)
-      this.wrong("minSessionTimeout", "at most maxSessionTimeout");
-    const config: ZookeeperConfig = {
-      dataDir: dataDir ?? "",
-      dataLogDir: this.text("dataLogDir") ?? dataDir ?? "",
-      doors: this.doors(tls !== undefined),
-      tls,
-      tickMs,
-      sessionTimeoutMsMin,
-      sessionTimeoutMsMax,
-      initLimit: this.number("initLimit"),
-      syncLimit: this.number("syncLimit"),
-      connectionsPerAddressMax: this.number("maxClientCnxns"),
-      extendedTypes: this.flag("extendedTypesEnabled"),
-      superDigest: this.text("DigestAuthenticationProvider.superDigest") ?? "",
-      words: this.words(),
-      serverId,
-      servers,
-      warnings: this.warnings,
-    };
-    for (const { host } of servers) this.checkExposure("server.N", host, tls !== undefined);
-    return config;
-  }
-
-  private flag(key: string, fallback = false): boolean {
-    const text = this.text(key) ?? String(fallback);
-    if (text !== "true" && text !== "false") this.wrong(key, "true or false");
-    return text === "true";
-  }
-
-  private words(): ReadonlySet<string> {
-    const text = this.text("4lw.commands.whitelist") ?? "srvr";
-    const asked = text.split(",").map((word) => word.trim());
-    return new Set(asked.includes("*") ? fourLetterWords : asked);
-  }
-
-  private servers(): readonly ZookeeperServer[] {
-    const servers: ZookeeperServer[] = [];
-    for (const key of this.given.keys()) {
-      const id = Number(serverKey.exec(key)?.[1] ?? 0);
-      if (!serverKey.test(key)) continue;
-      const [, host = "", port] = serverValue.exec(this.text(key) ?? "") ?? [];
-      const bare = host.replace(/^\[|\]$/g, "");
-      if (id < 1 || id > 255 || !isHost(bare) || !(Number(port) >= 1 && Number(port) <= 65_535)) {
-        this.wrong(key, "server.N=host:port:port, with N from 1 to 255");
-        continue;
-      }
-      servers.push({ id, host: bare, node: nodeId(`zk${id}`), address: joinAddress(bare, Number(port)) });
-    }
-    if (![0, 1, 3, 5, 7].includes(servers.length))
-      this.problems.push(`there are ${servers.length} lines server.N; allowed: none, 1, 3, 5 or 7`);
-    return servers.sort((a, b) => a.id - b.id);
-  }
-
-  /** The file `myid` names it, as for the original. */
-  private serverId(dataDir: string, servers: readonly ZookeeperServer[]): number {
-    const file = path.join(dataDir, "myid");
-    let text: string;
-    try {
-      text = readSmallFile(file, myidBytesMax).toString("latin1").trim();
-    } catch (error) {
-      if (servers.length === 0 && !fs.existsSync(file)) return 1;
-      const why = whyUnreadable(error as NodeJS.ErrnoException);
-      this.problems.push(
-        `cannot read ${file}: ${why}; it has the number of this server alone, N of its line server.N`,
+function serversOf(config: Config): readonly ZookeeperServer[] {
+  const servers: ZookeeperServer[] = [];
+  const lines = config.numbered("server.N");
+  for (const { key, value } of lines) {
+    const id = Number(key.slice("server.".length));
+    const [, written = "", port, clientHost, clientPort] = serverValue.exec(value) ?? [];
+    const host = unbracketed(written);
+    const client =
+      clientPort === undefined
+        ? undefined
+        : { host: clientHost && unbracketed(clientHost), port: Number(clientPort) };
+    if (/:observer\b/i.test(value))
+      config.problems.push(
+        `${config.named(key)}. Observers are not supported: remove ":observer", or the server.`,
       );
-      return 1;
-    }
-    const id = /^\d{1,3}$/.test(text) ? Number(text) : 0;
-    if (id < 1 || id > 255)
-      this.problems.push(`${file} has ${JSON.stringify(text)}; allowed: a number from 1 to 255`);
-    else if (servers.length > 0 && !servers.some((server) => server.id === id))
-      this.problems.push(`${file} says ${id}, and there is no line server.${id}`);
-    return id;
+    else if (id < 1 || id > 255 || !isHost(host) || !isPort(Number(port)) || !isPort(client?.port ?? 1))
+      config.wrong(key, "server.N=host:port:port or host:port:port;clientPort, with N from 1 to 255");
+    else if (servers.some((server) => server.id === id)) config.wrong(key, `one line for server ${id}`);
+    else
+      servers.push({ id, host, client, node: nodeId(`zk${id}`), address: joinAddress(host, Number(port)) });
   }
+  if (![0, 1, 3, 5, 7].includes(lines.length))
+    config.problems.push(`there are ${lines.length} lines server.N; allowed: none, 1, 3, 5 or 7`);
+  if (!config.flag("standaloneEnabled") && lines.length === 0)
+    config.refuse(
+      "standaloneEnabled",
+      "Without server.N lines this server would run alone. Add one for each member, or remove this line.",
+    );
+  return servers.sort((a, b) => a.id - b.id);
+}
 
-  /** As for the original, `secureClientPort` speaks TLS and `clientPort` does not. */
-  private doors(hasTls: boolean): ZookeeperConfig["doors"] {
-    const doors: { address: Address; secure: boolean }[] = [];
-    const secure = this.given.has("secureClientPort");
-    if (this.given.has("clientPort") || !secure) {
-      const host = this.text("clientPortAddress") ?? "127.0.0.1";
-      this.checkExposure("clientPortAddress", host, false);
-      doors.push({ address: joinAddress(host, this.number("clientPort")), secure: false });
-    }
-    if (!secure) return doors;
-    if (!hasTls) this.wrong("secureClientPort", "with tlsCert, tlsKey and tlsCa");
-    const host = this.text("secureClientPortAddress") ?? "0.0.0.0";
-    doors.push({ address: joinAddress(host, this.number("secureClientPort")), secure: true });
-    return doors;
+/** The file `myid` names it, as for the original. */
+function serverIdOf({ problems }: Config, dataDir: string, servers: readonly ZookeeperServer[]): number {
+  const file = path.join(dataDir, "myid");
+  let text: string;
+  try {
+    text = readSmallFile(file, myidBytesMax).toString("latin1").trim();
+  } catch (error) {
+    if (servers.length === 0 && !fs.existsSync(file)) return 1;
+    const why = whyUnreadable(error as NodeJS.ErrnoException);
+    problems.push(
+      `cannot read ${file}: ${why}; it has the number of this server alone, N of its line server.N`,
+    );
+    return 1;
   }
+  const id = /^\d{1,3}$/.test(text) ? Number(text) : 0;
+  if (id < 1 || id > 255)
+    problems.push(`${file} has ${JSON.stringify(text)}; allowed: a number from 1 to 255`);
+  else if (servers.length > 0 && !servers.some((server) => server.id === id))
+    problems.push(`${file} says ${id}, and there is no line server.${id}`);
+  return id;
+}
 
-  private tls(own: ZookeeperServer | undefined): ServerTls | undefined {
-    const setting = (key: string): TlsSetting => {
-      const { value = "", line = 0 } = this.given.get(key) ?? {};
-      return { key, value, origin: `${this.file}:${line}` };
+/** As for the original, `secureClientPort` speaks TLS and `clientPort` does not. */
+function doorsOf(
+  config: Config,
+  own: ZookeeperServer | undefined,
+  hasTls: boolean,
+): ZookeeperConfig["doors"] {
+  const doors: { address: Address; secure: boolean }[] = [];
+  const secure = config.has("secureClientPort");
+  if (config.has("clientPort") || own?.client !== undefined || !secure)
+    doors.push({ address: plainAddressOf(config, own), secure: false });
+  if (!secure) return doors;
+  if (!hasTls) config.wrong("secureClientPort", "with tlsCert, tlsKey and tlsCa");
+  const address = joinAddress(config.value("secureClientPortAddress"), config.number("secureClientPort"));
+  return [...doors, { address, secure: true }];
+}
+
+/** From `clientPort` and `clientPortAddress`, or from the end of this server's own line; where both are set, they must agree. */
+function plainAddressOf(config: Config, own: ZookeeperServer | undefined): Address {
+  const line = `server.${own?.id}`;
+  const { host: named, port = config.number("clientPort") } = own?.client ?? {};
+  if (config.has("clientPort") && port !== config.number("clientPort"))
+    config.refuse("clientPort", `The line ${line} names port ${port}. Remove one of the two.`);
+  const isWildcard = named === "0.0.0.0" || named === "::";
+  let [key, host] = ["clientPortAddress", config.value("clientPortAddress")];
+  if (config.has("clientPortAddress")) {
+    if (named !== undefined && !isWildcard && named !== host)
+      config.refuse("clientPortAddress", `The line ${line} names ${named}. Remove one of the two.`);
+  } else if (isWildcard && !config.flag("allowInsecure"))
+    // ZooKeeper writes the wildcard into these lines itself, so it does not show an intent to serve other machines.
+    config.warnings.push(
+      `${line} names ${named} for clients: listening on ${host} only, until allowInsecure=true`,
+    );
+  else if (named !== undefined) [key, host] = [line, named];
+  checkExposure(config, key, host, false);
+  return joinAddress(host, port);
+}
+
+function tlsOf(config: Config, own: ZookeeperServer | undefined): ServerTls | undefined {
+  const keys = ["tlsCert", "tlsKey", "tlsCa"] as const;
+  const setting = (key: (typeof keys)[number]): TlsSetting => ({
+    key,
+    value: config.value(key),
+    origin: config.origin(key),
+  });
+  const clientAuth = config.flag("tlsClientAuth");
+  const missing = keys.filter((key) => !config.has(key));
+  if (missing.length === keys.length) return undefined;
+  for (const key of missing)
+    config.wrong(key, "a file in PEM form, as of the others of tlsCert, tlsKey and tlsCa");
+  if (missing.length > 0) return undefined;
+  try {
+    const settings = { ca: setting("tlsCa"), own: { cert: setting("tlsCert"), key: setting("tlsKey") } };
+    return {
+      material: readTls(settings, own && { node: own.node, host: own.host, dials: true }),
+      clientAuth,
     };
-    const keys = ["tlsCert", "tlsKey", "tlsCa"];
-    if (!keys.some((key) => this.given.has(key))) return undefined;
-    const missing = keys.filter((key) => this.text(key) === undefined);
-    for (const key of missing)
-      this.wrong(key, "a file in PEM form, as of the others of tlsCert, tlsKey and tlsCa");
-    if (missing.length > 0) return undefined;
-    try {
-      const settings = { ca: setting("tlsCa"), own: { cert: setting("tlsCert"), key: setting("tlsKey") } };
-      const material = readTls(settings, own && { node: own.node, host: own.host, dials: true });
-      return { material, clientAuth: this.flag("tlsClientAuth", true) };
-    } catch (error) {
-      if (!(error instanceof LogError)) throw error;
-      this.problems.push(error.message);
-      return undefined;
-    }
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    config.problems.push(error.message);
+    return undefined;
   }
+}
 
-  private checkExposure(key: string, host: string, hasTls: boolean): void {
-    const exposure = exposureOf({ key, host, hasTls, allowInsecure: this.flag("allowInsecure") });
-    if (exposure?.allowed !== undefined)
-      this.problems.push(`${key} has ${host}; allowed: ${exposure.allowed}`);
-    else if (exposure !== undefined && !this.warnings.includes(exposure.warning))
-      this.warnings.push(exposure.warning);
-  }
+function checkExposure(config: Config, key: string, host: string, hasTls: boolean): void {
+  const exposure = exposureOf({ key, host, hasTls, allowInsecure: config.flag("allowInsecure") });
+  if (exposure?.allowed !== undefined)
+    config.problems.push(`${key} has ${host}; allowed: ${exposure.allowed}`);
+  else if (exposure !== undefined && !config.warnings.includes(exposure.warning))
+    config.warnings.push(exposure.warning);
 }

@@ -1,9 +1,12 @@
 import { mebibyte, second } from "../../core/base/units.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
-import { isHost } from "../base/address.ts";
 import type { ServerTls } from "../config/config.ts";
-import { OriginalConfig, trueOrFalse, wholeNumber } from "../config/original-config.ts";
+import type { Environment } from "../config/environment.ts";
+import { KeySorter } from "../config/key-table.ts";
+import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
+import { OriginalConfig } from "../config/original-config.ts";
+import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
 import { readServerTls, tlsRules } from "../config/original-tls.ts";
 
 /** What a write proxy's configuration file says. Its place among others comes from the command line. */
@@ -18,6 +21,14 @@ export interface ProxySettings {
 const { ensembleSize, writeQuorumSize, ackQuorumSize, segmentBytesMax, segmentSpan } = defaultStreamConfig;
 const minute = 60 * second;
 
+const retentionHoursUsual = 72;
+/** `bpsHardServiceLimit` in DistributedLog's own sample file, where it protects the host from overload. */
+const sampleRateLimit = "52428800";
+/** 0 and -1 roll by size alone. */
+const rollingMinutes = wholeNumber(-1, 1_000_000, segmentSpan / minute);
+/** 0 and -1 keep segments for ever. */
+const retentionHours = wholeNumber(-1, 1_000_000, retentionHoursUsual);
+
 /** The keys of DistributedLog's configuration that mean something here, and two of our own. */
 const rules = {
   "ensemble-size": wholeNumber(1, 255, ensembleSize),
@@ -27,38 +38,55 @@ const rules = {
   bkcWriteQuorumSize: wholeNumber(1, 255, writeQuorumSize),
   bkcAckQuorumSize: wholeNumber(1, 255, ackQuorumSize),
   maxLogSegmentBytes: wholeNumber(1, 64 * 1_024 * mebibyte, segmentBytesMax),
-  logSegmentRollingMinutes: wholeNumber(0, 1_000_000, segmentSpan / minute),
-  // 0 keeps them for ever.
-  logSegmentRetentionHours: wholeNumber(0, 1_000_000, 72),
+  logSegmentRollingMinutes: rollingMinutes,
+  "rolling-interval": rollingMinutes,
+  logSegmentRetentionHours: retentionHours,
+  "retention-size": retentionHours,
+  bpsHardServiceLimit: anyText("-1"),
   explicitTruncationByApp: trueOrFalse,
   zkSessionTimeoutSeconds: wholeNumber(1, 600, 10),
-  listenHost: {
-    fallback: "127.0.0.1",
-    allowed: "a host name or an address",
-    fits: (value: string) => isHost(value),
-  },
+  listenHost: hostName("127.0.0.1"),
   ...tlsRules,
 };
 
+/** The keys that a write proxy honours. */
+export const proxyKeys: readonly string[] = Object.keys(rules);
+
+const variables = ["WP_NAMESPACE", "WP_CONF_FILE", "WP_SERVICE_PORT", "WP_STATS_PORT", "WP_SHARD_ID"];
+
+/** A misspelt variable would leave the proxy with the default namespace, or the default file's retention. */
+function misspeltVariables(environment: Environment): readonly string[] {
+  const sorter = new KeySorter(variables, { product: "", restricted: [], harmless: [] });
+  return Object.keys(environment).flatMap((name) => {
+    const found = /^wp/i.test(name) && environment[name] ? sorter.classOf(name) : undefined;
+    // A script may keep its own variable beside the right one.
+    if (found?.kind !== "misspelt" || environment[found.meant]) return [];
+    return [`unknown variable ${name}; did you mean ${found.meant}?`];
+  });
+}
+
 /** @throws LogError bad-configuration, one line for each thing that is wrong. */
-export function loadProxySettings(file: string): ProxySettings {
-  const config = new OriginalConfig(file, rules);
-  const number = (key: keyof typeof rules): number => Number(config.value(key));
-  const size = (name: "Ensemble" | "WriteQuorum" | "AckQuorum", old: keyof typeof rules): number =>
-    number(config.has(`bkc${name}Size`) ? `bkc${name}Size` : old);
-  const retentionHours = number("logSegmentRetentionHours");
+export function loadProxySettings(file: string, environment: Environment = process.env): ProxySettings {
+  const config = new OriginalConfig(file, rules, distributedlogKeys, environment);
+  config.problems.push(...misspeltVariables(environment));
+  const retentionKey = config.either("logSegmentRetentionHours", "retention-size");
+  const hours = config.number(retentionKey);
+  const truncatedOnly = config.flag("explicitTruncationByApp");
+  if (retentionKey === "retention-size" && hours > 0 && hours < retentionHoursUsual && !truncatedOnly)
+    config.warnings.push(`${config.named(retentionKey)}: log segments are deleted after ${hours} hours`);
+  const minutes = config.number(config.either("logSegmentRollingMinutes", "rolling-interval"));
+  const rateLimit = config.value("bpsHardServiceLimit");
+  if (rateLimit === sampleRateLimit)
+    config.warnings.push(`bpsHardServiceLimit has no effect. ${noRateLimits}`);
+  else if (rateLimit !== "-1") config.refuse("bpsHardServiceLimit", noRateLimits);
   const streams: StreamConfig = {
     ...defaultStreamConfig,
-    ensembleSize: size("Ensemble", "ensemble-size"),
-    writeQuorumSize: size("WriteQuorum", "write-quorum-size"),
-    ackQuorumSize: size("AckQuorum", "ack-quorum-size"),
-    segmentBytesMax: number("maxLogSegmentBytes"),
-    // 0: by size alone.
-    segmentSpan: (number("logSegmentRollingMinutes") || 1_000_000) * minute,
-    retention: {
-      span: retentionHours === 0 ? undefined : retentionHours * 60 * minute,
-      truncatedOnly: config.value("explicitTruncationByApp") === "true",
-    },
+    ensembleSize: config.number(config.either("bkcEnsembleSize", "ensemble-size")),
+    writeQuorumSize: config.number(config.either("bkcWriteQuorumSize", "write-quorum-size")),
+    ackQuorumSize: config.number(config.either("bkcAckQuorumSize", "ack-quorum-size")),
+    segmentBytesMax: config.number("maxLogSegmentBytes"),
+    segmentSpan: (minutes > 0 ? minutes : 1_000_000) * minute,
+    retention: { span: hours > 0 ? hours * 60 * minute : undefined, truncatedOnly },
   };
   if (streams.ensembleSize < streams.writeQuorumSize || streams.writeQuorumSize < streams.ackQuorumSize)
     config.problems.push(
@@ -67,7 +95,7 @@ export function loadProxySettings(file: string): ProxySettings {
     );
   const host = config.value("listenHost");
   const tls = readServerTls(config, { file, dials: false, places: [{ key: "listenHost", host }] });
+  const zkTimeoutMs = config.number("zkSessionTimeoutSeconds") * 1_000;
   config.check();
-  const zkTimeoutMs = number("zkSessionTimeoutSeconds") * 1_000;
   return { streams, host, tls, zkTimeoutMs, warnings: config.warnings };
 }

@@ -35,7 +35,7 @@ describe("the configuration of a broker", () => {
 
   it("says what it leaves out, and what does not fit together", () => {
     expect(load(...guide, "flushDiskType=ASYNC_FLUSH", "dLegerGroup=Other").warnings.join("\n"))
-      .to.contain("no meaning here and are left out: flushDiskType")
+      .to.contain("have no effect here: flushDiskType")
       .and.to.contain("dLegerGroup is Other");
     expect(() => load(...guide, "dLegerSelfId=n7")).to.throw(
       "dLegerSelfId is n7; allowed: one of dLegerPeers",
@@ -50,6 +50,6 @@ describe("the configuration of a broker", () => {
     expect(() => load(...guide, beyond)).to.throw("dLegerPeers is 10.0.0.1; allowed: ");
     expect(() => load(...guide, "brokerIP1=10.0.0.1")).to.throw("brokerIP1 is 10.0.0.1; allowed: ");
     const { warnings } = load(...guide, beyond, "brokerIP1=10.0.0.1", "allowInsecure=true");
-    expect(warnings).to.have.length(2);
+    expect(warnings.filter((one) => one.includes("without encryption"))).to.have.length(2);
   });
 });

@@ -25,7 +25,8 @@ describe("the configuration of a write proxy", () => {
     expect(retentionOf("logSegmentRetentionHours=5")).to.deep.equal({ span: 5 * hour, truncatedOnly: false });
     expect(retentionOf("logSegmentRetentionHours=0").span).to.equal(undefined);
     expect(retentionOf("explicitTruncationByApp=true").truncatedOnly).to.equal(true);
-    expect(() => retentionOf("logSegmentRetentionHours=-1")).to.throw("logSegmentRetentionHours");
+    expect(retentionOf("logSegmentRetentionHours=-1").span).to.equal(undefined);
+    expect(() => retentionOf("logSegmentRetentionHours=-2")).to.throw("logSegmentRetentionHours");
   });
 
   it("lets others than this machine in only with TLS, or where somebody allows it", () => {

@@ -1,0 +1,125 @@
+import type { KeyTable } from "../key-table.ts";
+import { restrict, words } from "../key-table.ts";
+
+const noSasl =
+  "This server has no SASL, Kerberos or authentication plug-ins. Require client certificates " +
+  "(secureClientPort with tlsCert, tlsKey and tlsCa, and no clientPort), or use digest ACLs.";
+const pemFiles =
+  "TLS is configured with PEM files: set tlsCert, tlsKey and tlsCa instead. They protect " +
+  "secureClientPort and the connections between servers.";
+
+/** Keys of `zoo.cfg` that a metadata server does not honour. */
+export const zookeeperKeys: KeyTable = {
+  product: "ZooKeeper 3.9",
+  propertyPrefix: "zookeeper.",
+  javaVariables: ["SERVER_JVMFLAGS", "JVMFLAGS"],
+  restricted: [
+    restrict(
+      "dynamicConfigFile",
+      [],
+      "Without its members each server would run alone. Copy its server.N lines into this file, and " +
+        "remove this line. Servers that have run alone until now hold separate data and cannot be merged.",
+    ),
+    restrict(
+      "reconfigEnabled",
+      ["false"],
+      "The reconfig request is not implemented. List the members as server.N lines.",
+    ),
+    restrict(
+      "peerType",
+      ["participant"],
+      "Observers are not implemented. Make the server a participant, or remove it.",
+    ),
+    restrict(
+      "group.* weight.* oraclePath",
+      [],
+      "A quorum is always a majority of the server.N lines. Remove this line, and run 1, 3, 5 or 7 " +
+        "servers.",
+    ),
+    restrict(
+      "ensembleAuthName",
+      [],
+      "Clients cannot ask for an ensemble by name. Give each ensemble its own CA (tlsCa).",
+    ),
+    restrict(
+      `sessionRequireClientSASLAuth enforce.auth.enabled quorum.auth.enableSasl
+      quorum.auth.learnerRequireSasl quorum.auth.serverRequireSasl`,
+      ["false"],
+      noSasl,
+    ),
+    restrict(
+      `authProvider.* requireClientAuthScheme enforce.auth.schemes superUser letAnySaslUserDoX
+      SASLAuthenticationProvider.superPassword X509AuthenticationProvider.superUser
+      java.security.auth.login.config`,
+      [],
+      noSasl,
+    ),
+    restrict("sslQuorum portUnification client.portUnification", ["false"], pemFiles),
+    restrict("ssl.*", [], pemFiles),
+    restrict(
+      "skipACL",
+      ["no", "false"],
+      "ACLs are always checked. For an administrator, set DigestAuthenticationProvider.superDigest.",
+    ),
+    restrict(
+      "DigestAuthenticationProvider.enabled",
+      ["true"],
+      "Digest authentication cannot be disabled. Limit access with client certificates " +
+        "(secureClientPort).",
+    ),
+    restrict(
+      "DigestAuthenticationProvider.digestAlg",
+      ["SHA1", "SHA-1"],
+      "Digests in ACLs use SHA-1 only. Generate them again with SHA-1.",
+    ),
+    restrict(
+      "enforceQuota",
+      ["false"],
+      "Quotas are not enforced. Give each tenant that needs a limit its own ensemble.",
+    ),
+    restrict(
+      "jute.maxbuffer",
+      ["1048575", "0xfffff", "1048576"],
+      "The request size limit is fixed at 1 MiB. Store larger values in ledgers.",
+    ),
+    restrict(
+      "connection_throttle_tokens",
+      ["0"],
+      "The rate of new connections is not limited. Limit their number with maxClientCnxns and maxCnxns.",
+    ),
+    restrict(
+      "datadir.autocreate db.autocreate",
+      ["true"],
+      "The server creates its data when it finds none. Check that the volume is mounted before you " +
+        "start it.",
+    ),
+    restrict(
+      "znode.container.maxNeverUsedIntervalMs",
+      ["0"],
+      "A container that never had a child is kept. Use nodes with a TTL (extendedTypesEnabled=true).",
+    ),
+  ],
+  harmless: words(`
+    admin.* adminPort allowSaslFailedClients audit.enable audit.impl.class autopurge.purgeInterval
+    autopurge.snapRetainCount bitHashCacheSize client.certReload clientPortListenBacklog clientTcpKeepAlive
+    closeSessionTxn.enabled cnxTimeout commitLogCount commitProcessor.* connection_throttle_*
+    connectToLearnerMasterLimit digest.enabled electionAlg electionPortBindRetry emulate353TTLNodes
+    enableEagerACLCheck fastleader.* fips-mode flushDelay follower.* forceSnapshotSync forceSync
+    forward_learner_requests_to_commit_processor_disabled fsync.warningthresholdms globalOutstandingLimit
+    intBufferStartingSizeBytes IPAuthenticationProvider.usexforwardedfor jaasLoginRenew jmx.log4j.disable
+    jute.maxbuffer.extrasize jvm.pause.* kerberos.* largeRequestMaxBytes largeRequestThreshold leader.*
+    leaderConnectDelayDuringRetryMs leaderServes learner.* localSessionsEnabled
+    localSessionsUpgradingEnabled maxBatchSize maxGetChildrenResponseCacheSize maxInProcessingDeadWatchers
+    maxResponseCacheSize maxWriteQueuePollTime messageTracker.* metricsProvider.* multiAddress.* netty.*
+    nio.* observer.* observerMaster.sizeLimit observerMasterPort pathStats.* preAllocSize
+    quorum.auth.kerberos.servicePrincipal quorum.auth.learner.saslLoginContext
+    quorum.auth.server.saslLoginContext quorum.cnxn.threads.size quorumCnxnTimeoutMs quorumListenOnAllIPs
+    readonlymode.enabled request_stale_connection_check request_stale_latency_check
+    request_throttle_drop_stale request_throttle_max_requests request_throttle_stall_time
+    request_throttler.shutdownTimeout sasl.serverconfig serializeLastProcessedZxid.enabled serverCnxnFactory
+    snapCount snapshot.compression.method snapshot.trust.empty snapshotSizeFactor snapSizeLimitInKb
+    sslQuorumReloadCertFiles syncEnabled tcpKeepAlive throttled_op_wait_time traceFile txnLogSizeLimitInKb
+    version watcherCleanIntervalInSeconds watcherCleanThreadsNum watcherCleanThreshold watchManagerName
+    znode.container.checkIntervalMs znode.container.maxPerMinute
+  `),
+};

@@ -1,0 +1,132 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import type { Cookie } from "../../core/ledger/metadata/cookie.ts";
+import { decodeCookie } from "../../core/ledger/metadata/cookie.ts";
+import { readSmallFile } from "../base/read-file.ts";
+import type { Machine } from "../config/machine.ts";
+import type { OriginalConfig } from "../config/original-config.ts";
+
+type Config = Pick<
+  OriginalConfig<"journalDirectory" | "journalDirectories" | "ledgerDirectories" | "indexDirectories">,
+  "value" | "has" | "named" | "refuse" | "foundData" | "warnings"
+>;
+
+export interface BookieDirectories {
+  readonly journalDirectory: string;
+  readonly ledgerDirectory: string;
+  /** Undefined before the bookie's first start, or when it is unreadable: the start reports that. */
+  readonly cookie: Cookie | undefined;
+}
+
+const cookieBytesMax = 65_536;
+/** The value in the template, which stays when somebody changes the other two directories. */
+const templateIndex = "/tmp/data/bk/ledgers";
+
+function cookieIn(directory: string): Cookie | undefined {
+  try {
+    return decodeCookie(readSmallFile(path.join(directory, "VERSION"), cookieBytesMax));
+  } catch {
+    return undefined;
+  }
+}
+
+const hasJournal = (directory: string): boolean => fs.existsSync(path.join(directory, "identity"));
+const hasFiles = (directory: string): boolean => {
+  try {
+    return fs.readdirSync(directory).length > 0;
+  } catch (error) {
+    // What cannot be listed may hold data.
+    return (error as NodeJS.ErrnoException).code !== "ENOENT";
+  }
+};
+const same = (a: string, b: string): boolean => path.resolve(a) === path.resolve(b);
+
+/**
+ * Chooses a bookie's directories. Earlier releases ignored `journalDirectories` and had defaults in /tmp/data/bk: data
+ * there stays in use when the cookie proves that it is this bookie's, and the file is refused when that is unclear.
+ */
+export function bookieDirectories(config: Config, id: string, machine: Machine): BookieDirectories {
+  const former = path.join(machine.temporary, "data/bk");
+  const usual = (name: string): string =>
+    path.join(machine.home, "quorumlog", `bookie-${id.slice(id.lastIndexOf(":") + 1)}`, name);
+  const ledgerDirectory = config.has("ledgerDirectories")
+    ? config.value("ledgerDirectories")
+    : defaultLedgers(config, id, { former: path.join(former, "ledgers"), usual: usual("ledgers") });
+  const cookie = cookieIn(ledgerDirectory);
+  const key = config.has("journalDirectories") ? "journalDirectories" : "journalDirectory";
+  const wanted = config.has(key) ? config.value(key) : usual("journal");
+  const neighbour = cookieIn(path.join(former, "ledgers"));
+  if (cookie === undefined && neighbour?.bookieHost === id && config.has("ledgerDirectories"))
+    config.foundData(
+      `${config.named("ledgerDirectories")} and holds no data, but ${former}/ledgers holds data of a bookie ${id}`,
+    );
+  const older = key === "journalDirectories" ? config.value("journalDirectory") : "";
+  const journals = { wanted, former: older || path.join(former, "journal") };
+  const journalDirectory = journalOf(config, key, journals, { cookie, neighbour });
+  if (!config.has(key) && journalDirectory === wanted)
+    config.warnings.push(`journalDirectory is not set: using ${journalDirectory}`);
+  const index = config.value("indexDirectories");
+  if (index !== "" && !same(index, ledgerDirectory)) {
+    const fact = `The index is part of the entry logs in ${ledgerDirectory}.`;
+    if (index === templateIndex) config.warnings.push(`indexDirectories has no effect. ${fact}`);
+    else config.refuse("indexDirectories", `${fact} Remove this line.`);
+  }
+  return { journalDirectory, ledgerDirectory, cookie };
+}
+
+function defaultLedgers(
+  config: Config,
+  id: string,
+  { former, usual }: { readonly former: string; readonly usual: string },
+): string {
+  const owner = cookieIn(former)?.bookieHost;
+  if (owner === id && !hasFiles(usual)) {
+    config.foundData(
+      `ledgerDirectories is not set: using ${former}, which holds this bookie's data and may be emptied at a ` +
+        "reboot. Stop the bookie, move that directory, and set ledgerDirectories.",
+    );
+    return former;
+  }
+  if (owner === id || (hasFiles(former) && !hasFiles(usual)))
+    config.refuse(
+      "ledgerDirectories",
+      `${former}, the default of earlier releases, holds data of ${owner === undefined ? "an unknown bookie" : `bookie ${owner}`}, ` +
+        `and it is unclear whether to use it. Add the line ledgerDirectories=${former} if so, or else ` +
+        `ledgerDirectories=${usual}.`,
+    );
+  else config.warnings.push(`ledgerDirectories is not set: using ${usual}`);
+  return usual;
+}
+
+/** The journal itself does not say whose it is; the cookie says where the bookie's journal was at its first start. */
+function journalOf(
+  config: Config,
+  key: "journalDirectory" | "journalDirectories",
+  { wanted, former }: { readonly wanted: string; readonly former: string },
+  { cookie, neighbour }: { readonly cookie: Cookie | undefined; readonly neighbour: Cookie | undefined },
+): string {
+  if (cookie === undefined || same(wanted, former) || !hasJournal(former)) return wanted;
+  if (same(cookie.journalDir, wanted)) return wanted;
+  const isShared =
+    neighbour !== undefined &&
+    neighbour.bookieHost !== cookie.bookieHost &&
+    same(neighbour.journalDir, former);
+  // Moved as the warning below says, and another bookie has begun in the former place since.
+  if (isShared && hasJournal(wanted)) return wanted;
+  if (same(cookie.journalDir, former) && !isShared && !hasJournal(wanted)) {
+    config.foundData(
+      `${config.named(key)}, but this bookie's journal is in ${former}, where an earlier release put it: using ` +
+        `that. Stop the bookie, and move the journal's files to ${wanted}.`,
+    );
+    return former;
+  }
+  // Every release has read this key, so it settles the question.
+  if (key === "journalDirectory" && config.has(key)) return wanted;
+  config.refuse(
+    key,
+    `An earlier release would have kept the journal in ${former}. There is one, and it is unclear whether it is ` +
+      `this bookie's current one. If it is, replace this setting with the line journalDirectory=${former}; ` +
+      `if not, with journalDirectory=${wanted}.`,
+  );
+  return wanted;
+}

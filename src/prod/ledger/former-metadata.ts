@@ -1,0 +1,61 @@
+import { LogError } from "../../core/base/errors.ts";
+import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
+import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
+import type { BookieSettings, MetadataPlace } from "./bookie-config.ts";
+import { settled, withMetadata } from "./cluster-tools.ts";
+
+/** The id of the cluster at a place; undefined where there is none. */
+export type ClusterAt = (place: MetadataPlace) => Promise<{ readonly id: string | undefined } | "no-answer">;
+
+/** Each try waits 10 s; together as long as any start waits for its metadata servers. */
+const triesMax = 3;
+
+const askServers =
+  (zkTimeoutMs: number): ClusterAt =>
+  async ({ zkServers, ledgersRoot }) => {
+    try {
+      const place = { zkServers, zkTimeoutMs };
+      return { id: await withMetadata(place, (metadata) => settled(readInstanceId(metadata, ledgersRoot))) };
+    } catch (error) {
+      if (isMetadataFault(error, "no-node")) return { id: undefined };
+      if (error instanceof MetadataFault || error instanceof LogError) return "no-answer";
+      throw error;
+    }
+  };
+
+/**
+ * Earlier releases ignored `metadataServiceUri`. A bookie that they registered elsewhere stays there, when the cluster id
+ * in its cookie is not at the URI and is at the former place. Both are only read.
+ * @throws LogError bad-configuration or unavailable when it is unclear which cluster the bookie belongs to.
+ */
+export async function withOwnCluster(
+  settings: BookieSettings,
+  clusterAt: ClusterAt = askServers(settings.zkTimeoutMs),
+): Promise<BookieSettings> {
+  const { formerMetadata: former } = settings;
+  if (former === undefined) return settings;
+  const { zkServers, ledgersRoot, instanceId } = former;
+  const named = `${settings.zkServers}${settings.ledgersRoot} (metadataServiceUri)`;
+  const lines = `replace metadataServiceUri with the lines zkServers=${zkServers} and zkLedgersRootPath=${ledgersRoot}`;
+  const advice = `Earlier releases ignored that key. If this bookie ran under one, ${lines}.`;
+  let current = await clusterAt(settings);
+  // Metadata servers and bookies often start together.
+  for (let tries = 1; current === "no-answer" && tries < triesMax; tries++)
+    current = await clusterAt(settings);
+  // The former place is no substitute: it may hold an outdated copy of the same cluster.
+  if (current === "no-answer") throw new LogError("unavailable", `${named} does not answer. ${advice}`);
+  if (current.id === instanceId) return settings;
+  const earlier = await clusterAt(former);
+  if (earlier === "no-answer")
+    throw new LogError(
+      "bad-configuration",
+      `this bookie's data belongs to cluster ${instanceId}, which is not at ${named}. ${advice} ` +
+        "Otherwise restore the metadata.",
+    );
+  // The bookie's own check of its identity says what to do.
+  if (earlier.id !== instanceId) return settings;
+  const warning =
+    `this bookie belongs to the cluster at ${zkServers}${ledgersRoot}, where an earlier release registered it: ` +
+    `using that instead of ${named}. So that bkshell uses it too, ${lines}.`;
+  return { ...settings, zkServers, ledgersRoot, warnings: [...settings.warnings, warning] };
+}
