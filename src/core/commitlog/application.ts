@@ -2,7 +2,7 @@
 export interface Command {
   readonly index: number;
   readonly term: number;
-  /** A view into a larger block: copy it before keeping it. */
+  /** A view into a larger block: copy it before keeping or modifying it. */
   readonly body: Uint8Array;
 }
 
@@ -24,6 +24,11 @@ export interface Application {
    * too: an exception is a bug, and stops the node at this entry.
    */
   apply(command: Command): Uint8Array;
+  /**
+   * Asked by the leader before a command enters the log, for commands that `apply` or `snapshot` could not handle. It looks at
+   * the bytes only. @returns why the append is refused; undefined to accept it.
+   */
+  whyNotAppendable?(body: Uint8Array): string | undefined;
   /**
    * The state as it is now, in chunks of at most `snapshotChunkBytesMax`. Commands are applied between two chunks, and
    * must not show in those that are still to come (`SnapshotMap` does that).

@@ -1,6 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { Entry, LogEnd } from "../base/entry.ts";
 import { bodyOf, emptyLogEnd, endOf, sequenceOf, sessionOf } from "../base/entry.ts";
+import type { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { MembersAt } from "../raft/members.ts";
 import type { Application } from "./application.ts";
@@ -85,6 +86,11 @@ export class CommitLog implements StateMachine {
    */
   outcomesOf(indexes: readonly number[]): readonly (Uint8Array | undefined)[] | undefined {
     return this.program?.outcomesOf(indexes);
+  }
+
+  /** Why the program does not let these commands into the log; undefined if it does. */
+  refusal(bodies: readonly Uint8Array[]): LogError | undefined {
+    return this.program?.refusal(bodies);
   }
 
   apply(entries: readonly Entry[]): void {

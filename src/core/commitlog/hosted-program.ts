@@ -35,6 +35,15 @@ export class HostedProgram {
     this.outcomes.keep(index, outcome);
   }
 
+  /** Why these commands may not enter the log; undefined if they may. */
+  refusal(bodies: readonly Uint8Array[]): LogError | undefined {
+    for (const body of bodies) {
+      const why = this.application.whyNotAppendable?.(body);
+      if (why !== undefined) return new LogError("malformed-frame", `a command was not appended: ${why}`);
+    }
+    return undefined;
+  }
+
   private failed(when: string, cause: unknown): LogError {
     const why = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     this.fault = new LogError("program-failed", `the program failed ${when}: ${why}`, { cause });

@@ -21,7 +21,23 @@ export function digestIdentity(credentials: Uint8Array): Identity {
 /** Whether one of the identities has one of the permissions in `perms`. An empty list lets everybody. */
 export function permits(acl: readonly Acl[], perms: number, identities: readonly Identity[]): boolean {
   if (acl.length === 0 || identities.some(({ scheme }) => scheme === "super")) return true;
+  if (acl.length > shortAclMax) return (granted(acl, identities) & perms) !== 0;
   return acl.some((entry) => (entry.perms & perms) !== 0 && isOneOf(entry.id, identities));
+}
+
+const shortAclMax = 8;
+/** One multi can ask tens of thousands of times about a list of as many entries. Neither array ever changes. */
+const lastGranted = new WeakMap<
+  readonly Acl[],
+  { readonly to: readonly Identity[]; readonly perms: number }
+>();
+
+function granted(acl: readonly Acl[], to: readonly Identity[]): number {
+  const last = lastGranted.get(acl);
+  if (last?.to === to) return last.perms;
+  const perms = acl.reduce((all, entry) => (isOneOf(entry.id, to) ? all | entry.perms : all), 0);
+  lastGranted.set(acl, { to, perms });
+  return perms;
 }
 
 function isOneOf({ scheme, id }: Id, identities: readonly Identity[]): boolean {

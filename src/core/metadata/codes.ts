@@ -40,6 +40,8 @@ export type OperationName = keyof typeof operations;
 
 export const errors = {
   ok: 0,
+  /** The server failed to handle the request. */
+  systemError: -1,
   /** What follows the failed operation of a multi. */
   runtimeInconsistency: -2,
   marshalling: -5,

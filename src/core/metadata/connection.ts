@@ -2,14 +2,15 @@ import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
+import { contain } from "../wire/containment.ts";
 import type { Identity } from "./acl.ts";
-import { digestIdentity } from "./acl.ts";
 import { Answers } from "./answers.ts";
+import { authenticated, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { buffer, ustring } from "./jute.ts";
 import { answerRead, isRead } from "./reads.ts";
-import type { AuthPacket, ConnectRequest } from "./records.ts";
+import type { ConnectRequest } from "./records.ts";
 import { authPacket, connectRequest, connectResponse, watcherEvent } from "./records.ts";
 import type { MetadataServer } from "./server.ts";
 import type { Watcher } from "./watches.ts";
@@ -22,6 +23,8 @@ export interface Call {
   readonly xid: number;
   readonly type: number;
   readonly since: Micros;
+  /** Of its frame. */
+  readonly bytes: number;
   /** Puts the answer's record; undefined while the log has not come to the request. */
   settle: ((w: ByteWriter) => Settled) | undefined;
 }
@@ -68,6 +71,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private readOnlyFlag = false;
   private sequence = 0;
   private calls: Call[] = [];
+  private callBytes = 0;
   /** The client sends nothing more, and waits for its answers. */
   private finished = false;
   /** The last response is encoded: the connection closes once it is sent. */
@@ -119,8 +123,10 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   /** Reads no further while the session is being opened, and while enough requests or answers are under way. */
   private pace(): void {
     if (this.isClosed) return;
-    const { requestsInFlightMax } = this.server.limits;
-    const busy = this.inFlight >= requestsInFlightMax || this.answers.blocked || this.phase === "connecting";
+    const { requestsInFlightMax, bytesInFlightMax } = this.server.limits;
+    const isFull =
+      this.inFlight >= requestsInFlightMax || this.callBytes + this.answers.bytes >= bytesInFlightMax;
+    const busy = isFull || this.answers.blocked || this.phase === "connecting";
     if (busy) this.socket.pause();
     else this.socket.resume();
     if (this.finished && !busy && this.inFlight === 0) this.end();
@@ -179,10 +185,17 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private request(frame: Uint8Array): void {
     if (frame.length < 8) return this.end();
     const r = new ByteReader(frame);
-    const call: Call = { xid: r.u32() | 0, type: r.u32() | 0, since: this.heardAt, settle: undefined };
+    const call: Call = {
+      xid: r.u32() | 0,
+      type: r.u32() | 0,
+      since: this.heardAt,
+      bytes: frame.length,
+      settle: undefined,
+    };
     const { type } = call;
     this.lastXid = call.xid;
     this.calls.push(call);
+    this.callBytes += call.bytes;
     if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
     else if (type === operations.sync) this.sync(call, r);
     else this.begin(call, r);
@@ -191,11 +204,14 @@ export class ClientConnection implements AcceptedEvents, Watcher {
 
   private propose(call: Call, record: ByteReader): void {
     const { session, index } = this.attachment as Attachment;
+    const { type } = call;
+    const { identities } = this;
+    if (expandsBeyond(this.server.limits.expandedAclBytesMax, { type, record, identities }))
+      return this.settleAs(call, errors.invalidAcl);
     this.sequence += 1;
     this.toldAt = this.heardAt;
-    if (call.type === operations.closeSession) this.phase = "leaving";
-    const { type } = call;
-    const { identities, sequence } = this;
+    if (type === operations.closeSession) this.phase = "leaving";
+    const { sequence } = this;
     this.server.propose(this, call, { session, attachment: index, sequence, identities, type, record });
   }
 
@@ -238,31 +254,26 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   /** Requests behind this one have the user's rights at once, those before it do not. */
   private authenticate(call: Call, r: ByteReader): void {
     const asked = readable(() => authPacket.get(r));
-    const proved = asked === undefined ? undefined : this.proved(asked);
-    if (proved === undefined) return this.leaveWith(call, errors.authFailed, 0);
-    const isNew = (one: Identity): boolean =>
-      !this.identities.some(({ scheme, id }) => scheme === one.scheme && id === one.id);
-    const identities = [...this.identities, ...proved.filter(isNew)];
-    if (identities.length > this.server.limits.identitiesMax)
-      return this.leaveWith(call, errors.authFailed, 0);
+    const identities = asked && authenticated(this.identities, asked, this.server);
+    if (identities === undefined) return this.leaveWith(call, errors.authFailed, 0);
     this.identities = identities;
     call.settle = () => ({ err: errors.ok, zxid: 0 });
   }
 
-  /** @returns undefined for a scheme by which nobody proves anything. */
-  private proved({ scheme, auth }: AuthPacket): readonly Identity[] | undefined {
-    // The address is known already.
-    if (scheme === "ip") return [];
-    if (scheme !== "digest") return undefined;
-    const identity = digestIdentity(auth ?? new Uint8Array(0));
-    return identity.id === this.server.superDigest ? [identity, { scheme: "super", id: "" }] : [identity];
-  }
-
   private read(type: number, r: ByteReader, identities: readonly Identity[], to: ByteWriter): Settled {
-    const { state, watches } = this.server;
+    const { state, watches, limits } = this.server;
     const { session } = this.attachment as Attachment;
-    const context = { tree: state.tree, watches, watcher: this, session, identities };
+    const context = {
+      tree: state.tree,
+      watches,
+      watcher: this,
+      session,
+      identities,
+      bytesMax: limits.responseBytesMax,
+    };
     const err = readable(() => answerRead(type, context, r, to)) ?? errors.marshalling;
+    // An event of setWatches may have closed the connection before its other watches were set.
+    if (this.isClosed) watches.forget(this);
     return { err, zxid: state.zxid };
   }
 
@@ -306,7 +317,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     for (const call of this.calls) {
       if (call.settle === undefined) break;
       answered += 1;
-      const { err, zxid, last } = call.settle(records);
+      this.callBytes -= call.bytes;
+      const { err, zxid, last } = this.evaluate(call.settle);
       const record = records.finish();
       w.u32(call.type === operations.ping ? reservedXids.ping : call.xid);
       if (zxid < 0) w.u32(-1).u32(-1);
@@ -316,11 +328,21 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       this.send(w.finish(), !isAssured);
       this.server.measure(call);
       this.isLastAnswered ||= last === true;
-      if (this.server.watches.count > this.server.limits.watchesMax) return this.end();
+      this.server.limitWatches();
       if (this.isClosed) return;
     }
     this.calls.splice(0, answered);
     if (this.isLastAnswered && isAssured) this.end();
+  }
+
+  /** It may run while an entry is applied. A read changes no replicated state, so an exception fails only the request. */
+  private evaluate(settle: NonNullable<Call["settle"]>): Settled {
+    let settled: Settled = { err: errors.systemError, zxid: this.server.state.zxid };
+    const run = (): void => {
+      settled = settle(records);
+    };
+    contain(this.socket, run, () => undefined);
+    return settled;
   }
 
   private send(frame: Uint8Array, isHeld = false): void {

@@ -1,5 +1,5 @@
 import type { Micros } from "../base/units.ts";
-import { millisecond } from "../base/units.ts";
+import { mebibyte, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { ClientConnection } from "./connection.ts";
 import type { MetadataLimits } from "./limits.ts";
@@ -11,6 +11,9 @@ import { isDue } from "./state.ts";
 
 /** Sessions or paths of one entry, so that it stays small. */
 const entryItemsMax = 10_000;
+/** A sweep entry takes no further path from here on. With one more path it is still far below the log's limit. */
+const sweepBytesMax = mebibyte;
+const encoder = new TextEncoder();
 
 export interface LivenessOptions {
   readonly state: MetadataState;
@@ -152,13 +155,18 @@ export class Liveness {
 
   private sweep(): void {
     this.sweptAt = this.now;
-    const { state, log, tag } = this.options;
+    const { state, log, tag, limits } = this.options;
     const paths: string[] = [];
     const time = Math.floor(this.options.clock.wall() / millisecond);
+    let bytes = 0;
     for (const path of state.tree.mortal) {
       const seen = state.tree.see(path);
       if (seen === undefined || !isDue(seen, time)) continue;
-      if (paths.push(path) >= entryItemsMax) break;
+      bytes += encoder.encode(path).length;
+      if (paths.push(path) < entryItemsMax && bytes < sweepBytesMax) continue;
+      // The rest follows after a tick, not after a whole interval.
+      this.sweptAt -= Math.max(limits.sweepInterval - limits.tick, 0);
+      break;
     }
     if (paths.length > 0) log.propose(encodeEntry({ kind: "sweep", ...tag(), time, paths }));
   }

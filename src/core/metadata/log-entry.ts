@@ -86,6 +86,8 @@ const kinds = ["connect", "request", "sync", "alive", "expire", "sweep"] as cons
 const w = new ByteWriter();
 
 export function encodeEntry(entry: MetadataEntry): Uint8Array {
+  // Discards what a contained exception may have left.
+  if (w.position > 0) w.finish();
   w.u16(magic).u8(version).u8(kinds.indexOf(entry.kind)).u64(entry.origin).u64(entry.number);
   switch (entry.kind) {
     case "connect":
@@ -131,6 +133,11 @@ function putRequest(entry: RequestEntry): void {
   const { record } = entry;
   w.u8(entry.extended ? 1 : 0).u32(entry.type);
   w.raw(record.buffer, record.position, record.position + record.remaining);
+}
+
+/** Whether `decodeEntry` would throw. */
+export function hasUnknownVersion(body: Uint8Array): boolean {
+  return body.length >= 3 && getU16(body, 0) === magic && body[2] !== version;
 }
 
 /**

@@ -30,6 +30,8 @@ export interface ReadContext {
   readonly session: bigint;
   /** As of the request, which may be older than the watcher's. */
   readonly identities: readonly Identity[];
+  /** Of the response's record. A read that would exceed it stops, and fails. */
+  readonly bytesMax: number;
 }
 
 /** Reads the request and puts the record of the answer. @returns the error; with one, what was put counts for nothing. */
@@ -94,12 +96,20 @@ function getChildren(context: ReadContext, r: ByteReader, w: ByteWriter, withSta
   const { path, watch } = pathWatch.get(r);
   const seen = find(context, path, permissions.read);
   if (typeof seen === "number") return seen;
+  if (!putNames(context, w, context.tree.childrenOf(path as string))) return errors.marshalling;
   if (watch) context.watches.add("children", path as string, context.watcher);
-  const names = context.tree.childrenOf(path as string);
-  w.u32(names.size);
-  for (const name of names) ustring.put(w, name);
   if (withStat) putStat(w, seen);
   return errors.ok;
+}
+
+/** @returns false if they do not fit. */
+function putNames({ bytesMax }: ReadContext, w: ByteWriter, names: ReadonlySet<string>): boolean {
+  w.u32(names.size);
+  for (const name of names) {
+    ustring.put(w, name);
+    if (w.position > bytesMax) return false;
+  }
+  return true;
 }
 
 function getAcl(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
@@ -126,13 +136,10 @@ function getAllChildrenNumber(context: ReadContext, r: ByteReader, w: ByteWriter
   return errors.ok;
 }
 
-function getEphemerals({ tree, session }: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
+function getEphemerals(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   const prefix = ustring.get(r) ?? "";
-  paths.put(
-    w,
-    [...tree.ephemeralsOf(session)].filter((path) => path.startsWith(prefix)),
-  );
-  return errors.ok;
+  const found = [...context.tree.ephemeralsOf(context.session)].filter((path) => path.startsWith(prefix));
+  return putNames(context, w, new Set(found)) ? errors.ok : errors.marshalling;
 }
 
 function whoAmI({ identities }: ReadContext, _: ByteReader, w: ByteWriter): ErrorCode {
@@ -158,7 +165,8 @@ function multiRead(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCod
     else if (type === operations.getData) {
       buffer.put(w, seen.znode.data);
       putStat(w, seen);
-    } else paths.put(w, [...context.tree.childrenOf(path as string)]);
+    } else putNames(context, w, context.tree.childrenOf(path as string));
+    if (w.position > context.bytesMax) return errors.marshalling;
   }
   multiHeader.put(w, multiEnd);
   return errors.ok;

@@ -266,6 +266,19 @@ export class MetadataServer implements StateListener {
     });
   }
 
+  /** Disconnects the clients with the most watches until the rest fit. Their sessions stay. */
+  limitWatches(): void {
+    const { watches, limits } = this;
+    while (watches.count > limits.watchesMax || watches.bytes > limits.watchBytesMax) {
+      const by = watches.count > limits.watchesMax ? "count" : "bytes";
+      const shares = [...this.connections].map((connection) => ({
+        connection,
+        share: watches.of(connection)[by],
+      }));
+      shares.reduce((most, one) => (one.share > most.share ? one : most)).connection.end();
+    }
+  }
+
   assures(connection: ClientConnection): boolean {
     return this.liveness.assures(connection);
   }

@@ -5,7 +5,7 @@ import type { Application, Command } from "../commitlog/application.ts";
 import { noOutcome } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
 import type { ConnectEntry, ExpireEntry, MetadataEntry, RequestEntry, SweepEntry } from "./log-entry.ts";
-import { decodeEntry } from "./log-entry.ts";
+import { decodeEntry, hasUnknownVersion } from "./log-entry.ts";
 import type { Session } from "./session.ts";
 import { restoreSnapshot, snapshotChunks } from "./snapshot.ts";
 import type { Change } from "./transaction.ts";
@@ -47,6 +47,10 @@ export class MetadataState implements Application {
   index = -1;
   /** Undefined while nobody serves clients here, as during a restart. */
   listener: StateListener | undefined;
+
+  whyNotAppendable(body: Uint8Array): string | undefined {
+    return hasUnknownVersion(body) ? "it starts like a metadata entry of an unknown version" : undefined;
+  }
 
   apply({ index, body }: Command): Uint8Array {
     this.index = index;

@@ -20,6 +20,7 @@ class WatchTable {
   private readonly byWatcher = new Map<Watcher, Set<string>>();
   private recursive = 0;
   count = 0;
+  bytes = 0;
 
   get watchers(): number {
     return this.byWatcher.size;
@@ -27,6 +28,10 @@ class WatchTable {
 
   get paths(): number {
     return this.byPath.size;
+  }
+
+  pathsOf(watcher: Watcher): readonly string[] {
+    return [...(this.byWatcher.get(watcher) ?? [])];
   }
 
   modesOf(path: string, watcher: Watcher): number {
@@ -39,13 +44,17 @@ class WatchTable {
     this.recursive += bit(modes, watchModes.recursive) - bit(before, watchModes.recursive);
     if (modes === 0) {
       this.count -= 1;
+      this.bytes -= memoryOf(path);
       removeFrom(this.byPath, path, watcher);
       const paths = this.byWatcher.get(watcher);
       paths?.delete(path);
       if (paths?.size === 0) this.byWatcher.delete(watcher);
       return;
     }
-    if (before === 0) this.count += 1;
+    if (before === 0) {
+      this.count += 1;
+      this.bytes += memoryOf(path);
+    }
     const watchers = this.byPath.get(path) ?? new Map<Watcher, number>();
     if (watchers.size === 0) this.byPath.set(path, watchers);
     watchers.set(watcher, modes);
@@ -55,7 +64,7 @@ class WatchTable {
   }
 
   forget(watcher: Watcher): void {
-    for (const path of [...(this.byWatcher.get(watcher) ?? [])]) this.set(path, watcher, 0);
+    for (const path of this.pathsOf(watcher)) this.set(path, watcher, 0);
   }
 
   /**
@@ -89,6 +98,11 @@ class WatchTable {
   }
 }
 
+/** At most: a string takes one or two bytes per code unit. */
+function memoryOf(path: string): number {
+  return 2 * path.length;
+}
+
 function bit(modes: number, mode: number): number {
   return (modes & mode) === 0 ? 0 : 1;
 }
@@ -107,6 +121,17 @@ export class Watches {
 
   get count(): number {
     return this.tables.data.count + this.tables.children.count;
+  }
+
+  /** The memory of their paths. */
+  get bytes(): number {
+    return this.tables.data.bytes + this.tables.children.bytes;
+  }
+
+  /** One watcher's share of `count` and `bytes`. */
+  of(watcher: Watcher): { readonly count: number; readonly bytes: number } {
+    const paths = this.tables.data.pathsOf(watcher).concat(this.tables.children.pathsOf(watcher));
+    return { count: paths.length, bytes: paths.reduce((sum, path) => sum + memoryOf(path), 0) };
   }
 
   add(kind: WatchKind, path: string, watcher: Watcher, mode: number = watchModes.once): void {
