@@ -27,12 +27,21 @@ import { encodeResponse } from "../commitlog/response-codec.ts";
 import type { Timer } from "../io/clock.ts";
 import type { Connection, ConnectionEvents } from "../io/network.ts";
 import type { Backlog } from "../io/trace.ts";
+import { contain } from "../wire/containment.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
 import type { ReadTurns } from "./read-pace.ts";
 import { loadsWithin, ReadPace } from "./read-pace.ts";
 import type { TailRequest } from "./reads.ts";
+
+/** Answers with what `make` builds, or with the fault. */
+type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
+
+/** For a request whose handler threw. It may have taken effect before that. */
+export function internalError(): LogError {
+  return new LogError("outcome-unknown", "the node failed to handle the request; its log has the cause");
+}
 
 /** One client's connection: introduced once, then requests in and answers out, both bounded. */
 export class ClientConnection implements ConnectionEvents {
@@ -112,8 +121,22 @@ export class ClientConnection implements ConnectionEvents {
     this.end();
   }
 
+  /** Records an exception that was contained. */
+  report(error: unknown): void {
+    if (this.ports.contained === undefined) throw error;
+    this.ports.contained(error, "the log's frame protocol");
+  }
+
   frame(frame: Uint8Array): void {
     if (this.closing) return;
+    contain(
+      this,
+      () => this.receive(frame),
+      () => this.end(),
+    );
+  }
+
+  private receive(frame: Uint8Array): void {
     let request: ClientRequest;
     try {
       request = decodeRequest(frame);
@@ -183,15 +206,28 @@ export class ClientConnection implements ConnectionEvents {
     return leader === "" ? noLeader : { leader, leaderAddress: group.addressOf(leader) };
   }
 
+  /** Answers exactly once, also if the request's handler throws, now or in a later turn. */
   private serve(group: Group, request: Exclude<ClientRequest, ClientHello>): void {
     const { requestId } = request;
-    /** Answers with what `make` builds, or with the fault, exactly once. */
-    const reply = <T>(make: (value: T) => ClientResponse): Done<T> => {
-      return (error, value) => {
-        this.outstanding -= 1;
-        this.answer(error === undefined ? make(value) : this.fault(group, requestId, error));
-      };
+    let isAnswered = false;
+    const finish = (response: ClientResponse): void => {
+      if (isAnswered) return;
+      this.answer(response);
+      isAnswered = true;
+      this.outstanding -= 1;
     };
+    const failed = (): void => finish(faultOf(requestId, internalError()));
+    const reply: Reply = (make) => (error, value) =>
+      contain(
+        this,
+        () => finish(error === undefined ? make(value) : this.fault(group, requestId, error)),
+        failed,
+      );
+    contain(this, () => this.dispatch(group, request, reply), failed);
+  }
+
+  private dispatch(group: Group, request: Exclude<ClientRequest, ClientHello>, reply: Reply): void {
+    const { requestId } = request;
     switch (request.type) {
       case "append":
         return group.append(
@@ -257,6 +293,8 @@ export class ClientConnection implements ConnectionEvents {
 
   private answer(response: ClientResponse): void {
     if (!this.open) return;
+    // Discards what a contained exception may have left.
+    if (this.writer.position > 0) this.writer.finish();
     encodeResponse(this.writer, response, this.version);
     const frame = this.writer.finish();
     if (response.type === "entry" || response.type === "entries") this.turns.spend(frame.length);

@@ -9,6 +9,7 @@ import type { Effect, RaftEvent } from "../raft/event.ts";
 import type { Message } from "../raft/message.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { LogStore, Meta } from "../storage/log-store.ts";
+import { critical } from "../wire/containment.ts";
 import type { NodeLimits } from "./config.ts";
 import type { Lane } from "./links.ts";
 import { beginFrame } from "./peer-frame.ts";
@@ -105,6 +106,11 @@ export class EffectRunner {
       this.waiting.push(event);
       return;
     }
+    // Raft and the state machine may be half changed after an exception, so no handler of a request may contain it.
+    critical("stepping Raft", () => this.stepAll(event));
+  }
+
+  private stepAll(event: RaftEvent): void {
     this.stepping = true;
     let next: RaftEvent | undefined = event;
     while (next !== undefined && !this.stopped) {

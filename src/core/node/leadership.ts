@@ -54,6 +54,8 @@ export class Leadership implements Proposer {
   }
 
   append(batch: AppendBatch, done: Done<Appended>): void {
+    const refusal = this.options.commitLog.refusal(batch.bodies);
+    if (refusal !== undefined) return done(refusal, undefined as never);
     this.proposals.submit(batch, done);
   }
 

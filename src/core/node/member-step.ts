@@ -93,12 +93,23 @@ export function changedMembers(view: MembersView, change: MembersChange): readon
   }
   const { address } = change;
   if (known?.address === address) return view.members;
+  // Every member dials what the log names, also after a restart.
+  if (!isDialable(address))
+    throw refusal(
+      "bad-configuration",
+      `${JSON.stringify(address)} is not host:port with a port from 1 to 65535`,
+    );
   const taken = others.find((member) => member.address === address);
   if (taken !== undefined) throw refusal("bad-configuration", `${taken.node} listens at ${address}`);
   if (others.length >= membersMax)
     throw refusal("bad-configuration", `a group has at most ${membersMax} members`);
   const added = { node, address, directory: known?.directory ?? "" };
   return [...others, added].sort((a, b) => (a.node < b.node ? -1 : 1));
+}
+
+function isDialable(address: string): boolean {
+  const port = Number(/^(?:\[[^\]]+\]|[^:;[\]]+):(\d{1,5})$/.exec(address)?.[1]);
+  return /^[!-~]+$/.test(address) && port >= 1 && port <= 65_535;
 }
 
 function refusal(code: "no-quorum" | "bad-configuration", message: string): LogError {

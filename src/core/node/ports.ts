@@ -11,4 +11,6 @@ export interface NodePorts {
   readonly network: Network;
   readonly random: Random;
   readonly trace: Trace;
+  /** Receives an exception that failed one request of a client. Without it the exception is thrown again. */
+  readonly contained?: (error: unknown, where: string) => void;
 }

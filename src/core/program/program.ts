@@ -1,6 +1,7 @@
 import { joined } from "../base/bytes.ts";
 import type { Application, Command as Entry } from "../commitlog/application.ts";
 import { snapshotChunkBytesMax } from "../commitlog/application.ts";
+import { whyNotStorable } from "./json-limits.ts";
 import { jsonOutcome, Refusal, toldOutcome } from "./json-outcome.ts";
 import { StateMap } from "./state-map.ts";
 
@@ -62,7 +63,15 @@ export abstract class Program<Command, Outcome = void> implements Application {
 
   /** A command as it stands in the log. @throws what `check` throws. */
   encode(command: Command): Uint8Array {
-    return encoder.encode(JSON.stringify(this.check(command)));
+    const body = encoder.encode(JSON.stringify(this.check(command)));
+    // The leader would refuse it together with the commands that share its request.
+    const why = whyNotStorable(body);
+    if (why !== undefined) throw new Refusal(`the command was not appended: ${why}`);
+    return body;
+  }
+
+  whyNotAppendable(body: Uint8Array): string | undefined {
+    return whyNotStorable(body);
   }
 
   /** @throws Refusal. */

@@ -114,6 +114,7 @@ export class BrokerServer {
         network: new PeerReach(others, logger).watch(tcp),
         random: new HostRandom(),
         trace: new CopyWatch(new TraceLog(logger), logger, old !== undefined),
+        contained: logContained(logger),
       },
     );
   }

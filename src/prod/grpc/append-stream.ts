@@ -60,6 +60,13 @@ export class AppendStream {
     this.next();
   }
 
+  /** Ends the call at once. Messages without an answer may or may not be appended. */
+  abort(fault: LogError): void {
+    if (this.over) return;
+    this.over = true;
+    this.options.fail(fault, undefined);
+  }
+
   private next(): void {
     const { call, fail } = this.options;
     if (this.over) return;

@@ -16,8 +16,11 @@ import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { ReadEntry, TailAnswer } from "../../core/node/reads.ts";
 import type { Turns } from "../base/turn.ts";
+import type { Contained } from "../wire/contained-log.ts";
+import { logContained } from "../wire/contained-log.ts";
 import type { Arrival } from "./append-stream.ts";
 import { AppendStream } from "./append-stream.ts";
+import { guardCall } from "./call-guard.ts";
 import { LogConnection } from "./log-connection.ts";
 import type { Batch } from "./proto.ts";
 
@@ -83,6 +86,8 @@ export class LogService {
   /** As `/readyz` has it. */
   readonly isReady: () => boolean;
   private readonly pause: (then: () => void) => void;
+  /** Receives exceptions that failed one call. */
+  contained: Contained = logContained();
   /** By the address of the other end. */
   private readonly connections = new Map<string, LogConnection>();
 
@@ -132,6 +137,8 @@ export class LogService {
       // Outside a session a sequence means nothing, and a retry would append again.
       if ((session === 0) !== (sequence === 0))
         throw new LogError("malformed-frame", "a session without a sequence, or the other way");
+      if (!Number.isSafeInteger(session) || !Number.isSafeInteger(sequence + 1))
+        throw new LogError("malformed-frame", "a session or sequence above 2^53 - 1");
       group.append({ ...batchOf([data]), session, firstSequence: sequence }, (error, appended) => {
         const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
         if (fault !== undefined) return done(fault, {});
@@ -180,30 +187,35 @@ export class LogService {
         if (error === undefined) callback(null, value);
         else callback(this.statusOf(error, call.request.group));
       };
-      try {
+      const run = (): void =>
         serve(this.groupOf(call.request.group), call.request, done, this.connectionOf(call));
-      } catch (error) {
-        done(error as Error, {});
-      }
+      this.guard(run, (fault) => done(fault, {}));
     };
+  }
+
+  private guard(run: () => void, fail: (fault: LogError) => void): void {
+    guardCall(run, fail, (error) => this.contained(error, "the log's gRPC service"));
   }
 
   private appendStream(): handleBidiStreamingCall<Batch<AppendBatch>, object> {
     return (call) => {
       call.sendMetadata(new Metadata());
-      const stream = new AppendStream({
+      const stream: AppendStream = new AppendStream({
         call,
         taken: () => void call.emit("taken"),
         fail: (error, group) => void call.emit("error", this.statusOf(error, group?.group ?? "")),
         pause: (then) =>
           this.pause(() => {
             this.turns.enter();
-            then();
+            this.guard(then, (fault) => stream.abort(fault));
           }),
       });
       call.on("data", (batch: Batch<AppendBatch>) => {
         this.turns.enter();
-        stream.arrived(this.arrivalOf(batch));
+        this.guard(
+          () => stream.arrived(this.arrivalOf(batch)),
+          (fault) => stream.abort(fault),
+        );
       });
     };
   }
@@ -222,11 +234,9 @@ export class LogService {
   private tail(): handleServerStreamingCall<TailRequest, object> {
     return (call) => {
       this.turns.enter();
-      try {
+      const run = (): void =>
         this.sendEntries(call, this.connectionOf(call), this.groupOf(call.request.group));
-      } catch (error) {
-        call.emit("error", this.statusOf(error as Error, call.request.group));
-      }
+      this.guard(run, (fault) => call.emit("error", this.statusOf(fault, call.request.group)));
     };
   }
 
@@ -251,7 +261,8 @@ export class LogService {
       if (!over) call.emit("error", this.statusOf(error, call.request.group));
       over = true;
     };
-    const next = (from: number, last: number): void => {
+    const next = (from: number, last: number): void => this.guard(() => read(from, last), fail);
+    const read = (from: number, last: number): void => {
       if (over) return;
       if (from > last) return void call.end();
       const done: Done<TailAnswer> = (error, tail) => {
@@ -259,7 +270,7 @@ export class LogService {
         if (over) return;
         if (error === undefined) {
           refusedSince = Number.POSITIVE_INFINITY;
-          return sendTail(call, connection, tail, () => next(tail.next, last));
+          return this.guard(() => sendTail(call, connection, tail, () => next(tail.next, last)), fail);
         }
         const now = this.turns.now();
         refusedSince = Math.min(refusedSince, now);
@@ -269,11 +280,7 @@ export class LogService {
           next(from, last);
         });
       };
-      try {
-        waiting = connection.read(done, (tail) => tail.entries.reduce((sum, one) => sum + bytesOf(one), 0));
-      } catch (error) {
-        return fail(error as Error);
-      }
+      waiting = connection.read(done, (tail) => tail.entries.reduce((sum, one) => sum + bytesOf(one), 0));
       group.tail({ from, ...tailRound }, waiting, connection.gate);
     };
     const { from, follow } = call.request;

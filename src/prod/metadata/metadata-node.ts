@@ -95,7 +95,15 @@ export class MetadataNode {
       limits: defaultLimits,
     };
     const { disk } = this;
-    this.node = new Node(nodeConfig, { clock, disk, network, random, trace: new TraceLog(logger) });
+    const trace = new TraceLog(logger);
+    this.node = new Node(nodeConfig, {
+      clock,
+      disk,
+      network,
+      random,
+      trace,
+      contained: logContained(logger),
+    });
   }
 
   /** @throws LogError when the directory or a port cannot be used. */

@@ -21,6 +21,7 @@ import { HostRandom } from "../ports/random.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import type { Authorise } from "../tls/tls-identity.ts";
 import { authoriseByRole } from "../tls/tls-identity.ts";
+import { logContained } from "../wire/contained-log.ts";
 import { clientsMax } from "../wire/port-guard.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
@@ -100,6 +101,7 @@ export class QuorumServer<P extends Application = Application> {
       turns,
       () => this.notReady().length === 0,
     );
+    service.contained = logContained(logger);
     const trace = fanOut([
       this.metrics,
       new TraceLog(this.logger),
@@ -117,6 +119,7 @@ export class QuorumServer<P extends Application = Application> {
       network: this.program?.network ?? tcp,
       random: new HostRandom(),
       trace,
+      contained: service.contained,
     });
     this.http = new HttpServer(
       {
