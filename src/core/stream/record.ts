@@ -33,6 +33,13 @@ const codecMask = 3;
 const codecs = { none: 0, lz4: 1 } as const;
 const flags = { control: 1, endOfStream: 2, recordSet: 4 } as const;
 
+/**
+ * What the sets of one entry may unpack to together, and how many records it may hold. LZ4 expands at most 255-fold, so
+ * this allows an entry of a MiB that is compressed once; sets within a compressed entry could otherwise reach gigabytes.
+ */
+const setBytesMax = 256 * 1_048_576;
+const entryRecordsMax = 2 * 1_048_576;
+
 /** Payload bytes of one record. */
 export const recordBytesMax: number = 1_040_384 - recordHeadBytes;
 /** The payload of a control record. */
@@ -64,7 +71,15 @@ export function decodeRecords(entry: Uint8Array): StreamRecord[] {
   const r = new ByteReader(entry, 1);
   const inside = new ByteReader(unpacked(r, r.u32()));
   const records: StreamRecord[] = [];
-  while (inside.remaining > 0) readRecord(inside, records);
+  let setBytes = 0;
+  while (inside.remaining > 0) {
+    setBytes += readRecord(inside, records);
+    if (setBytes > setBytesMax)
+      throw new LogError(
+        "malformed-frame",
+        `the record sets of an entry unpack to more than ${setBytesMax} bytes`,
+      );
+  }
   return records;
 }
 
@@ -82,7 +97,8 @@ function unpacked(r: ByteReader, flagsHere: number): Uint8Array {
   throw new LogError("wrong-version", `the records are packed by codec ${codec}, which is not known here`);
 }
 
-function readRecord(r: ByteReader, records: StreamRecord[]): void {
+/** @returns the bytes that its set unpacked to; 0 for a single record. */
+function readRecord(r: ByteReader, records: StreamRecord[]): number {
   const high = r.u32();
   const low = r.u32();
   const txid = (BigInt(r.u32() | 0) << 32n) | BigInt(r.u32());
@@ -92,14 +108,17 @@ function readRecord(r: ByteReader, records: StreamRecord[]): void {
   const endOfStream = (low & flags.endOfStream) !== 0;
   if ((low & flags.recordSet) === 0) {
     records.push({ txid, payload, position, control, endOfStream });
-    return;
+    return 0;
   }
   const set = new ByteReader(payload);
   const setFlags = set.u32();
   const count = set.u32();
+  if (records.length + count > entryRecordsMax)
+    throw new LogError("malformed-frame", `an entry of more than ${entryRecordsMax} records`);
   const inside = new ByteReader(unpacked(set, setFlags));
   for (let at = 0; at < count; at++)
     records.push({ txid, payload: readPayload(inside), position: position + at, control, endOfStream });
+  return inside.buffer.length;
 }
 
 function readPayload(r: ByteReader): Uint8Array {

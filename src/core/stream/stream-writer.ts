@@ -73,7 +73,7 @@ export class StreamWriter {
   /** Takes the stream over from whoever wrote it. @param done is told `no-such-stream`, `end-of-stream`, `unavailable`. */
   static open(ports: StreamPorts, stream: string, config: StreamConfig, done: Done<StreamWriter>): void {
     runTask(begin(ports, stream), (error, end) => {
-      if (end === undefined) return done(streamFaultOf(stream, error), undefined as never);
+      if (end === undefined) return done(error, undefined as never);
       if (end.isEnded)
         return done(new StreamFault("end-of-stream", `stream ${stream} has ended`), undefined as never);
       done(undefined, new StreamWriter(ports, stream, config, end));
@@ -275,5 +275,10 @@ function unsure(fault: StreamFault): StreamFault {
 }
 
 function* begin(ports: StreamPorts, stream: string): Task<StreamEnd> {
-  return yield* takeOver(ports, stream, yield* ports.store.read(stream));
+  try {
+    return yield* takeOver(ports, stream, yield* ports.store.read(stream));
+  } catch (error) {
+    // What is no fault is thrown on, and reaches the caller as it is.
+    throw streamFaultOf(stream, error);
+  }
 }

@@ -4,6 +4,7 @@ import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Metadata, Znode } from "../io/metadata.ts";
 import { anyVersion, isMetadataFault, MetadataFault } from "../io/metadata.ts";
+import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import type { StreamFaultCode } from "./fault.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
@@ -35,6 +36,8 @@ export interface WriteProxyOptions {
   readonly config: StreamConfig;
   /** As clients reach this one: `host:port`. */
   readonly self: string;
+  /** Receives an exception that kept one stream from being opened. Without it the exception is thrown again. */
+  readonly report?: (error: unknown) => void;
 }
 
 /** A stream that somebody else has just taken is left to him for so long. */
@@ -160,13 +163,26 @@ export class WriteProxy {
     if (this.owned.get(stream) === owned) this.owned.delete(stream);
     if (error !== undefined || writer !== undefined) runTask(this.unlock(owned), () => undefined);
     const fault =
-      error === undefined && owner === undefined
+      error === undefined
         ? new StreamFault("unavailable", "the session with the metadata servers has ended")
-        : undefined;
+        : this.openingFault(stream, error);
     for (const { done } of waiting) {
-      if (error !== undefined) done(notOpened(streamFaultOf(stream, error)), undefined as never);
-      else if (owner !== undefined) done(undefined, { owner });
+      if (owner !== undefined) done(undefined, { owner });
       else done(fault, undefined as never);
+    }
+  }
+
+  private openingFault(stream: string, error: Error): StreamFault {
+    try {
+      return notOpened(streamFaultOf(stream, error));
+    } catch (bug) {
+      if (this.options.report === undefined || isFatal(bug)) throw bug;
+      this.options.report(bug);
+      return new StreamFault(
+        "unavailable",
+        `the proxy failed to open stream ${stream}; its log has the cause`,
+        bug,
+      );
     }
   }
 

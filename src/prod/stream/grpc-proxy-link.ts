@@ -4,10 +4,8 @@ import { credentials, makeGenericClientConstructor } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
 import type { Answered } from "./proxy-messages.ts";
-import { streamsService } from "./proxy-messages.ts";
+import { bytesOfWrite, inMessages, messageBytesMax, streamsService } from "./proxy-messages.ts";
 
-/** One message carries records up to this, or a single larger one. */
-const messageBytesMax = 1_024 * 1_024;
 const dialMsMax = 3_000;
 const options: ChannelOptions = {
   "grpc.max_receive_message_length": 4 * messageBytesMax,
@@ -59,16 +57,7 @@ export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls
     const writes = waiting;
     waiting = [];
     if (isOver) return;
-    let from = 0;
-    let bytes = 0;
-    for (const [at, { payload }] of writes.entries()) {
-      if (at > from && bytes + payload.length > messageBytesMax) {
-        call?.write(writes.slice(from, at));
-        [from, bytes] = [at, 0];
-      }
-      bytes += payload.length;
-    }
-    call?.write(writes.slice(from));
+    for (const message of inMessages(writes, bytesOfWrite)) call?.write(message);
   };
   return {
     send(write) {

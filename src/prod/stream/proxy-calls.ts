@@ -1,10 +1,13 @@
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import { ProxySession } from "../../core/stream/proxy-session.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { Turns } from "../base/turn.ts";
+import { guardCall } from "../grpc/call-guard.ts";
 import type { Answered } from "./proxy-messages.ts";
+import { bytesOfAnswer, bytesOfWrite, inMessages } from "./proxy-messages.ts";
 
 /** What one client may have without an answer; then nothing more is read from it. */
 const openBytesMax = 16 * 1_024 * 1_024;
@@ -12,64 +15,116 @@ const openRecordsMax = 50_000;
 
 export type WriteCall = ServerDuplexStream<readonly ProxyWrite[], readonly Answered[]>;
 
-/**
- * Serves the method `Write`: answers that come together leave in one message.
- * @param count is told what came of each record, and how long it was.
- */
-export function serveWrites(
-  call: WriteCall,
-  proxy: WriteProxy,
-  turns: Turns,
-  count: (outcome: ProxyOutcome, bytes: number) => void,
-): void {
+export interface WriteCallOptions {
+  readonly turns: Pick<Turns, "enter">;
+  /** Is told what came of each record, and how long it was. */
+  count(outcome: ProxyOutcome, bytes: number): void;
+  /** Receives an exception that ended the call. */
+  report(error: unknown): void;
+}
+
+/** Serves the method `Write`: answers that come together leave in one message. */
+export function serveWrites(call: WriteCall, proxy: WriteProxy, options: WriteCallOptions): void {
   const session = new ProxySession(proxy);
-  let openBytes = 0;
-  let open = 0;
-  let answers: Answered[] = [];
-  let isEnding = false;
-  let isOver = false;
-  const flush = (): void => {
-    const told = answers;
-    answers = [];
-    if (isOver) return;
-    call.write(told);
-    if (openBytes < openBytesMax / 2 && open < openRecordsMax / 2) call.resume();
-    if (isEnding && open === 0) call.end();
-  };
-  const answer = (id: number, bytes: number, outcome: ProxyOutcome): void => {
-    open -= 1;
-    openBytes -= bytes;
-    count(outcome, bytes);
-    answers.push({ id, outcome });
-    if (answers.length === 1) setImmediate(flush);
-  };
-  call.on("data", (writes: readonly ProxyWrite[]) => {
-    // The client has given these up, and may have written others meanwhile.
-    if (isOver) return;
-    turns.enter();
-    for (const write of writes) {
-      const { length } = write.payload;
-      open += 1;
-      openBytes += length;
-      session.receive(write, (outcome) => answer(write.id, length, outcome));
-    }
-    if (openBytes >= openBytesMax || open >= openRecordsMax) call.pause();
-  });
-  call.on("end", () => {
-    isEnding = true;
-    if (open === 0 && answers.length === 0) call.end();
-  });
-  for (const event of ["cancelled", "error"])
-    call.on(event, () => {
-      isOver = true;
-    });
+  new WriteStream(call, (write, answer) => session.receive(write, answer), options).start();
 }
 
 /** Answers whatever comes that it is not written. */
-export function refuseWrites(call: WriteCall, fault: StreamFault): void {
-  call.on("data", (writes: readonly ProxyWrite[]) => {
-    call.write(writes.map(({ id }) => ({ id, outcome: { fault } })));
-  });
-  call.on("end", () => call.end());
-  call.on("error", () => undefined);
+export function refuseWrites(call: WriteCall, fault: StreamFault, options: WriteCallOptions): void {
+  new WriteStream(call, (_write, answer) => answer({ fault }), options).start();
+}
+
+/** Takes records only while few are without an answer, and while the client reads its answers. */
+class WriteStream {
+  private readonly call: WriteCall;
+  private readonly receive: ProxySession["receive"];
+  private readonly options: WriteCallOptions;
+  /** The message that is being taken, which may hold more records than may be open, and its next record. */
+  private message: readonly ProxyWrite[] = [];
+  private next = 0;
+  /** Taken, and their answers not written yet. */
+  private open = 0;
+  private openBytes = 0;
+  private answers: Answered[] = [];
+  private answeredBytes = 0;
+  private isBlocked = false;
+  private isEnding = false;
+  private isOver = false;
+
+  constructor(call: WriteCall, receive: ProxySession["receive"], options: WriteCallOptions) {
+    this.call = call;
+    this.receive = receive;
+    this.options = options;
+  }
+
+  start(): void {
+    const { call } = this;
+    call.on("data", (message: readonly ProxyWrite[]) => {
+      this.message = message;
+      this.next = 0;
+      this.step();
+    });
+    call.on("drain", () => {
+      this.isBlocked = false;
+      this.step();
+    });
+    call.on("end", () => {
+      this.isEnding = true;
+      this.step();
+    });
+    for (const event of ["cancelled", "error"])
+      call.on(event, () => {
+        this.isOver = true;
+      });
+  }
+
+  private step(): void {
+    // The client has given its records up, and may have written others meanwhile.
+    if (this.isOver) return;
+    const run = (): void => {
+      this.options.turns.enter();
+      this.flush();
+      this.take();
+    };
+    const fail = ({ message }: Error): void =>
+      void this.call.emit("error", { code: status.UNKNOWN, details: message });
+    guardCall(run, fail, this.options.report);
+  }
+
+  private flush(): void {
+    for (const message of inMessages(this.answers, bytesOfAnswer))
+      if (!this.call.write(message)) this.isBlocked = true;
+    this.open -= this.answers.length;
+    this.openBytes -= this.answeredBytes;
+    this.answers = [];
+    this.answeredBytes = 0;
+  }
+
+  private get isFull(): boolean {
+    return this.isBlocked || this.open >= openRecordsMax || this.openBytes >= openBytesMax;
+  }
+
+  private take(): void {
+    while (this.next < this.message.length && !this.isFull)
+      this.begin(this.message[this.next++] as ProxyWrite);
+    if (this.isFull) return void this.call.pause();
+    this.message = [];
+    if (!this.isEnding) return void this.call.resume();
+    if (this.open > 0) return;
+    this.isOver = true;
+    this.call.end();
+  }
+
+  private begin(write: ProxyWrite): void {
+    const bytes = bytesOfWrite(write);
+    const { id } = write;
+    const { length } = write.payload;
+    this.open += 1;
+    this.openBytes += bytes;
+    this.receive(write, (outcome) => {
+      this.options.count(outcome, length);
+      this.answeredBytes += bytes;
+      if (this.answers.push({ id, outcome }) === 1) setImmediate(() => this.step());
+    });
+  }
 }

@@ -90,6 +90,37 @@ function decoded<T>(type: MessageType<T>, { buffer, byteOffset, length }: Buffer
   return type.getFields(new ProtoReader(new Uint8Array(buffer, byteOffset, length)), {});
 }
 
+/** One message carries records or outcomes up to this, or a single larger one. Both ends accept four times as much. */
+export const messageBytesMax: number = 1_024 * 1_024;
+/** Tags, lengths and numbers of a record or an outcome, at most. */
+const fieldBytesMax = 64;
+
+/** At most. A UTF-16 code unit takes up to three bytes. */
+export function bytesOfWrite({ stream, payload }: ProxyWrite): number {
+  return fieldBytesMax + 3 * stream.length + payload.length;
+}
+
+export function bytesOfAnswer({ outcome }: Answered): number {
+  const text = "fault" in outcome ? outcome.fault.message : "owner" in outcome ? outcome.owner : "";
+  return fieldBytesMax + 3 * text.length;
+}
+
+/** Splits records or outcomes into messages, in their order. */
+export function inMessages<T>(items: readonly T[], bytesOf: (item: T) => number): T[][] {
+  const messages: T[][] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const item of items) {
+    const more = bytesOf(item);
+    if (bytes + more > messageBytesMax) {
+      messages.push([]);
+      bytes = 0;
+    }
+    messages.at(-1)?.push(item);
+    bytes += more;
+  }
+  return messages;
+}
+
 /** `WriteRequest`. */
 export function encodeWrites(writes: readonly ProxyWrite[]): Buffer {
   return encoded(writeRequest, {

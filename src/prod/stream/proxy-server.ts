@@ -14,6 +14,7 @@ import { serverOptions } from "../grpc/grpc-options.ts";
 import { logSilence } from "../metadata/log-silence.ts";
 import { HttpServer } from "../server/http.ts";
 import { Silence } from "../server/logging.ts";
+import { logContained } from "../wire/contained-log.ts";
 import type { WriteCall } from "./proxy-calls.ts";
 import { refuseWrites, serveWrites } from "./proxy-calls.ts";
 import type { ProxySettings } from "./proxy-config.ts";
@@ -105,15 +106,21 @@ export class ProxyServer {
       const ports = await cluster.open();
       const { metadata, namespace, turns } = cluster;
       const self = joinAddress(host, place.port);
-      const proxy = new WriteProxy({ ports, metadata, namespace, config, self });
+      const contained = logContained(this.logger);
+      const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
+      const proxy = new WriteProxy({ ports, metadata, namespace, config, self, report });
       this.proxy = proxy;
       if (place.statsPort !== 0) await this.http.listen({ host, port: place.statsPort });
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
           const why = this.port.refusal(call.getPeer());
-          if (why === undefined)
-            serveWrites(call, proxy, turns, (outcome, bytes) => this.count(outcome, bytes));
-          else refuseWrites(call, new StreamFault("not-authorised", why));
+          const options = { turns, report, count: this.count.bind(this) };
+          if (why === undefined) serveWrites(call, proxy, options);
+          else
+            refuseWrites(call, new StreamFault("not-authorised", why), {
+              ...options,
+              count: () => undefined,
+            });
         },
       });
       await this.port.listen({ host, port: place.port });
