@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
+import { ByteWriter } from "#core/base/bytes";
 import type { Binding } from "#core/stream/binding";
 import { bindingText, decodeBinding, encodeBinding } from "#core/stream/binding";
 import { compareDlsn, decodeDlsn, dlsnText, encodeDlsn } from "#core/stream/dlsn";
@@ -93,6 +94,32 @@ describe("formats of streams", () => {
       }),
     );
   });
+
+  it("an entry whose record sets unpack to too many bytes or records is refused", () => {
+    // One zero, repeated to nearly 8 MiB: as a set, two million empty records.
+    const length = 1 + 19 + 255 * 32_000;
+    const packed = new ByteWriter()
+      .u8(0x1f)
+      .u8(0)
+      .u8(1)
+      .u8(0)
+      .raw(new Uint8Array(32_000).fill(255))
+      .u8(0)
+      .finish();
+    const entryOf = (counts: readonly number[]): Uint8Array => {
+      const records = new ByteWriter();
+      for (const count of counts)
+        records
+          .u32(0)
+          .u32(4)
+          .u64(1)
+          .bytes(new ByteWriter().u32(1).u32(count).u32(length).bytes(packed).finish());
+      return new ByteWriter().u8(1).u32(0).u32(records.position).bytes(records.finish()).finish();
+    };
+    expect(decodeRecords(entryOf([2, 3]))).to.have.length(5);
+    expect(() => decodeRecords(entryOf([100_000, 2_000_000]))).to.throw("more than 2097152 records");
+    expect(() => decodeRecords(entryOf(Array(40).fill(1)))).to.throw("unpack to more than");
+  }).timeout(30_000);
 
   it("a log segment has DistributedLog's numbers, of this version and of those before", () => {
     const open: Segment = {
