@@ -16,6 +16,7 @@ import { ledgerLongOutage } from "./ledger-long-outage.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
+import { ledgerWrongMetadata } from "./ledger-wrong-metadata.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
@@ -57,6 +58,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerPartition,
   ledgerLostDisk,
   ledgerLongOutage,
+  ledgerWrongMetadata,
   streamFailover,
   retention,
   checkpoint,

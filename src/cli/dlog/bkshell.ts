@@ -5,11 +5,16 @@ import { UsageError } from "../usage-error.ts";
 import { clusterCommands } from "./bk-cluster.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
 import { ledgerCommands } from "./bk-ledgers.ts";
+import { restoreCommands } from "./bk-restore.ts";
 import type { DashOption } from "./dash-options.ts";
 import { describeDashOptions, readDashOptions } from "./dash-options.ts";
 import { complain, reported } from "./reported.ts";
 
-const commands: { readonly [name: string]: BkCommand } = { ...clusterCommands, ...ledgerCommands };
+const commands: { readonly [name: string]: BkCommand } = {
+  ...clusterCommands,
+  ...ledgerCommands,
+  ...restoreCommands,
+};
 
 /** They stand before the command. */
 const shellOptions: readonly DashOption[] = [

@@ -23,7 +23,7 @@ import { recoverLog, switchToSnapshot } from "./recover-log.ts";
 import { Replay } from "./replay.ts";
 import { scanLog } from "./scan-log.ts";
 import { segmentNumber, unfinishedNumber } from "./segment.ts";
-import { SnapshotFiles } from "./snapshot-files.ts";
+import { isSnapshotName, SnapshotFiles } from "./snapshot-files.ts";
 import type { StoreEvents } from "./store-events.ts";
 
 /** A directory that was recovered: everything told here is durable. */
@@ -57,7 +57,9 @@ export function* openLog(
   yield* wait<void>((done) => disk.makeDirectory(directory, done));
   const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
   const created = !names.includes(identityName);
-  const used = names.some((name) => name === metaName || segmentNumber(name) !== undefined);
+  const used = names.some(
+    (name) => name === metaName || isSnapshotName(name) || segmentNumber(name) !== undefined,
+  );
   if (created && used) throw damaged(`${directory}/${identityName} is missing beside a log`);
   if (created) yield* writeIdentity(disk, directory, newIdentity());
   const identity = yield* readIdentity(disk, directory);

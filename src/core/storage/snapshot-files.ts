@@ -16,6 +16,10 @@ const namePattern = /^snapshot-(\d{16})$/;
 const unfinishedName = "snapshot.new";
 const arrivingName = "snapshot.part";
 
+export function isSnapshotName(name: string): boolean {
+  return namePattern.test(name);
+}
+
 function nameOf({ index }: LogEnd): string {
   return `snapshot-${String(index).padStart(16, "0")}`;
 }

@@ -3,7 +3,7 @@ import { wait } from "../base/task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
-import { createLedger, openLedger } from "./stream-ports.ts";
+import { createLedger } from "./stream-ports.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
 type Numbers = StreamCounters["segments"];
@@ -46,14 +46,25 @@ export function* removeLeftLedger(ports: StreamPorts, stream: string, found: Str
 }
 
 function* isOurs(ports: StreamPorts, stream: string, ledgerId: bigint): Task<boolean> {
-  try {
-    const reader = yield* openLedger(ports, ledgerId, false);
-    const owner = reader.metadata.customMetadata.get(ownerKey);
-    reader.close();
-    return owner !== undefined && new TextDecoder().decode(owner) === ports.store.pathOf(stream);
-  } catch (fault) {
-    if (fault instanceof LedgerFault && ["no-such-ledger", "wrong-password"].includes(fault.code))
-      return false;
-    throw fault;
-  }
+  return (yield* ownerOf(ports, ledgerId)) === ports.store.pathOf(stream);
+}
+
+/**
+ * A segment names its ledger by id alone, and ids start again when the bookies' metadata is formatted. A stream that outlives
+ * that must not touch the ledgers of newer streams.
+ * @returns the stream that the ledger was created for, if that is another one and exists. A renamed stream keeps its ledgers.
+ */
+export function* otherOwnerOf(
+  ports: StreamPorts,
+  stream: string,
+  ledgerId: bigint,
+): Task<string | undefined> {
+  const owner = yield* ownerOf(ports, ledgerId);
+  if (owner === undefined || owner === ports.store.pathOf(stream)) return undefined;
+  return owner.startsWith("/") && (yield* ports.store.existsAt(owner)) ? owner : undefined;
+}
+
+function* ownerOf({ ledgers }: StreamPorts, ledgerId: bigint): Task<string | undefined> {
+  const owner = (yield* ledgers.metadataOf(ledgerId))?.customMetadata.get(ownerKey);
+  return owner === undefined ? undefined : new TextDecoder().decode(owner);
 }

@@ -5,6 +5,7 @@ import { millisecond } from "../base/units.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
+import { otherOwnerOf } from "./next-ledger.ts";
 import type { Segment } from "./segment.ts";
 import type { Retention, StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
@@ -30,14 +31,12 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
 }
 
 /** Removes a segment and its ledger. It is marked first, so that no reader takes the ledger's absence for damage. */
-export function* removeSegment(
-  { store, ledgers }: StreamPorts,
-  stream: string,
-  segment: Segment,
-): Task<void> {
+export function* removeSegment(ports: StreamPorts, stream: string, segment: Segment): Task<void> {
+  const { store, ledgers } = ports;
   if (segment.completed !== undefined && segment.truncation !== "truncated")
     yield* store.replace(stream, { ...segment, truncation: "truncated" });
-  yield* wait<boolean>((done) => ledgers.remove(segment.ledgerId, done));
+  if ((yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
+    yield* wait<boolean>((done) => ledgers.remove(segment.ledgerId, done));
   yield* store.forget(stream, segment);
 }
 
@@ -47,7 +46,9 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
     const { all } = yield* ports.store.read(stream);
     if (all.length === 0 && (yield* ports.store.remove(stream))) return;
     for (const segment of all) {
-      if (segment.completed === undefined) yield* shutOut(ports, segment);
+      const isOpen = segment.completed === undefined;
+      if (isOpen && (yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
+        yield* shutOut(ports, segment);
       yield* removeSegment(ports, stream, segment);
     }
   }

@@ -87,6 +87,11 @@ export class StreamStore {
     }
   }
 
+  /** @param path as `pathOf` returns it, in any namespace. */
+  *existsAt(path: string): Task<boolean> {
+    return (yield* retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
+  }
+
   /** Names of the streams, sorted. @throws StreamFault no-such-stream when there is no such namespace. */
   *list(): Task<readonly string[]> {
     try {

@@ -4,7 +4,8 @@ import { millisecond } from "../base/units.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
-import { removeLeftLedger } from "./next-ledger.ts";
+import { StreamFault } from "./fault.ts";
+import { otherOwnerOf, removeLeftLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
@@ -47,6 +48,17 @@ function* lastRecordOf(ports: StreamPorts, { ledgerId }: Segment): Task<LastReco
   }
 }
 
+/** @throws StreamFault damaged. */
+function* checkOwner(ports: StreamPorts, stream: string, { ledgerId, sequence }: Segment): Task<void> {
+  const owner = yield* otherOwnerOf(ports, stream, ledgerId);
+  if (owner === undefined) return;
+  const text = `segment ${sequence} of stream ${stream} names ledger ${ledgerId}, which belongs to ${owner}`;
+  throw new StreamFault(
+    "damaged",
+    `${text}. Check the namespace's binding; if the bookies were formatted, delete the stream`,
+  );
+}
+
 function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
   const entryId = reader.lastConfirmed;
   if (entryId < 0) return undefined;
@@ -69,6 +81,7 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
   for (const segment of found.all) {
     let known = segment;
     if (segment.completed === undefined) {
+      yield* checkOwner(ports, stream, segment);
       const last = yield* lastRecordOf(ports, segment);
       if (last === undefined) {
         // Nobody ever saw a record of it, and its number is free again. Without its segment nobody would know of the ledger.

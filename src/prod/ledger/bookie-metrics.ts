@@ -40,6 +40,16 @@ export class BookieMetrics {
       "Under-replicated ledgers in the cluster; NaN while that is unknown",
       (one) => one.lackingLedgers ?? Number.NaN,
     );
+    gauge(
+      "quorumlog_bookie_metadata_mismatch",
+      "1 while the metadata is foreign or restored, and the bookie deletes nothing",
+      (one) => Number(one.metadataProblem !== undefined),
+    );
+    gauge(
+      "quorumlog_bookie_kept_orphans",
+      "Ledgers without metadata that an operator chose to keep after a restore",
+      (one) => one.keptLedgers,
+    );
     gauge("quorumlog_bookie_connections", "Open connections of clients", (one) => one.connectionCount);
     gauge(
       "quorumlog_bookie_waiting_readers",

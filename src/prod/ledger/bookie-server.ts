@@ -4,6 +4,7 @@ import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
+import { MetadataFault } from "../../core/io/metadata.ts";
 import type { BookieConfig } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
@@ -41,7 +42,6 @@ export class BookieServer {
   private readonly metadata: ZookeeperMetadata;
   private readonly node: BookieNode;
   private readonly http: HttpServer;
-  private failure: string | undefined;
   private waiting: string | undefined;
   private unwatch = (): void => undefined;
   private capacity = { total: 0, free: 0 };
@@ -74,8 +74,11 @@ export class BookieServer {
         capacity: () => this.room(),
       },
       {
+        metadataProblem: (problem) =>
+          problem === undefined
+            ? logger.info("The metadata is verified again. Resuming.")
+            : logger.error(problem),
         failed: (error) => {
-          this.failure = error.message;
           logger.fatal(
             { err: error },
             `the disk failed, and nothing is acknowledged any more: ${error.message}`,
@@ -104,7 +107,6 @@ export class BookieServer {
   }
 
   private notReady(): readonly string[] {
-    if (this.failure !== undefined) return [this.failure];
     return this.node.bookie === undefined ? [this.waiting ?? "the bookie is starting"] : this.node.notReady;
   }
 
@@ -194,6 +196,10 @@ function configOf(settings: BookieSettings): BookieConfig {
 
 function faultOf(error: Error, { ledgerDirectory }: BookieSettings): LogError {
   if (error instanceof LogError) return error;
+  if (error instanceof MetadataFault)
+    return new LogError("unavailable", `a metadata request failed during the start: ${error.message}`, {
+      cause: error,
+    });
   const isLocked = error instanceof DiskFault && error.code === "locked";
   const message = isLocked ? error.message : `${ledgerDirectory}: ${error.message}`;
   return new LogError(isLocked ? "directory-in-use" : "disk-error", message, { cause: error });

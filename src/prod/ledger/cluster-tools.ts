@@ -7,8 +7,11 @@ import { runTask, wait } from "../../core/base/task.ts";
 import type { DiskLock } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../core/io/metadata.ts";
+import { apacheDirectory, isBookieFile, ledgerFiles } from "../../core/ledger/bookie/directories.ts";
+import { recreateCookie } from "../../core/ledger/bookie/identity.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
+import { joinAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
 import { whenAnswered } from "../metadata/when-answered.ts";
 import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
@@ -76,7 +79,7 @@ export function* removeAll(metadata: Metadata, znode: string): Task<void> {
 }
 
 /**
- * Makes a cluster anew: what its metadata knew is forgotten, and bookies delete their ledgers.
+ * Formats a cluster. It gets a new instance id, so bookies that hold ledgers of the old one refuse to start.
  * @throws LogError while bookies of the old one are registered.
  */
 export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
@@ -99,10 +102,15 @@ export function directoriesOf(settings: BookieSettings): readonly string[] {
 }
 
 export function holdsData(settings: BookieSettings): boolean {
-  return directoriesOf(settings).some((one) => fs.existsSync(one) && fs.readdirSync(one).length > 0);
+  return directoriesOf(settings).some((one) => fs.existsSync(one) && bookieFilesIn(one).length > 0);
 }
 
-/** Empties a bookie's directories. @throws LogError directory-in-use while it runs. */
+/** Ours and Apache BookKeeper's. Anything else in the directory is not the bookie's to delete. */
+function bookieFilesIn(directory: string): readonly string[] {
+  return fs.readdirSync(directory).filter((name) => isBookieFile(name) || name === apacheDirectory);
+}
+
+/** Deletes a bookie's files. @throws LogError directory-in-use while it runs. */
 export async function formatBookie(settings: BookieSettings): Promise<void> {
   const directories = directoriesOf(settings);
   for (const directory of directories) fs.mkdirSync(directory, { recursive: true });
@@ -113,7 +121,17 @@ export async function formatBookie(settings: BookieSettings): Promise<void> {
     throw new LogError("directory-in-use", cause.message, { cause });
   });
   for (const directory of directories)
-    for (const name of fs.readdirSync(directory))
+    for (const name of bookieFilesIn(directory))
       fs.rmSync(path.join(directory, name), { recursive: true, force: true });
   await called<void>((done) => lock.release(done));
+}
+
+/** Recreates the cluster's copy of a bookie's cookie from its directory. @throws LogError */
+export async function restoreCookie(metadata: Metadata, settings: BookieSettings): Promise<void> {
+  const { ledgerDirectory, ledgersRoot: root } = settings;
+  const file = path.join(ledgerDirectory, ledgerFiles.cookie);
+  if (!fs.existsSync(file))
+    throw new LogError("wrong-directory", `${file} does not exist. Run this command on the bookie's machine`);
+  const id = joinAddress(settings.advertised, settings.port);
+  await settled(recreateCookie(metadata, { id, root, ledgerDirectory }, fs.readFileSync(file)));
 }

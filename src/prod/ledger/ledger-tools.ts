@@ -10,9 +10,11 @@ import { LedgerFault } from "../../core/ledger/fault.ts";
 import { readLayout } from "../../core/ledger/metadata/cluster.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { LedgerStore } from "../../core/ledger/metadata/ledger-store.ts";
+import type { Digest } from "../../core/ledger/protocol/digest.ts";
 import { digestOf } from "../../core/ledger/protocol/digest.ts";
 import type { Entry } from "../../core/ledger/protocol/entry.ts";
-import { decodeEntry } from "../../core/ledger/protocol/entry.ts";
+import { decodeEntry, entryHeadBytes } from "../../core/ledger/protocol/entry.ts";
+import { lastEntry } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { Turns } from "../base/turn.ts";
@@ -23,6 +25,8 @@ import { HostRandom } from "../ports/random.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { settled } from "./cluster-tools.ts";
+
+type Span = Pick<ReadRange, "from" | "to">;
 
 const connectMsMax = 10_000;
 
@@ -102,6 +106,8 @@ export class LedgerTools {
   /** Entries in order. An open ledger ends at the last one that is known to be acknowledged. */
   async *read(ledgerId: bigint, { from, to, recover, bookie }: ReadRange): AsyncGenerator<Entry> {
     const metadata = await this.run(this.metadataOf(ledgerId));
+    if (metadata === undefined && bookie !== undefined)
+      return yield* this.readOrphan(bookie, ledgerId, { from, to });
     if (metadata === undefined) throw new LedgerFault("no-such-ledger", `there is no ledger ${ledgerId}`);
     const password = metadata.password ?? new Uint8Array(0);
     const reader = await this.run(
@@ -110,15 +116,7 @@ export class LedgerTools {
     const last = Math.min(to, reader.lastConfirmed);
     if (bookie !== undefined) {
       const digest = digestOf(metadata.digestType ?? "CRC32", password);
-      for (let entryId = from; entryId <= last; entryId++) {
-        const answer = await this.run(this.ask(bookie, ledgerId, entryId));
-        if (answer?.type === "read" && answer.status === "EOK" && answer.body !== undefined)
-          yield decodeEntry(digest, answer.body, { ledgerId, entryId });
-        // With a write quorum below the ensemble no bookie has all entries.
-        else if (answer?.status !== "ENOENTRY" && answer?.status !== "ENOLEDGER")
-          throw new LedgerFault("bookies-unavailable", `${bookie}: ${answer?.status ?? "no answer"}`);
-      }
-      return;
+      return yield* this.readAt(bookie, ledgerId, { from, to: last }, digest);
     }
     const entries = new EntryStream(reader, this.ledgers.limits, { from, to: last, follow: false });
     for (;;) {
@@ -126,6 +124,41 @@ export class LedgerTools {
       if (entry === undefined) return;
       yield entry;
     }
+  }
+
+  private async *readAt(
+    bookie: string,
+    ledgerId: bigint,
+    { from, to }: Span,
+    digest: Digest,
+  ): AsyncGenerator<Entry> {
+    for (let entryId = from; entryId <= to; entryId++) {
+      // With a write quorum below the ensemble no bookie has all entries.
+      const body = await this.bodyAt(bookie, ledgerId, entryId);
+      if (body !== undefined) yield decodeEntry(digest, body, { ledgerId, entryId });
+    }
+  }
+
+  /** Without metadata the digest type is unknown. One that cannot be recognised is left at the start of each payload. */
+  private async *readOrphan(bookie: string, ledgerId: bigint, { from, to }: Span): AsyncGenerator<Entry> {
+    const last = await this.bodyAt(bookie, ledgerId, lastEntry);
+    if (last === undefined)
+      throw new LedgerFault(
+        "no-such-ledger",
+        `there is no ledger ${ledgerId}, and ${bookie} has no entry of it`,
+      );
+    const password = new Uint8Array(0);
+    const digests = (["CRC32C", "CRC32", "HMAC"] as const).map((type) => digestOf(type, password));
+    const digest = digests.find((one) => one.holds(last, entryHeadBytes)) ?? digestOf("DUMMY", password);
+    const { entryId } = decodeEntry(digest, last, { ledgerId, entryId: lastEntry });
+    yield* this.readAt(bookie, ledgerId, { from, to: Math.min(to, entryId) }, digest);
+  }
+
+  private async bodyAt(bookie: string, ledgerId: bigint, entryId: number): Promise<Uint8Array | undefined> {
+    const answer = await this.run(this.ask(bookie, ledgerId, entryId));
+    if (answer?.type === "read" && answer.status === "EOK") return answer.body;
+    if (answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER") return undefined;
+    throw new LedgerFault("bookies-unavailable", `${bookie}: ${answer?.status ?? "no answer"}`);
   }
 
   private *ask(bookie: string, ledgerId: bigint, entryId: number): Task<BookieResponse | undefined> {

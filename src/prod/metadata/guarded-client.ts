@@ -6,6 +6,8 @@ import zookeeper from "node-zookeeper-client";
 import connectionManager from "node-zookeeper-client/lib/ConnectionManager.js";
 // @ts-expect-error: nor has this one.
 import exception from "node-zookeeper-client/lib/Exception.js";
+import type { Packet } from "./set-watches.ts";
+import { WatchRestorer } from "./set-watches.ts";
 
 /** What node-zookeeper-client keeps to itself, and this guard has to reach. Present in exactly version 1.1.3. */
 interface ConnectionManager {
@@ -15,16 +17,13 @@ interface ConnectionManager {
   connectTimeout: number;
   sessionTimeout: number;
   socket?: Socket;
+  chrootPath?: string;
   packetQueue: EventEmitter & { queue: Packet[] };
   connect(): void;
   onSocketConnected(): void;
   onSocketData(buffer: Buffer): void;
   onSocketClosed(hasError: boolean): void;
   onPacketQueueReadable(): void;
-}
-
-interface Packet {
-  readonly callback?: (error: Error) => void;
 }
 
 interface ExceptionModule {
@@ -70,9 +69,15 @@ export interface GuardedClient {
  * - what was left of a broken answer was read as the beginning of the next connection's first one;
  * - requests that had not left when a session expired were never answered;
  * - the number of a request overflowed after 2^31 requests;
- * - an error code that it does not know ended the process.
+ * - an error code that it does not know ended the process;
+ * - it registered all watches again in one request, which servers refuse above 1 MiB.
+ * @param refused is called when a server accepts a connection and closes it without answering the handshake.
  */
-export function guardedClient(servers: string, sessionTimeoutMs: number): GuardedClient {
+export function guardedClient(
+  servers: string,
+  sessionTimeoutMs: number,
+  refused: () => void = () => undefined,
+): GuardedClient {
   const library = zookeeper as unknown as Library;
   const { STATES } = connectionManager as { STATES: States };
   const exceptions = exception as ExceptionModule;
@@ -88,11 +93,15 @@ export function guardedClient(servers: string, sessionTimeoutMs: number): Guarde
   boundHandshake(connection, STATES);
   answerEveryone(connection, STATES, exceptions);
   wrapNumbers(connection);
+  splitWatches(connection);
+  reportRefusals(connection, STATES, refused);
   return {
     client,
     reconnect: () => connection.socket?.destroy(),
     abandon: () => {
       connection.connect = () => undefined;
+      // An attempt may be scheduled already, and would resume the session.
+      connection.onSocketConnected = () => connection.socket?.destroy();
       connection.socket?.destroy();
     },
   };
@@ -120,6 +129,29 @@ function boundHandshake(connection: ConnectionManager, states: States): void {
       if (connection.socket === socket && connection.state === states.CONNECTING) socket?.destroy();
     }, connection.connectTimeout);
     timer.unref();
+  };
+}
+
+function splitWatches(connection: ConnectionManager): void {
+  const restorer = new WatchRestorer();
+  const connected = connection.onSocketConnected;
+  connection.onSocketConnected = () => {
+    connected.call(connection);
+    restorer.split(connection.packetQueue.queue, connection.chrootPath);
+  };
+}
+
+function reportRefusals(connection: ConnectionManager, states: States, refused: () => void): void {
+  const { onSocketConnected: connected, onSocketClosed: closed } = connection;
+  let wasAccepted = false;
+  connection.onSocketConnected = () => {
+    wasAccepted = true;
+    connected.call(connection);
+  };
+  connection.onSocketClosed = (hasError) => {
+    if (wasAccepted && connection.state === states.CONNECTING) refused();
+    wasAccepted = false;
+    closed.call(connection, hasError);
   };
 }
 

@@ -1,11 +1,9 @@
 import { randomBytes } from "node:crypto";
-import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { Logger } from "pino";
 import type { NodeId } from "../../core/base/brand.ts";
 import { groupId, nodeId } from "../../core/base/brand.ts";
-import { LogError } from "../../core/base/errors.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { MetadataLimits } from "../../core/metadata/limits.ts";
 import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
@@ -27,13 +25,10 @@ import { startFault } from "../server/start-fault.ts";
 import { peersOnly } from "../tls/peers-only.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
+import { ownDirectory, refuseUnaccountedData } from "./data-directory.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 const group = groupId("metadata");
-/** Within the data directory, beside what others keep there. */
-const directory = "quorumlog";
-/** What Apache's server keeps there. */
-const apacheDirectory = "version-2";
 /** The address of a node that is alone, and listens nowhere. */
 const alone = "127.0.0.1:0";
 
@@ -50,7 +45,7 @@ export class MetadataNode {
     this.logger = logger;
     const turns = new Turns();
     const clock = new SystemClock(turns);
-    this.disk = new FileDisk(path.join(config.dataLogDir, directory), turns);
+    this.disk = new FileDisk(path.join(config.dataLogDir, ownDirectory), turns);
     const self: NodeId = nodeId(`zk${config.serverId}`);
     const peers: readonly PeerAddress[] =
       config.servers.length === 0 ? [{ node: self, address: alone }] : config.servers;
@@ -108,7 +103,7 @@ export class MetadataNode {
 
   /** @throws LogError when the directory or a port cannot be used. */
   async start(): Promise<void> {
-    this.refuseOthersData();
+    refuseUnaccountedData(this.config);
     const place = { key: "dataDir", value: this.config.dataLogDir, origin: "configuration" };
     const settled = (call: (done: (error: Error | undefined) => void) => void): Promise<void> =>
       new Promise((resolve, reject) => {
@@ -122,18 +117,6 @@ export class MetadataNode {
       await this.stop();
       throw error;
     }
-  }
-
-  /** Somebody who moves from the original would find an empty tree, and clients that make themselves at home in it. */
-  private refuseOthersData(): void {
-    const { dataDir, dataLogDir } = this.config;
-    if (fs.existsSync(path.join(dataLogDir, directory))) return;
-    const found = [dataDir, dataLogDir]
-      .map((dir) => path.join(dir, apacheDirectory))
-      .find((dir) => fs.existsSync(dir));
-    if (found === undefined) return;
-    const text = `${found} has data of Apache ZooKeeper, which this server does not read: name another dataDir`;
-    throw new LogError("wrong-directory", text);
   }
 
   async stop(): Promise<void> {

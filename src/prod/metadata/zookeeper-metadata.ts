@@ -78,7 +78,13 @@ export class ZookeeperMetadata implements Metadata {
   // ---- Session
 
   private begin(): GuardedClient {
-    const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs);
+    let hasSession = false;
+    const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, () => {
+      this.turns.enter();
+      // Servers that were restored from a backup refuse a client that has seen a later zxid, and never say that it has expired.
+      if (hasSession && this.current === guarded && this.clock.monotonic() > this.leaseUntil())
+        this.expired(guarded);
+    });
     const { client } = guarded;
     const told = (event: string, hear: () => void): void => {
       client.on(event, () => {
@@ -87,6 +93,7 @@ export class ZookeeperMetadata implements Metadata {
       });
     };
     told("connected", () => {
+      hasSession = true;
       this.connected = true;
       // What is answered from now on counts; until then the session may as well have ended.
       this.ask();
@@ -105,8 +112,8 @@ export class ZookeeperMetadata implements Metadata {
   private expired(old: GuardedClient): void {
     this.connected = false;
     if (!this.closed) this.current = this.begin();
-    // Answers whatever still waits there.
     old.abandon();
+    this.endCalls("session-expired");
     this.watches.end();
     this.tell("expired");
   }
@@ -182,8 +189,8 @@ export class ZookeeperMetadata implements Metadata {
   }
 
   /** Without a connection nothing else would, and their timers would keep the process for as long as a session lasts. */
-  private endCalls(): void {
-    for (const end of [...this.calls]) end(new MetadataFault("closed", "/"));
+  private endCalls(code: "closed" | "session-expired" = "closed"): void {
+    for (const end of [...this.calls]) end(new MetadataFault(code, "/"));
   }
 
   // ---- Calls

@@ -64,6 +64,16 @@ export class BookieWatch {
     this.checkFences(entries);
     this.checkEntries(entries);
     this.listen(bookie, entries);
+    this.watchDeletions(bookie);
+  }
+
+  private watchDeletions(bookie: Bookie): void {
+    const forget = bookie.forget.bind(bookie);
+    bookie.forget = (ledgerId) => {
+      if (this.ports.exists(ledgerId))
+        this.ports.fail("deletes-only-on-proof", `it deleted ledger ${ledgerId}, which nobody has deleted`);
+      forget(ledgerId);
+    };
   }
 
   private checkFences({ ledgers }: EntryStore): void {

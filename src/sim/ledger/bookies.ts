@@ -1,3 +1,4 @@
+import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
@@ -159,7 +160,9 @@ class BookieMachine implements SimNode {
       this.node.start((error) => {
         // How a start ended that was asked to stop meanwhile is told to nobody.
         if (this.isStopping) return;
-        if (!(error instanceof MetadataFault)) return done(error);
+        const isRefused = error instanceof LogError && error.code === "wrong-cluster";
+        if (!(error instanceof MetadataFault) && !(isRefused && this.cluster.hadWrongMetadata))
+          return done(error);
         this.node.stop(() => {
           this.node = this.create();
           clock.at(clock.monotonic() + 100 * millisecond, () => this.start(done));

@@ -38,6 +38,8 @@ export class LedgerCluster {
   private readonly sessions = new Map<string, SimMetadata>();
   private readonly watches = new Map<BookieId, BookieWatch>();
   private readonly bookies = new Map<NodeId, BookieId>();
+  /** What the bookies reach in place of `ensemble`. */
+  private wrongMetadata: SimEnsemble | undefined;
   private fences = 0;
   private isFormatted = false;
   private isHealed = false;
@@ -128,6 +130,7 @@ export class LedgerCluster {
   heal(): void {
     this.isHealed = true;
     for (const session of this.sessions.values()) session.cut = false;
+    if (this.wrongMetadata !== undefined) this.connectBookiesTo(this.ensemble);
   }
 
   /** Machines start at the same time as the run. */
@@ -139,6 +142,19 @@ export class LedgerCluster {
   /** Says which machine a bookie runs on. */
   place(bookie: BookieId, node: NodeId): void {
     this.bookies.set(node, bookie);
+  }
+
+  get bookieIds(): readonly BookieId[] {
+    return [...this.bookies.values()];
+  }
+
+  /** Whether the bookies have ever reached other metadata than the cluster's. */
+  hadWrongMetadata = false;
+
+  connectBookiesTo(ensemble: SimEnsemble): void {
+    this.wrongMetadata = ensemble === this.ensemble ? undefined : ensemble;
+    this.hadWrongMetadata = true;
+    for (const node of this.bookies.keys()) this.sessions.get(node)?.moveTo(ensemble);
   }
 
   /** Whether the bookie on this machine has served since it lost its disk. */
@@ -163,7 +179,8 @@ export class LedgerCluster {
 
   /** A session of this process's own. */
   metadata({ process, clock }: ClusterPorts): SimMetadata {
-    const session = new SimMetadata(this.ensemble, process, clock, sessionTimeout);
+    const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
+    const session = new SimMetadata(wrong ?? this.ensemble, process, clock, sessionTimeout);
     this.sessions.set(process.id, session);
     return session;
   }

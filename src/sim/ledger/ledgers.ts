@@ -15,6 +15,7 @@ import type { ClusterPorts } from "./ledger-cluster.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
 import { LedgerRegister } from "./ledger-register.ts";
 import { LedgerTruth } from "./ledger-truth.ts";
+import { MetadataAccidents } from "./metadata-accidents.ts";
 import { RepairWatch } from "./repair-watch.ts";
 
 const password = new TextEncoder().encode("secret");
@@ -58,11 +59,12 @@ class LedgerService implements SimService {
   private readonly unread = new Set<LedgerTruth>();
   private fault: Error | undefined;
 
-  constructor(world: ServiceWorld, readOnlyOneIn = 0) {
+  constructor(world: ServiceWorld, { readOnlyOneIn = 0, hasWrongMetadata = false } = {}) {
     this.world = world;
     this.cluster = new LedgerCluster(world);
     this.register = new LedgerRegister(world, this.cluster);
     const observer = new RepairWatch(world, this.cluster, this.register);
+    if (hasWrongMetadata) new MetadataAccidents(world, this.cluster);
     this.roles = {
       // One more may lose its disk once every entry has its copies again.
       bookie: {
@@ -275,4 +277,8 @@ function* readBack(ledgers: Ledgers, truth: LedgerTruth): Task<void> {
 export const ledgers: CreateService = (world) => new LedgerService(world);
 
 /** The same, and some starts of bookies are read-only. */
-export const readOnlyLedgers: CreateService = (world) => new LedgerService(world, 4);
+export const readOnlyLedgers: CreateService = (world) => new LedgerService(world, { readOnlyOneIn: 4 });
+
+/** The same, and the bookies reach the wrong metadata now and then. */
+export const ledgersWithWrongMetadata: CreateService = (world) =>
+  new LedgerService(world, { hasWrongMetadata: true });

@@ -61,6 +61,20 @@ export class SimEnsemble {
     this.faults = faults;
   }
 
+  /** A backup: the persistent znodes as they are now, without sessions. @param keeps which paths to copy. */
+  copy(keeps: (path: string) => boolean = () => true): SimEnsemble {
+    const copy = new SimEnsemble(this.world, this.faults);
+    copy.zxid = this.zxid;
+    for (const [path, znode] of this.tree.snapshot())
+      if (znode.owner === 0n && keeps(path)) copy.tree.put(path, znode);
+    return copy;
+  }
+
+  /** As if other clients had written here until the zxid is beyond that of `other`. */
+  passZxidOf(other: SimEnsemble): void {
+    this.zxid = Math.max(this.zxid, other.zxid) + 1;
+  }
+
   /** @param ended the session is over, by its time or by its own wish. */
   open(timeout: Micros, ended: () => void): bigint {
     this.opened += 1n;

@@ -50,7 +50,9 @@ interface Watching {
  * real one has to live with.
  */
 export class SimMetadata implements Metadata {
-  private readonly ensemble: SimEnsemble;
+  private ensemble: SimEnsemble;
+  /** Where the next session begins. */
+  private target: SimEnsemble;
   private readonly process: SimProcess;
   private readonly clock: Clock;
   private readonly timeout: Micros;
@@ -70,6 +72,7 @@ export class SimMetadata implements Metadata {
 
   constructor(ensemble: SimEnsemble, process: SimProcess, clock: Clock, timeout: Micros = usualTimeout) {
     this.ensemble = ensemble;
+    this.target = ensemble;
     this.process = process;
     this.clock = clock;
     this.timeout = timeout;
@@ -86,6 +89,16 @@ export class SimMetadata implements Metadata {
   set cut(isCut: boolean) {
     this.isCut = isCut;
     if (!isCut && this.conversation.hasLost) this.clock.soon(() => this.breakOff());
+  }
+
+  /** Other servers answer at the same address from now on. The session ends. */
+  moveTo(ensemble: SimEnsemble): void {
+    this.target = ensemble;
+    this.clock.soon(() => {
+      if (this.closed || this.ensemble === this.target) return;
+      this.connected = false;
+      this.expired();
+    });
   }
 
   // ---- Session
@@ -128,6 +141,7 @@ export class SimMetadata implements Metadata {
       this.ensemble.forget(watcher);
       watch({ type: "session-ended", path });
     }
+    this.ensemble = this.target;
     this.tell("expired");
     if (!this.closed) this.conversation = this.dial();
   }

@@ -188,3 +188,32 @@ describe("removal from streams", function () {
     expect(refused).to.have.property("code", "no-node");
   });
 });
+
+describe("a stream whose ledger id now belongs to another stream, as after the bookies were formatted", () => {
+  /** Adds a stream whose segment in progress names the ledger of `s`. */
+  function outdated(kept: Kept): void {
+    const { rig, ports } = kept;
+    kept.write(1);
+    const [segment] = rig.run(ports.store.read("s")).all;
+    rig.run(ports.store.create("old"));
+    rig.run(ports.store.begin("old", segment, rig.run(ports.store.read("old"))));
+  }
+
+  it("is deleted without fencing or deleting that ledger", () => {
+    const kept = new Kept(forEver);
+    outdated(kept);
+    kept.rig.run(deleteStream(kept.ports, "old"));
+    kept.write(1);
+    expect(kept.rig.run(kept.ports.store.list())).to.deep.equal(["s"]);
+    expect(kept.records()).to.have.length(2);
+  });
+
+  it("cannot be taken over, which would adopt the other stream's records", () => {
+    const kept = new Kept(forEver);
+    outdated(kept);
+    const open = () => kept.rig.ask((done) => StreamWriter.open(kept.ports, "old", smallSegments, done));
+    expect(open).to.throw(/belongs to \/ns\/s/);
+    kept.write(1);
+    expect(kept.records()).to.have.length(2);
+  });
+});

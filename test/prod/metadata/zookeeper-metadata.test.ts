@@ -109,6 +109,50 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(await exists(client)).to.equal("version 0");
   });
 
+  it("gives up a session that restored servers refuse, but not before it has timed out", async () => {
+    const server = await fake();
+    const { client, states } = open(server);
+    expect(await exists(client)).to.equal("version 0");
+    let leaseLeft = Number.POSITIVE_INFINITY;
+    server.onConnect = ({ lastZxidSeen, timeOut }, socket) => {
+      if (lastZxidSeen > 0n) return void socket.destroy();
+      leaseLeft = Math.min(leaseLeft, client.leaseUntil() - new SystemClock(new Turns()).monotonic());
+      return timeOut;
+    };
+    for (const socket of server.sockets) socket.destroy();
+    while (states.length < 4) await exists(client);
+    expect(states.slice(0, 4)).to.deep.equal(["connected", "suspended", "expired", "connected"]);
+    expect(leaseLeft).to.be.below(0);
+    expect(server.greeted.at(-1)?.sessionId).to.equal(0n);
+  });
+
+  it("registers many watches again in requests of bounded size, each of them once", async () => {
+    const server = await fake();
+    const turns = new Turns();
+    const client = new ZookeeperMetadata(
+      { servers: server.host, sessionTimeoutMs: 20_000 },
+      new SystemClock(turns),
+      turns,
+    );
+    clients.push(client);
+    const paths = Array.from({ length: 1_200 }, (_, n) => `/${"\u00fc".repeat(500)}/w${n};`);
+    await Promise.all(paths.map((path) => new Promise((done) => client.exists(path, done, () => undefined))));
+    const requests: Buffer[] = [];
+    server.onRequest = (_xid, _socket, frame) => {
+      if (Buffer.from(frame).readInt32BE(4) === 101) requests.push(Buffer.from(frame));
+      return 0;
+    };
+    let refusals = 2;
+    server.onConnect = ({ timeOut }, socket) => (refusals-- > 0 ? void socket.destroy() : timeOut);
+    for (const socket of server.sockets) socket.destroy();
+    while ((await exists(client)) !== "version 0");
+    expect(Math.max(...requests.map(({ length }) => length))).to.be.below(129 * 1_024);
+    const watched = Buffer.concat(requests)
+      .toString("latin1")
+      .match(/\/w\d+;/g);
+    expect(watched).to.deep.equal(paths.map((_, n) => `/w${n};`));
+  });
+
   it("survives an error code that the library does not know", async () => {
     const server = await fake();
     const { client } = open(server);

@@ -23,9 +23,9 @@ export class FakeZookeeper {
   /** What clients introduced themselves with, in order. */
   readonly greeted: ConnectRequest[] = [];
   /** @returns the time-out to grant, 0 to say that the session is over, undefined to say nothing. */
-  onConnect: (request: ConnectRequest) => number | undefined = ({ timeOut }) => timeOut;
+  onConnect: (request: ConnectRequest, socket: Socket) => number | undefined = ({ timeOut }) => timeOut;
   /** @returns the error code, or undefined when the answer is the test's own affair. */
-  onRequest: (xid: number, socket: Socket) => number | undefined = () => 0;
+  onRequest: (xid: number, socket: Socket, frame: Uint8Array) => number | undefined = () => 0;
   readonly sockets = new Set<Socket>();
   port = 0;
   private readonly server = net.createServer((socket) => this.accept(socket));
@@ -66,7 +66,7 @@ export class FakeZookeeper {
   private introduce(frame: Uint8Array, socket: Socket): void {
     const request = connectRequest.get(new ByteReader(frame));
     this.greeted.push(request);
-    const timeOut = this.onConnect(request);
+    const timeOut = this.onConnect(request, socket);
     if (timeOut === undefined) return;
     const w = new ByteWriter();
     const sessionId = request.sessionId === 0n ? 0x1234n : request.sessionId;
@@ -77,7 +77,7 @@ export class FakeZookeeper {
 
   private answer(frame: Uint8Array, socket: Socket): void {
     const { xid } = requestHeader.get(new ByteReader(frame));
-    const err = this.onRequest(xid, socket);
+    const err = this.onRequest(xid, socket, frame);
     if (err !== undefined) write(socket, answerOf(xid, err));
   }
 }

@@ -1,3 +1,4 @@
+import { LogError } from "../../base/errors.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
@@ -15,22 +16,20 @@ import type { Status } from "../protocol/status.ts";
 import { Bookie } from "./bookie.ts";
 import { BookieConnection } from "./bookie-connection.ts";
 import { Collector } from "./collector.ts";
+import type { BookieDirectories } from "./directories.ts";
+import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
 import { EntryStore } from "./entry-store.ts";
 import { checkIdentity, finishReturn } from "./identity.ts";
 import type { BookieLimits } from "./limits.ts";
+import { MetadataGuard } from "./metadata-guard.ts";
 import type { MutualAidEvents, MutualAidOptions } from "./mutual-aid.ts";
 import { MutualAid } from "./mutual-aid.ts";
+import type { Availability } from "./registrar.ts";
 import { Registrar } from "./registrar.ts";
-import { readWholeFile } from "./small-file.ts";
+import { RequestGate } from "./request-gate.ts";
 
-export interface BookieConfig extends MutualAidOptions {
+export interface BookieConfig extends MutualAidOptions, BookieDirectories {
   readonly listen: Address;
-  /** Relative to the bookie's disk. */
-  readonly journalDirectory: string;
-  readonly ledgerDirectory: string;
-  /** What the cookie calls them. */
-  readonly journalName: string;
-  readonly ledgerName: string;
   readonly service: BookieService;
   /** An operator wants it so. */
   readonly readOnly: boolean;
@@ -60,6 +59,8 @@ export interface BookieEvents extends MutualAidEvents {
   readOnly(readOnly: boolean, reason: string): void;
   refused?(operation: string, status: Status): void;
   collected?(ledgers: number): void;
+  /** The metadata is foreign or was restored; undefined when it is verified again. */
+  metadataProblem?(problem: string | undefined): void;
 }
 
 const idleMarkDelay: Micros = 500 * millisecond;
@@ -79,6 +80,9 @@ export class BookieNode {
   private listener: Listener | undefined;
   private collector: Collector | undefined;
   private aid: MutualAid | undefined;
+  private guard: MetadataGuard | undefined;
+  private reportedProblem: string | undefined;
+  private failure: Error | undefined;
   private stopped = false;
   private full = false;
 
@@ -106,8 +110,24 @@ export class BookieNode {
 
   /** Why the bookie must not be counted on; empty when it is registered, has all of its entries and has disk space. */
   get notReady(): readonly string[] {
+    const problem = this.failure?.message ?? this.reportedProblem;
+    if (problem !== undefined) return [problem];
     const reasons = this.aid?.notReady ?? ["the bookie is starting"];
     return this.full ? [...reasons, "the disk is full, so the bookie is read-only"] : reasons;
+  }
+
+  /** Why the bookie deletes nothing and restricts writes, and what to do about it. */
+  get metadataProblem(): string | undefined {
+    const verdict = this.guard?.verdict;
+    if (verdict === undefined || verdict.state === "verified") return undefined;
+    if (verdict.state === "foreign") return `Refusing writes and deleting nothing: ${verdict.reason}`;
+    const remedy = "Bring the current metadata back, or run `dlog bkshell acceptrestore`";
+    return `Refusing new ledgers and deleting nothing: ${verdict.reason}. ${remedy}`;
+  }
+
+  /** Ledgers without metadata that an operator chose to keep. */
+  get keptLedgers(): number {
+    return this.guard?.kept.size ?? 0;
   }
 
   get connectionCount(): number {
@@ -116,45 +136,28 @@ export class BookieNode {
 
   /** Recovers what is stored, then serves, then registers. */
   start(done: (error: Error | undefined) => void): void {
-    runTask(this.open(), (error) => done(error));
+    runTask(this.open(), (error) => done(error instanceof LogError ? withRemedy(error, this.config) : error));
   }
 
   private *open(): Task<void> {
     const { config, ports, events } = this;
-    const { disk, metadata, clock } = ports;
-    const { id, root, limits, journalDirectory, ledgerDirectory } = config;
-    yield* wait<void>((done) => disk.makeDirectory(ledgerDirectory, done));
-    this.lock = yield* wait<DiskLock>((done) => disk.lock(ledgerDirectory, done));
-    const journal = yield* readWholeFile(disk, `${journalDirectory}/identity`);
-    const names = { journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
-    const own = { id, root, ...names };
-    const isReturning = yield* checkIdentity(ports, ledgerDirectory, own, journal !== undefined);
-    const aid = yield* MutualAid.open({ ...ports, network: ports.wire }, config, events);
-    this.aid = aid;
-    const storeEvents = {
-      failed: (error: Error): void => events.failed(error),
-      spaceChanged: (): void => this.lookForRoom(),
-    };
-    const store = yield* wait<EntryStore>((done) => EntryStore.open(ports, config, storeEvents, done));
-    this.store = store;
-    if (isReturning) {
-      yield* aid.prepareReturn(store);
-      yield* finishReturn(ports, ledgerDirectory, own);
-    }
+    const { disk, clock } = ports;
+    const { store, aid, guard } = yield* this.recover();
     const bookie = new Bookie({
       clock,
       store,
-      limits,
+      gate: new RequestGate(guard, store),
+      limits: config.limits,
       capacity: () => ports.capacity(),
       refused: (operation, status) => events.refused?.(operation, status),
     });
     this.served = bookie;
     bookie.readOnly = config.readOnly;
     yield* wait<Address>((done) => this.listen(bookie, done));
-    yield* wait<void>((done) => this.registrar.begin(bookie.readOnly, done));
+    yield* wait<void>((done) => this.registrar.begin(() => this.availability(), done));
     this.collector = new Collector({
-      metadata,
       clock,
+      guard,
       ledgers: aid.ledgers,
       interval: config.collectInterval,
       held: () => [...store.ledgers.keys()],
@@ -164,13 +167,89 @@ export class BookieNode {
         events.collected?.(ledgers);
       },
     });
-    aid.begin(disk);
+    if (guard.verdict.state === "verified") aid.begin(disk);
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
     this.repeat("room", roomInterval, () => {
       if (this.full) store.journal.lookForRoom();
       this.lookForRoom();
     });
+  }
+
+  /** Checks the directories and the metadata, and recovers what is stored. */
+  private *recover(): Task<{
+    readonly store: EntryStore;
+    readonly aid: MutualAid;
+    readonly guard: MetadataGuard;
+  }> {
+    const { config, ports, events } = this;
+    const { disk } = ports;
+    const { id, root, ledgerDirectory: directory } = config;
+    disk.watch((fault) => this.filesLost(fault));
+    yield* wait<void>((done) => disk.makeDirectory(directory, done));
+    this.lock = yield* wait<DiskLock>((done) => disk.lock(directory, done));
+    const hasJournal = yield* inspectDirectories(disk, config);
+    const own = { id, root, journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
+    let enrolment = yield* checkIdentity(ports, directory, own, hasJournal);
+    const aid = yield* MutualAid.open({ ...ports, network: ports.wire }, config, events);
+    this.aid = aid;
+    const storeEvents = {
+      failed: (error: Error): void => this.failed(error),
+      spaceChanged: (): void => this.lookForRoom(),
+      ledgerAdded: (ledgerId: bigint): void => this.guard?.ledgerAdded(ledgerId),
+    };
+    const store = yield* wait<EntryStore>((done) => EntryStore.open(ports, config, storeEvents, done));
+    this.store = store;
+    if (this.failure !== undefined) store.fail(this.failure);
+    yield* bindJournal(disk, config);
+    if (enrolment === undefined) {
+      yield* aid.prepareReturn(store);
+      enrolment = yield* finishReturn(ports, directory, own);
+    }
+    const guard = new MetadataGuard({
+      ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: aid.ledgers },
+      checked: () => this.metadataChecked(),
+      failed: (error) => store.fail(error),
+    });
+    this.guard = guard;
+    if (this.stopped) guard.stop();
+    yield* guard.start();
+    return { store, aid, guard };
+  }
+
+  private filesLost(fault: Error): void {
+    if (this.store === undefined) this.failed(fault);
+    else this.store.fail(fault);
+  }
+
+  private failed(error: Error): void {
+    if (this.failure !== undefined) return;
+    this.failure = error;
+    this.collector?.stop();
+    this.guard?.stop();
+    this.registrar.update();
+    this.events.failed(error);
+  }
+
+  /** Undefined until the metadata has been checked on this connection. */
+  private availability(): Availability | undefined {
+    const { guard, served } = this;
+    if (this.failure !== undefined) return "none";
+    if (guard?.isCurrent !== true || served === undefined) return undefined;
+    if (guard.verdict.state === "foreign") return "none";
+    return served.readOnly || guard.verdict.state === "restored" ? "readonly" : "writable";
+  }
+
+  private metadataChecked(): void {
+    this.registrar.update();
+    const problem = this.metadataProblem;
+    if (problem === this.reportedProblem) return;
+    this.reportedProblem = problem;
+    // Repair acts on what the metadata says.
+    if (problem !== undefined) this.aid?.pause();
+    else if (this.collector !== undefined) this.aid?.begin(this.ports.disk);
+    if (this.served !== undefined || this.guard?.verdict.state !== "foreign")
+      this.events.metadataProblem?.(problem);
   }
 
   private listen(bookie: Bookie, done: Done<Address>): void {
@@ -217,7 +296,7 @@ export class BookieNode {
     const wanted = readOnly || this.config.readOnly;
     if (served === undefined || served.readOnly === wanted) return;
     served.readOnly = wanted;
-    this.registrar.setReadOnly(wanted);
+    this.registrar.update();
     this.events.readOnly(wanted, reason);
   }
 
@@ -226,6 +305,7 @@ export class BookieNode {
     this.stopped = true;
     this.registrar.stop();
     this.collector?.stop();
+    this.guard?.stop();
     this.aid?.stop();
     for (const timer of this.timers.values()) timer.cancel();
     this.served?.stop();

@@ -25,10 +25,12 @@ import type { EntryStore } from "./entry-store.ts";
 import type { LedgerState } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
 import { LongPolls } from "./long-polls.ts";
+import type { RequestGate } from "./request-gate.ts";
 
 export interface BookieOptions {
   readonly clock: Clock;
   readonly store: EntryStore;
+  readonly gate?: RequestGate;
   readonly limits: BookieLimits;
   /** Of the disk with the ledgers, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
@@ -78,6 +80,16 @@ export class Bookie {
 
   /** @param answer is called once. */
   handle(request: BookieRequest, answer: Answer): void {
+    const { gate } = this.options;
+    if (gate === undefined || gate.isOpen) return this.serve(request, answer);
+    gate.check(
+      request,
+      (checked) => this.serve(checked, answer),
+      (status) => this.refuse(request, status, answer),
+    );
+  }
+
+  private serve(request: BookieRequest, answer: Answer): void {
     const { txnId } = request;
     if (request.version !== undefined && request.version !== 3)
       return answer(refusal(request, "EBADVERSION"));

@@ -1,27 +1,38 @@
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
+import type { MetadataGuard } from "./metadata-guard.ts";
+
+/** Ledgers deleted per verification of the metadata, and so per event-loop turn. */
+const batchMax = 256;
+/** A recursive delete of the cluster's root removes ledgers before the cookies. The grace period lets it reach them. */
+const graceMax: Micros = 60 * second;
 
 export interface CollectorOptions {
-  readonly metadata: Metadata;
   readonly clock: Clock;
   readonly ledgers: LedgerStore;
+  readonly guard: MetadataGuard;
   /** Between the end of one round and the next. */
   readonly interval: Micros;
   /** Ids of the ledgers that this bookie holds. */
   held(): readonly bigint[];
   forget(id: bigint): void;
-  /** A round is over, and deleted so many ledgers. */
+  /** A round has ended, and deleted this many ledgers. */
   done(deleted: number): void;
 }
 
-/** Deletes ledgers whose metadata is gone. Each is looked up by itself just before: a list may be old, and a mistake loses data. */
+/**
+ * Garbage collection: deletes the ledgers whose metadata was deleted. A missing znode proves that only if the metadata is this
+ * bookie's and is current. So a ledger must be missing twice, a grace period apart, between two verifications of the metadata,
+ * all on one connection.
+ */
 export class Collector {
   private readonly options: CollectorOptions;
   private timer: Timer | undefined;
+  private deleted = 0;
   private stopped = false;
 
   constructor(options: CollectorOptions) {
@@ -35,32 +46,61 @@ export class Collector {
   }
 
   private run(): void {
-    runTask(this.round(), (_error, deleted = 0) => {
-      // A round that met a lost connection goes on in the next one.
+    this.deleted = 0;
+    runTask(this.round(), () => {
+      // The next round does what an aborted one has left.
       if (this.stopped) return;
-      if (deleted > 0) this.options.done(deleted);
+      if (this.deleted > 0) this.options.done(this.deleted);
       this.plan();
     });
   }
 
-  private *round(): Task<number> {
-    const { metadata, ledgers, held, forget } = this.options;
-    let deleted = 0;
-    for (const id of held()) {
-      if (this.stopped) break;
-      const path = ledgers.pathOf(id);
-      if ((yield* this.exists(path)) !== undefined) continue;
-      // The server that was asked may be behind, and the ledger newer than what it knows.
-      yield* wait<void>((done) => metadata.sync(path, done));
-      if ((yield* this.exists(path)) !== undefined || this.stopped) continue;
-      forget(id);
-      deleted += 1;
+  private *round(): Task<void> {
+    const { guard, held, forget } = this.options;
+    const { connection } = guard;
+    // Listed first: the watermark then covers the creation of each of them.
+    const ids = held();
+    if (ids.length === 0 || !(yield* this.confirm(connection))) return;
+    const candidates = yield* this.missing(ids, connection);
+    if (candidates.length === 0) return;
+    yield* this.gracePeriod();
+    for (let at = 0; at < candidates.length; at += batchMax) {
+      const batch = yield* this.missing(candidates.slice(at, at + batchMax), connection);
+      if (!(yield* this.confirm(connection))) return;
+      for (const id of batch) {
+        if (guard.kept.has(id)) continue;
+        forget(id);
+        this.deleted += 1;
+      }
     }
-    return deleted;
   }
 
-  private *exists(path: string): Task<ZnodeStat | undefined> {
-    return yield* wait<ZnodeStat | undefined>((done) => this.options.metadata.exists(path, done));
+  private isAborted(connection: number): boolean {
+    return this.stopped || this.options.guard.connection !== connection;
+  }
+
+  private *confirm(connection: number): Task<boolean> {
+    if (this.isAborted(connection)) return false;
+    const isVerified = yield* wait<boolean>((done) => this.options.guard.confirm(done));
+    return isVerified && !this.isAborted(connection);
+  }
+
+  private *missing(ids: readonly bigint[], connection: number): Task<readonly bigint[]> {
+    const missing: bigint[] = [];
+    for (const id of ids) {
+      if (this.isAborted(connection)) return [];
+      if ((yield* this.options.ledgers.stat(id)) !== undefined) continue;
+      missing.push(id);
+    }
+    return missing;
+  }
+
+  private *gracePeriod(): Task<void> {
+    const { clock, interval } = this.options;
+    const until = clock.monotonic() + Math.min(graceMax, Math.floor(interval / 4));
+    yield* wait<void>((done) => {
+      this.timer = clock.at(until, () => done(undefined, undefined));
+    });
   }
 
   stop(): void {

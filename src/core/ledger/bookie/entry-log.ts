@@ -47,6 +47,10 @@ export interface EntryPlace {
   readonly length: number;
 }
 
+export function isEntryLogName(name: string): boolean {
+  return /^entries-\d{10,}$/.test(name);
+}
+
 export function entryLogName(number: number): string {
   return `entries-${number.toString().padStart(10, "0")}`;
 }

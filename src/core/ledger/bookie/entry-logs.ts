@@ -1,15 +1,16 @@
+import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import { OpenFiles, openSegmentsDefault } from "../../storage/open-files.ts";
-import { EntryLog, entryLogName, readEntryLog } from "./entry-log.ts";
+import { EntryLog, entryLogName, isEntryLogName, readEntryLog } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 import { addMemtable, writeFile } from "./entry-log-writer.ts";
 import type { Memtable } from "./memtable.ts";
 import { copyEntries, worthMerging } from "./merging.ts";
 import { ReadCache } from "./read-cache.ts";
-import { removeFile } from "./small-file.ts";
+import { isMissing, removeFile } from "./small-file.ts";
 
 export interface EntryLogsOptions {
   readonly directory: string;
@@ -58,19 +59,28 @@ export class EntryLogs {
     this.mergeBytesMax = options.bytesMax;
   }
 
-  /** @param numbers of the logs that the checkpoint names. Others are of no use to anybody. */
+  /** @param numbers of the logs that the checkpoint names. @throws LogError damaged. */
   static *open(disk: Disk, options: EntryLogsOptions, numbers: readonly number[]): Task<EntryLogs> {
-    yield* removeOthers(disk, options.directory, numbers);
     const all = new EntryLogs(disk, options, numbers);
     const logs: EntryLog[] = [];
     for (const number of numbers) {
       const path = all.pathOf(number);
-      const file = yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
-      logs.push(yield* readEntryLog(number, all.files.keep(path, file)));
+      logs.push(yield* readEntryLog(number, all.files.keep(path, yield* openNamed(disk, path))));
     }
     for (const log of logs) all.forgetDeleted(log);
     all.logs = logs;
     return all;
+  }
+
+  /**
+   * Removes the logs that the checkpoint does not name: a crash left them half written, or about to be removed. The caller has
+   * replayed the journal from the checkpoint on, which proves that they hold nothing else.
+   */
+  *removeUnnamed(): Task<void> {
+    const { directory } = this.options;
+    const names = new Set(this.logs.map(({ number }) => entryLogName(number)));
+    for (const name of yield* wait<readonly string[]>((done) => this.disk.list(directory, done)))
+      if (isEntryLogName(name) && !names.has(name)) yield* removeFile(this.disk, `${directory}/${name}`);
   }
 
   private pathOf(number: number): string {
@@ -239,11 +249,12 @@ function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Task<T> {
   }
 }
 
-/** Entry logs that no checkpoint names: a crash left them half written, or about to be removed. */
-function* removeOthers(disk: Disk, directory: string, wanted: readonly number[]): Task<void> {
-  const names = new Set(wanted.map(entryLogName));
-  const found = yield* wait<readonly string[]>((done) => disk.list(directory, done));
-  for (const name of found)
-    if (name.startsWith("entries-") && !names.has(name))
-      yield* wait<void>((done) => disk.remove(`${directory}/${name}`, done));
+function* openNamed(disk: Disk, path: string): Task<DiskFile> {
+  try {
+    return yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
+  } catch (cause) {
+    if (!isMissing(cause)) throw cause;
+    const text = `the checkpoint names the entry log ${path.slice(path.lastIndexOf("/") + 1)}, which is missing`;
+    throw new LogError("damaged", text, { retry: "never", cause });
+  }
 }

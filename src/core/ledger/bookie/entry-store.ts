@@ -29,6 +29,7 @@ export interface EntryStoreOptions {
 export interface EntryStoreEvents {
   failed(error: Error): void;
   spaceChanged(): void;
+  ledgerAdded?(id: bigint): void;
 }
 
 interface Ports {
@@ -106,6 +107,7 @@ export class EntryStore {
       Journal.open(ports, journal, journalEvents, replay, done),
     );
     store.markPosition ??= store.journal.position;
+    yield* logs.removeUnnamed();
     return store;
   }
 
@@ -138,6 +140,7 @@ export class EntryStore {
     const ledger = newLedger(id, masterKey);
     this.ledgers.set(id, ledger);
     this.journal.append({ kind: "ledger", ledgerId: id, masterKey: ledger.masterKey });
+    this.events.ledgerAdded?.(id);
     return ledger;
   }
 
@@ -275,7 +278,12 @@ export class EntryStore {
         if (this.active.get(ledgerId, entryId) === undefined) this.active.add(ledgerId, entryId, stored);
   }
 
-  private fail(error: Error): void {
+  get hasFailed(): boolean {
+    return this.failure !== undefined;
+  }
+
+  /** Nothing more is written. */
+  fail(error: Error): void {
     if (this.failure !== undefined) return;
     this.failure = error;
     this.events.failed(error);

@@ -9,13 +9,10 @@ import type { Cookie } from "../metadata/cookie.ts";
 import { decodeCookie, encodeCookie } from "../metadata/cookie.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { bookieIds } from "../metadata/registration.ts";
+import { ledgerFiles, replaceDiskRemedy } from "./directories.ts";
+import { isReplaced, readEvidence, replacedDisk, whyUnknown } from "./metadata-verdict.ts";
 import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
-
-const name = "VERSION";
-/** The transaction that made the cluster's copy of the cookie. */
-const bornName = "born";
-/** There until a bookie that has lost its disk may serve again. */
-const returningName = "returning";
 
 export interface BookieIdentity {
   readonly id: BookieId;
@@ -30,11 +27,17 @@ interface IdentityPorts {
   readonly metadata: Metadata;
 }
 
+/** What ties a bookie's directory to its cluster. */
+export interface Enrolment {
+  readonly instanceId: string;
+  /** The zxid that created the cluster's copy of the cookie. */
+  readonly born: bigint;
+}
+
 /**
- * Sees to it that the directories are this bookie's. The directory and the cluster keep the same cookie since the first start. A
- * bookie that came with an empty disk would answer "never seen" for what it has lost, and a recovery would believe it.
- * @param hasJournal something was stored in the journal's directory.
- * @returns whether the disk is empty: the bookie serves only after `finishReturn`, whether it ever served before or not.
+ * Checks that the directories are this bookie's. The directory and the cluster keep the same cookie from the first start on. A
+ * bookie with an empty disk would answer "no such entry" for what it has lost, and a recovery would believe it.
+ * @returns undefined if the disk is empty: the bookie serves only after `finishReturn`, whether it has served before or not.
  * @throws LogError wrong-directory, wrong-cluster.
  */
 export function* checkIdentity(
@@ -42,84 +45,120 @@ export function* checkIdentity(
   directory: string,
   identity: BookieIdentity,
   hasJournal: boolean,
-): Task<boolean> {
+): Task<Enrolment | undefined> {
   const { disk, metadata } = ports;
   const { id, root } = identity;
-  const instanceId = yield* instanceOf(metadata, root);
   const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
-  const own = yield* read(name);
-  const cookie = own === undefined ? undefined : decodeCookie(own);
-  if (cookie !== undefined && cookie.bookieHost !== id)
-    throw new LogError("wrong-directory", `the directory belongs to bookie ${cookie.bookieHost}, not ${id}`);
-  const isReturning = (yield* read(returningName)) !== undefined;
-  const known = yield* cookieOf(metadata, `${root}/cookies/${id}`);
-  const isKnown = known !== undefined && cookie !== undefined && sameInstance(cookie, instanceId);
-  const born = yield* read(bornName);
-  if (!isReturning && isKnown && (hasJournal || born === undefined)) {
-    yield* checkBorn(ports, directory, identity, { born, known });
-    return false;
+  const own = yield* read(ledgerFiles.cookie);
+  const cookie = own === undefined ? undefined : ownCookie(own, identity);
+  const isReturning = (yield* read(ledgerFiles.returning)) !== undefined;
+  if (isReturning || (cookie === undefined && !hasJournal)) {
+    const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
+    // In this order: the cookie alone would pass for that of a bookie that has lost nothing.
+    yield* replaceFile(disk, directory, ledgerFiles.returning, new Uint8Array(0));
+    yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
+    return undefined;
   }
-  if (!isReturning && hasJournal && cookie !== undefined) {
-    const text = `the disk of bookie ${id} does not belong to the cluster at ${root}`;
-    throw new LogError("wrong-cluster", `${text}: ${emptied}`);
+  const born = yield* read(ledgerFiles.born);
+  if (cookie === undefined || (!hasJournal && born !== undefined)) {
+    const missing = hasJournal
+      ? `ledger directory ${identity.ledgerDirectory}`
+      : `journal directory ${identity.journalDirectory}`;
+    const text = `the ${missing} of bookie ${id} is empty, but its other directory is in use. Mount the volume, or correct the setting`;
+    throw new LogError("wrong-directory", `${text}. ${replaceDiskRemedy}`);
   }
-  if (!isReturning && (hasJournal || isKnown)) {
-    const text = `bookie ${id} has lost one of its two directories, and the other one is of no use alone`;
-    throw new LogError("wrong-directory", `${text}: ${emptied}`);
-  }
-  // In this order: the cookie alone would pass for that of a bookie that has lost nothing.
-  yield* replaceFile(disk, directory, returningName, new Uint8Array(0));
-  yield* replaceFile(disk, directory, name, cookieFor(identity, instanceId));
-  return true;
+  const instanceId = cookie.instanceId ?? "";
+  const evidence = yield* readEvidence(metadata, root, id);
+  const unknown = whyUnknown({ id, root, instanceId }, evidence);
+  if (unknown !== undefined || evidence.cookie === undefined)
+    throw new LogError("wrong-cluster", unknown ?? "");
+  return { instanceId, born: yield* checkBorn(ports, directory, identity, { born, known: evidence.cookie }) };
 }
 
-const emptied =
-  "`bkshell bookieformat` empties its directories, and the next start gets copies from the other bookies";
-
-function sameInstance(cookie: Cookie, instanceId: string | undefined): boolean {
-  return (cookie.instanceId ?? "") === (instanceId ?? "");
+/** @throws LogError wrong-directory, damaged. */
+function ownCookie(
+  bytes: Uint8Array,
+  { id, ledgerDirectory }: Pick<BookieIdentity, "id" | "ledgerDirectory">,
+): Cookie {
+  let cookie: Cookie;
+  try {
+    cookie = decodeCookie(bytes);
+  } catch (cause) {
+    const text = `${ledgerDirectory}/${ledgerFiles.cookie} is corrupt (the znode cookies/${id} holds a copy)`;
+    throw new LogError("damaged", text, { retry: "never", cause });
+  }
+  if (cookie.bookieHost !== id)
+    throw new LogError("wrong-directory", `the directory belongs to bookie ${cookie.bookieHost}, not ${id}`);
+  return cookie;
 }
 
 /** Nothing depends any more on what the bookie has lost: from here on it is one that began after its older ledgers. */
-export function* finishReturn(ports: IdentityPorts, directory: string, identity: BookieIdentity): Task<void> {
+export function* finishReturn(
+  ports: IdentityPorts,
+  directory: string,
+  identity: BookieIdentity,
+): Task<Enrolment> {
   const { disk, metadata } = ports;
   const { id, root } = identity;
+  const instanceId = yield* instanceOf(metadata, root);
   try {
     yield* wait<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
   } catch (fault) {
     if (!isMetadataFault(fault, "no-node")) throw fault;
   }
-  const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
+  const bytes = cookieFor(identity, instanceId);
+  yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
   yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
   const known = yield* cookieOf(metadata, `${root}/cookies/${id}`);
   if (known === undefined)
     throw new LogError("wrong-cluster", `somebody has deleted the cookie of bookie ${id}`);
   // Builds that note no birth never change a cookie: that is how `checkBorn` knows their disks from those of this one.
   yield* wait<ZnodeStat>((done) => metadata.set(`${root}/cookies/${id}`, bytes, anyVersion, done));
-  yield* noteBorn(ports, directory, known.stat.createdIn);
-  yield* removeFile(disk, `${directory}/${returningName}`);
+  yield* noteBorn(disk, directory, known.stat.createdIn);
+  yield* removeFile(disk, `${directory}/${ledgerFiles.returning}`);
   yield* wait<void>((done) => disk.syncDirectory(directory, done));
+  return { instanceId, born: known.stat.createdIn };
 }
 
-/** A disk that another one has taken the place of knows neither what was shut out since, nor what was written. */
+/**
+ * An operator vouches for a directory that the cluster does not accept. The bookie then treats the metadata as restored, and
+ * gets copies of whatever it lacks of older ledgers.
+ * @param bytes the directory's cookie.
+ * @throws LogError if the bookie is registered, or the directory belongs to another cluster.
+ */
+export function* recreateCookie(
+  metadata: Metadata,
+  identity: Pick<BookieIdentity, "id" | "root" | "ledgerDirectory">,
+  bytes: Uint8Array,
+): Task<void> {
+  const { id, root } = identity;
+  const { instanceId = "" } = ownCookie(bytes, identity);
+  const found = yield* readEvidence(metadata, root, id);
+  if (found.instanceId !== instanceId)
+    throw new LogError("wrong-cluster", whyUnknown({ id, root, instanceId }, found) ?? "");
+  const { writable } = yield* bookieIds(metadata, root);
+  if (writable.includes(id)) throw new LogError("directory-in-use", `bookie ${id} is running. Stop it first`);
+  if (found.cookie !== undefined)
+    yield* wait<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
+  yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
+}
+
+/** A disk that has since been replaced lacks the entries and fences that its successor acknowledged. */
 function* checkBorn(
-  ports: IdentityPorts,
+  { disk }: IdentityPorts,
   directory: string,
   identity: BookieIdentity,
   { born, known }: { readonly born: Uint8Array | undefined; readonly known: Znode },
-): Task<void> {
-  const { createdIn, version } = known.stat;
-  const since = born === undefined ? undefined : BigInt(new TextDecoder().decode(born));
-  if (since === undefined ? version > 0 : since < createdIn) {
-    const text = `bookie ${identity.id} has served from another disk since, and this one is out of date`;
-    throw new LogError("wrong-directory", `${text}: ${emptied}`);
-  }
-  // The metadata may have been restored from a backup.
-  if (since !== createdIn) yield* noteBorn(ports, directory, createdIn);
+): Task<bigint> {
+  const text = born === undefined ? "" : new TextDecoder().decode(born);
+  const since = /^\d{1,20}$/.test(text) ? BigInt(text) : undefined;
+  if (isReplaced(since ?? -1n, known)) throw new LogError("wrong-directory", replacedDisk(identity.id));
+  if (since === undefined) yield* noteBorn(disk, directory, known.stat.createdIn);
+  return since ?? known.stat.createdIn;
 }
 
-function* noteBorn({ disk }: IdentityPorts, directory: string, createdIn: bigint): Task<void> {
-  yield* replaceFile(disk, directory, bornName, new TextEncoder().encode(String(createdIn)));
+export function* noteBorn(disk: Disk, directory: string, createdIn: bigint): Task<void> {
+  yield* replaceFile(disk, directory, ledgerFiles.born, new TextEncoder().encode(String(createdIn)));
 }
 
 function cookieFor(identity: BookieIdentity, instanceId: string | undefined): Uint8Array {
@@ -131,7 +170,7 @@ function cookieFor(identity: BookieIdentity, instanceId: string | undefined): Ui
   });
 }
 
-function* instanceOf(metadata: Metadata, root: string): Task<string | undefined> {
+function* instanceOf(metadata: Metadata, root: string): Task<string> {
   try {
     return yield* readInstanceId(metadata, root);
   } catch (fault) {

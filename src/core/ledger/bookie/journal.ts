@@ -10,6 +10,7 @@ import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { trimmedFormatVersion } from "../../storage/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
+import type { Recovered } from "../../storage/open-store.ts";
 import { openStore } from "../../storage/open-store.ts";
 import type { StoreLimits } from "../../storage/options.ts";
 import { getId, noteBytesMax, putId } from "./ledger-state.ts";
@@ -103,16 +104,13 @@ export class Journal {
       (error, opened) => {
         if (error !== undefined) return done(error, undefined as never);
         const { recovered } = opened;
-        const [damage] = recovered.damage;
-        if (damage !== undefined) {
-          const text = `records ${damage.first} to ${damage.last} of the journal cannot be read`;
+        const flaw = flawOf(recovered, mark);
+        if (flaw !== undefined)
           return opened.store.close(() =>
-            done(new LogError("damaged", text, { retry: "never" }), undefined as never),
+            done(new LogError("damaged", flaw, { retry: "never" }), undefined as never),
           );
-        }
         journal = new Journal(opened.store, recovered.end, options.reserveBytes);
-        const first = Math.max(mark, recovered.start.index) + 1;
-        const begin = (): void => journal?.replay(first, replay, done);
+        const begin = (): void => journal?.replay(mark + 1, replay, done);
         // From now on it is no new directory any more: a file that is missing there is a loss.
         const { identity } = opened.store;
         if (identity.stage !== "empty") return begin();
@@ -227,6 +225,14 @@ export class Journal {
   close(done: () => void): void {
     this.store.close(done);
   }
+}
+
+/** The journal must hold every record after the checkpoint's mark. */
+function flawOf({ damage: [damage], start, end }: Recovered, mark: number): string | undefined {
+  if (damage !== undefined) return `records ${damage.first} to ${damage.last} of the journal cannot be read`;
+  if (start.index <= mark && mark <= end.index) return undefined;
+  const held = `records ${start.index + 1} to ${end.index}`;
+  return `the checkpoint covers the journal up to record ${mark}, but the journal holds ${held}: one of them is an old copy`;
 }
 
 const noteKinds = { ledger: 1, fence: 2, lac: 3 } as const;

@@ -1,6 +1,6 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
 import type { Disk } from "../../io/disk.ts";
@@ -12,6 +12,7 @@ import { defaultLedgerClientLimits } from "../client/limits.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
+import { resign } from "../repair/repairer.ts";
 import type { RepairOptions } from "../repair/replication.ts";
 import { Replication } from "../repair/replication.ts";
 import { prepareReturn } from "../repair/return.ts";
@@ -91,7 +92,7 @@ export class MutualAid {
   /** Call once the bookie is registered. */
   begin(disk: Disk): void {
     const { repair, id, ledgerDirectory } = this.options;
-    if (this.isOver) return;
+    if (this.isOver || this.replication !== undefined) return;
     this.replication = new Replication(
       this.context,
       { id, disk, ledgerDirectory, repair },
@@ -101,6 +102,15 @@ export class MutualAid {
         refilled: () => this.events.refilled?.(),
       },
     );
+  }
+
+  /** Stops repairing until the next `begin`. */
+  pause(): void {
+    if (this.replication === undefined) return;
+    this.replication.stop();
+    this.replication = undefined;
+    // If this fails, the connection is lost, and the role ends with the session.
+    runTask(resign(this.ledgers, this.options.id), () => undefined);
   }
 
   /** Under-replicated ledgers in the cluster; undefined while that is unknown. */

@@ -18,6 +18,9 @@ export interface Registration {
   readonly service: BookieService;
 }
 
+/** `none`: the bookie withdraws. */
+export type Availability = "writable" | "readonly" | "none";
+
 /**
  * Keeps a bookie registered: under `available` while it takes entries, under `available/readonly` while it only serves what it
  * has. The znodes end with the session, and are made again in the next one.
@@ -27,11 +30,10 @@ export class Registrar {
   private readonly clock: Clock;
   private readonly registration: Registration;
   private readonly forgetSession: () => void;
-  private readOnly = false;
-  /** What the metadata says as far as this bookie knows; undefined: nothing of this session's. */
-  private registered: "writable" | "readonly" | undefined;
+  private wanted: () => Availability | undefined = () => undefined;
+  /** What the metadata says of this session, as far as this bookie knows. */
+  private registered: Availability = "none";
   private working = false;
-  private begun = false;
   private stopped = false;
   private retry: Timer | undefined;
   private first: Done<void> | undefined;
@@ -41,54 +43,48 @@ export class Registrar {
     this.clock = clock;
     this.registration = registration;
     this.forgetSession = metadata.onSession((state) => {
-      if (state === "expired") this.registered = undefined;
-      if (state === "connected") this.advance();
+      if (state === "expired") this.registered = "none";
     });
   }
 
-  /** @param done is told once the bookie is registered. */
-  begin(readOnly: boolean, done: Done<void>): void {
-    this.begun = true;
-    this.readOnly = readOnly;
+  /**
+   * @param wanted undefined leaves the registration as it is.
+   * @param done is told once the bookie is registered.
+   */
+  begin(wanted: () => Availability | undefined, done: Done<void>): void {
+    this.wanted = wanted;
     this.first = done;
-    this.advance();
+    this.update();
   }
 
-  setReadOnly(readOnly: boolean): void {
-    this.readOnly = readOnly;
-    this.advance();
-  }
-
-  private get wanted(): "writable" | "readonly" {
-    return this.readOnly ? "readonly" : "writable";
-  }
-
-  private advance(): void {
-    const { wanted } = this;
-    if (this.working || this.stopped || !this.begun || this.registered === wanted) return;
+  /** To be called when the wanted availability may have changed, and after each new connection. */
+  update(): void {
+    const wanted = this.wanted();
+    if (this.working || this.stopped || wanted === undefined || this.registered === wanted) return;
     this.working = true;
     this.retry?.cancel();
     runTask(this.register(wanted), (error) => {
       this.working = false;
       if (this.stopped) return;
       if (error !== undefined) {
-        this.retry = this.clock.at(this.clock.monotonic() + retryDelay, () => this.advance());
+        this.retry = this.clock.at(this.clock.monotonic() + retryDelay, () => this.update());
         return;
       }
       this.registered = wanted;
       const { first } = this;
       this.first = undefined;
       first?.(undefined, undefined);
-      this.advance();
+      this.update();
     });
   }
 
-  private *register(wanted: "writable" | "readonly"): Task<void> {
+  private *register(wanted: Availability): Task<void> {
     const { id, root } = this.registration;
     const places = { writable: `available/${id}`, readonly: `available/readonly/${id}` };
     // The new one comes first: writers and readers see the bookie twice for a moment, and never not at all.
-    yield* this.take(places[wanted]);
-    yield* this.drop(`${root}/${places[wanted === "writable" ? "readonly" : "writable"]}`);
+    if (wanted !== "none") yield* this.take(places[wanted]);
+    for (const other of ["writable", "readonly"] as const)
+      if (other !== wanted) yield* this.drop(`${root}/${places[other]}`);
   }
 
   private *take(below: string): Task<void> {

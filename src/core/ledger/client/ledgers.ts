@@ -175,6 +175,16 @@ export class Ledgers {
     return reader;
   }
 
+  /** Asks no bookie. Undefined when there is no such ledger. */
+  *metadataOf(ledgerId: bigint): Task<LedgerMetadata | undefined> {
+    const { store } = yield* this.begin();
+    try {
+      return (yield* store.find(ledgerId))?.metadata;
+    } catch (error) {
+      throw ledgerFaultOf(ledgerId, error);
+    }
+  }
+
   /** @param done is told whether there was such a ledger. Its room is freed by the bookies, some time later. */
   remove(ledgerId: bigint, done: Done<boolean>): void {
     runTask(this.removeLedger(ledgerId), (error, existed) => done(error, existed as boolean));

@@ -1,7 +1,7 @@
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
-import type { Metadata, NodeKind } from "../../io/metadata.ts";
-import { isMetadataFault, MetadataFault } from "../../io/metadata.ts";
+import type { Metadata, MetadataOperation, MetadataResult, NodeKind } from "../../io/metadata.ts";
+import { anyVersion, isMetadataFault, MetadataFault } from "../../io/metadata.ts";
 
 const nothing: Uint8Array = new Uint8Array(0);
 
@@ -56,11 +56,41 @@ export function* newLedgerId(metadata: Metadata, root: string): Task<bigint> {
   return yield* longId(metadata, root);
 }
 
+function longCounter(high: number): string {
+  return `idgen-long/HOB-${String(high).padStart(10, "0")}`;
+}
+
+/** Larger ids were chosen by users: no counter gets this far. */
+export const counterIdMax: bigint = 2n ** 52n;
+/** A counter only moves in steps of one, so a larger gap is skipped by starting the next counter. */
+const stepsMax = 1_000_000n;
+const stepsPerMultiMax = 500n;
+
+/** Moves the id counter on, so that every later id is above `past`. @returns the last id that was skipped. */
+export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint): Task<bigint> {
+  for (;;) {
+    const id = yield* newLedgerId(metadata, root);
+    if (id >= past) return id;
+    const gap = past - id;
+    if (gap > stepsMax) {
+      yield* ensureNode(metadata, root, longCounter(Number(past >> 32n) + 1));
+      continue;
+    }
+    const path = `${root}/${id > idMax31 ? longCounter(Number(id >> 32n)) : "idgen"}/skip`;
+    const step: readonly MetadataOperation[] = [
+      { type: "create", path, data: nothing, kind: "persistent" },
+      { type: "remove", path, version: anyVersion },
+    ];
+    const steps = Array.from({ length: Number(gap < stepsPerMultiMax ? gap : stepsPerMultiMax) }, () => step);
+    yield* wait<readonly MetadataResult[]>((done) => metadata.multi(steps.flat(), done));
+  }
+}
+
 function* longId(metadata: Metadata, root: string): Task<bigint> {
   const names = yield* wait<readonly string[]>((done) => metadata.children(`${root}/idgen-long`, done));
   const halves = names.flatMap((name) => /^HOB-(\d{10})$/.exec(name)?.[1] ?? []).map(Number);
   for (let high = Math.max(1, ...halves); high <= idMax31; high++) {
-    const counter = `idgen-long/HOB-${String(high).padStart(10, "0")}`;
+    const counter = longCounter(high);
     yield* ensureNode(metadata, root, counter);
     const low = yield* nextOf(metadata, root, counter);
     if (low !== undefined) return (BigInt(high) << 32n) | BigInt(low);

@@ -75,6 +75,11 @@ export class LedgerStore {
     }
   }
 
+  /** Undefined when there is no such ledger. */
+  stat(id: bigint): Task<ZnodeStat | undefined> {
+    return wait<ZnodeStat | undefined>((done) => this.port.exists(this.pathOf(id), done));
+  }
+
   private *retried<T>(call: (done: (error: Error | undefined, value: T) => void) => void): Task<T> {
     for (let attempt = 1; ; attempt++) {
       try {

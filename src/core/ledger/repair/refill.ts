@@ -4,6 +4,7 @@ import type { Micros } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
+import { ledgerFiles } from "../bookie/directories.ts";
 import { readWholeFile, replaceFile } from "../bookie/small-file.ts";
 import type { ClientContext } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
@@ -18,7 +19,7 @@ import { repairerPath } from "./report.ts";
 import { findForRepair } from "./unreadable.ts";
 
 /** In the ledger directory once the refill is complete. It holds the transaction that created the cookie, so it is void for any other. */
-const markerName = "refilled";
+const markerName = ledgerFiles.refilled;
 
 export interface RefillOptions {
   readonly id: BookieId;

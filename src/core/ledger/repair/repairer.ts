@@ -166,3 +166,11 @@ export class Repairer {
     this.present?.stop();
   }
 }
+
+/** Lets another bookie become the repairer, if this one is it. */
+export function* resign({ port, root }: ClientContext["store"], id: BookieId): Task<void> {
+  const path = `${root}/${repairerPath}`;
+  const { data, stat } = yield* wait<Znode>((done) => port.get(path, done));
+  if (sameBytes(data, new TextEncoder().encode(id)))
+    yield* wait<void>((done) => port.remove(path, stat.version, done));
+}

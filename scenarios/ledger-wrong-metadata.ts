@@ -1,0 +1,16 @@
+import { millisecond, second } from "#core/base/units";
+import { ledgersWithWrongMetadata } from "#sim/ledger/ledgers";
+import type { Scenario } from "#sim/scenario";
+import { ledgerScenario } from "./support/ledger-scenario.ts";
+
+/** Bookies reach metadata that is empty, another cluster's or an old backup. They must delete nothing, also across restarts. */
+export const ledgerWrongMetadata: Scenario = ledgerScenario({
+  name: "ledger-wrong-metadata",
+  summary: "bookies reach empty, foreign or restored metadata for a while",
+  roles: { bookie: [3, 4], writer: 3, reader: 1 },
+  createService: ledgersWithWrongMetadata,
+  faults: { "process.powerLoss": [0, 0.5], "process.downMax": [200 * millisecond, 2 * second] },
+  disturbances: {
+    crashNode: { first: 2 * second, min: 2 * second, max: 8 * second },
+  },
+});

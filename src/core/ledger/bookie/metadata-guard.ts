@@ -1,0 +1,274 @@
+import { LogError } from "../../base/errors.ts";
+import type { Done, Task } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { millisecond, second } from "../../base/units.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import { DiskFault, isFull } from "../../io/disk.ts";
+import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
+import { isMetadataFault } from "../../io/metadata.ts";
+import { counterIdMax } from "../metadata/ledger-ids.ts";
+import type { LedgerStore } from "../metadata/ledger-store.ts";
+import { RestoreRecords } from "../metadata/restore.ts";
+import type { EntryStore } from "./entry-store.ts";
+import { noteBorn } from "./identity.ts";
+import type { Expectation, Verdict } from "./metadata-verdict.ts";
+import { judge, readEvidence } from "./metadata-verdict.ts";
+import type { Survey } from "./restore-survey.ts";
+import { fenceAll, reportOf, survey } from "./restore-survey.ts";
+import type { Watermark } from "./watermark.ts";
+import { noneKept, WatermarkFile } from "./watermark.ts";
+
+/** Between two writes of the cookie while no new ledger arrives. */
+const idleInterval: Micros = 10 * second;
+/** Between two writes at least. */
+const busyInterval: Micros = 100 * millisecond;
+/** Between two checks while the metadata is not verified. */
+const retryInterval: Micros = second;
+/** Between two comparisons of all ledgers with restored metadata. */
+const surveyInterval: Micros = 5 * second;
+
+export interface GuardOptions extends Pick<Expectation, "id" | "root" | "instanceId" | "born"> {
+  readonly metadata: Metadata;
+  readonly clock: Clock;
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly ledgers: LedgerStore;
+  readonly store: EntryStore;
+  /** A check has ended. */
+  checked(): void;
+  /** The watermark cannot be written. */
+  failed(error: Error): void;
+}
+
+/**
+ * Establishes that the metadata is the one that describes this bookie's ledgers: on each connection, and whenever the garbage
+ * collector asks.
+ *
+ * While it is, the bookie rewrites its cookie regularly and soon after each new ledger, and saves the zxid as its watermark.
+ * Metadata that contains that write also contains the creation of those ledgers, so a ledger that it lacks was deleted.
+ * Metadata that lacks the write was restored. The bookie then stops writing the cookie, so the evidence outlives restarts. It
+ * lasts until an operator accepts the restore or the current metadata comes back.
+ */
+export class MetadataGuard {
+  private readonly options: GuardOptions;
+  private readonly file: WatermarkFile;
+  private readonly records: RestoreRecords;
+  private readonly unsubscribe: () => void;
+  private born: bigint;
+  private last: Verdict = { state: "foreign", reason: "the metadata has not been checked yet" };
+  /** Counts connections and their ends. */
+  private connections = 0;
+  /** The connection on which `last` was established. */
+  private checkedOn = -1;
+  private surveyed: Survey | undefined;
+  private reported: { readonly token: string; readonly connection: number; readonly at: Micros } | undefined;
+  private highestLedgerId = -1n;
+  private confirmations: Done<boolean>[] = [];
+  private timer: Timer | undefined;
+  private dueAt: Micros = Number.POSITIVE_INFINITY;
+  private begunAt: Micros = Number.NEGATIVE_INFINITY;
+  private isWorking = true;
+  private isStopped = false;
+
+  constructor(options: GuardOptions) {
+    this.options = options;
+    this.born = options.born;
+    this.file = new WatermarkFile(options.disk, options.directory);
+    this.records = new RestoreRecords(options.metadata, options.root);
+    this.unsubscribe = options.metadata.onSession((state) => {
+      this.connections += 1;
+      if (state === "connected") this.schedule(0);
+    });
+  }
+
+  /** The result of the last check, which may have been on an earlier connection. */
+  get verdict(): Verdict {
+    return this.last;
+  }
+
+  get isCurrent(): boolean {
+    return this.checkedOn === this.connections;
+  }
+
+  get isVerified(): boolean {
+    return this.isCurrent && this.last.state === "verified";
+  }
+
+  /** Changes whenever the connection to the metadata does. */
+  get connection(): number {
+    return this.connections;
+  }
+
+  /** How the ledgers compare with restored metadata, once that is known. */
+  get survey(): Survey | undefined {
+    return this.surveyed;
+  }
+
+  get kept(): ReadonlySet<bigint> {
+    return this.file.kept.ids;
+  }
+
+  /** The first check. @throws LogError wrong-cluster if the metadata is foreign. */
+  *start(): Task<void> {
+    yield* this.file.open();
+    this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
+    for (const id of this.options.store.ledgers.keys()) this.noteId(id);
+    yield* this.verify();
+    if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
+    this.isWorking = false;
+    this.schedule(0);
+  }
+
+  /** The bookie has begun to store a ledger. */
+  ledgerAdded(id: bigint): void {
+    this.noteId(id);
+    if (this.isVerified) this.schedule(this.begunAt + busyInterval - this.options.clock.monotonic());
+  }
+
+  private noteId(id: bigint): void {
+    if (id > this.highestLedgerId && id <= counterIdMax) this.highestLedgerId = id;
+  }
+
+  /** @param done is told whether a check that began after this call verified the metadata and moved the watermark. */
+  confirm(done: Done<boolean>): void {
+    this.confirmations.push(done);
+    this.schedule(0);
+  }
+
+  private schedule(after: Micros): void {
+    const { clock } = this.options;
+    this.dueAt = Math.min(this.dueAt, clock.monotonic() + Math.max(0, after));
+    if (this.isWorking || this.isStopped) return;
+    this.timer?.cancel();
+    this.timer = clock.at(this.dueAt, () => this.run());
+  }
+
+  private run(): void {
+    const confirmations = this.confirmations.splice(0);
+    this.isWorking = true;
+    this.dueAt = Number.POSITIVE_INFINITY;
+    this.begunAt = this.options.clock.monotonic();
+    runTask(this.step(confirmations.length > 0), (error) => {
+      this.isWorking = false;
+      if (this.isStopped) return runTask(this.file.close(), () => undefined);
+      if (error instanceof DiskFault && !isFull(error)) return this.options.failed(error);
+      // After any other error the state of the cookie is unknown.
+      if (error !== undefined && !isFull(error)) this.checkedOn = -1;
+      const isConfirmed = error === undefined && this.isVerified;
+      this.schedule(isConfirmed ? idleInterval : retryInterval);
+      for (const done of confirmations) done(undefined, isConfirmed);
+    });
+  }
+
+  private *step(isFullCheck: boolean): Task<void> {
+    if (isFullCheck || !this.isVerified) yield* this.verify();
+    if (this.last.state === "restored") yield* this.awaitDecision(this.last.cookie);
+    if (this.last.state !== "verified") return;
+    yield* this.advance(this.last.cookie);
+    if (isFullCheck) yield* this.releaseKept();
+  }
+
+  private *verify(): Task<void> {
+    const { metadata, id, root, instanceId, ledgers } = this.options;
+    for (;;) {
+      const { connections } = this;
+      const evidence = yield* readEvidence(metadata, root, id);
+      this.checkRunning();
+      if (connections !== this.connections) continue;
+      const { born, file } = this;
+      this.last = judge({ id, root, instanceId, born, layout: ledgers.layout, mark: file.mark }, evidence);
+      this.checkedOn = connections;
+      break;
+    }
+    const wasReported = this.last.state !== "restored" && this.surveyed !== undefined;
+    this.options.checked();
+    if (!wasReported) return;
+    if (this.last.state === "verified") yield* this.records.withdraw(id);
+    this.surveyed = undefined;
+    this.reported = undefined;
+  }
+
+  private *advance(cookie: Znode): Task<void> {
+    const { metadata, root, id } = this.options;
+    const { highestLedgerId, file } = this;
+    if (file.mark?.version !== cookie.stat.version)
+      yield* file.save(this.markOf(cookie.stat, file.mark?.highestLedgerId ?? highestLedgerId));
+    this.checkRunning();
+    let stat: ZnodeStat;
+    try {
+      const { data } = cookie;
+      stat = yield* wait<ZnodeStat>((done) =>
+        metadata.set(`${root}/cookies/${id}`, data, cookie.stat.version, done),
+      );
+    } catch (fault) {
+      if (isMetadataFault(fault, "no-node") || isMetadataFault(fault, "bad-version")) yield* this.verify();
+      throw fault;
+    }
+    this.checkRunning();
+    if (stat.createdIn !== this.born) throw new LogError("wrong-cluster", "the cookie was replaced");
+    this.last = { state: "verified", reason: "", cookie: { data: cookie.data, stat } };
+    yield* file.save(this.markOf(stat, highestLedgerId));
+  }
+
+  private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
+    const { layout } = this.options.ledgers;
+    return { zxid: modifiedIn, version, writtenAt: modifiedAt, highestLedgerId, layout };
+  }
+
+  /** Reports to the operator, and applies the decision once there is one. */
+  private *awaitDecision({ stat }: Znode): Task<void> {
+    const { id, store, disk, directory, clock } = this.options;
+    const { mark } = this.file;
+    const connection = this.checkedOn;
+    const decision = yield* this.records.decisionFor(id);
+    const { reported } = this;
+    const isReported = reported?.connection === connection;
+    if (isReported && decision?.token !== reported.token && clock.monotonic() < reported.at + surveyInterval)
+      return;
+    // All znodes of a copy are new, so their dates prove nothing.
+    const found = yield* survey(this.options, stat.createdIn === this.born ? mark : undefined, () => {
+      this.checkRunning();
+      if (connection !== this.connections)
+        throw new LogError("unavailable", "the metadata connection changed");
+    });
+    this.surveyed = found;
+    // A decision does not cover reused ids that the operator has not seen.
+    const token = [stat.createdIn, stat.modifiedIn, mark?.zxid, mark?.writtenAt, found.reused.size].join("-");
+    if (decision?.token !== token) {
+      const isSame = isReported && reported.token === token;
+      if (!isSame) yield* this.records.publish(id, reportOf(found, token, this.highestLedgerId));
+      this.reported = { token, connection, at: clock.monotonic() };
+      return;
+    }
+    // Their writers may still run, and nothing that they add could be found again.
+    yield* fenceAll(store, [...found.orphans, ...found.reused]);
+    this.checkRunning();
+    const kept = decision.orphans === "keep" ? { token, ids: found.orphans } : noneKept;
+    yield* this.file.replace(this.markOf(stat, this.highestLedgerId), kept);
+    yield* noteBorn(disk, directory, stat.createdIn);
+    this.born = stat.createdIn;
+    yield* this.verify();
+  }
+
+  private *releaseKept(): Task<void> {
+    const { mark, kept } = this.file;
+    if (mark === undefined || kept.ids.size === 0) return;
+    const decision = yield* this.records.decisionFor(this.options.id);
+    this.checkRunning();
+    if (decision?.token === kept.token && decision.orphans === "delete")
+      yield* this.file.replace(mark, noneKept);
+  }
+
+  private checkRunning(): void {
+    if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+    this.unsubscribe();
+    if (!this.isWorking) runTask(this.file.close(), () => undefined);
+  }
+}

@@ -1,0 +1,88 @@
+import { sameBytes } from "../../base/bytes.ts";
+import type { AddRequest, BookieRequest } from "../protocol/request.ts";
+import type { Status } from "../protocol/status.ts";
+import type { EntryStore } from "./entry-store.ts";
+import type { LedgerState } from "./ledger-state.ts";
+import type { MetadataGuard } from "./metadata-guard.ts";
+
+type Guard = Pick<MetadataGuard, "isVerified" | "verdict" | "survey">;
+
+/**
+ * Decides which requests a bookie serves while its disk has failed or its metadata is not verified.
+ *
+ * | state                | writes and fences                              | reads                        |
+ * |----------------------|------------------------------------------------|------------------------------|
+ * | disk failed          | none                                           | all                          |
+ * | foreign metadata     | none                                           | all                          |
+ * | restored metadata    | only to ledgers that both it and the disk know | except where an id is reused |
+ * | metadata unreachable | all                                            | all                          |
+ *
+ * Unreachable metadata may be in the course of a restore, and a client may reach it first and be issued an id again. So until
+ * the metadata is verified, a writer cannot replace a stored entry with a different one.
+ */
+export class RequestGate {
+  private readonly guard: Guard;
+  private readonly store: EntryStore;
+
+  constructor(guard: Guard, store: EntryStore) {
+    this.guard = guard;
+    this.store = store;
+  }
+
+  /** Every request passes. */
+  get isOpen(): boolean {
+    return this.guard.isVerified && !this.store.hasFailed;
+  }
+
+  /** Calls one of `serve` and `refuse`, at once or later. */
+  check(
+    request: BookieRequest,
+    serve: (request: BookieRequest) => void,
+    refuse: (status: Status) => void,
+  ): void {
+    const decide = (checked: BookieRequest): void => {
+      const status = this.refusalOf(checked);
+      if (status === undefined) serve(checked);
+      else refuse(status);
+    };
+    if (request.type !== "add" || request.flag === "RECOVERY_ADD") return decide(request);
+    const ledger = this.store.ledgers.get(request.ledgerId);
+    const mayReplace = ledger !== undefined && !ledger.fenced && request.entryId <= ledger.lastEntryId;
+    if (!mayReplace || !sameBytes(ledger.masterKey, request.masterKey)) return decide(request);
+    if (this.refusalOf(request) !== undefined) return decide(request);
+    const own = { ...request, body: Uint8Array.from(request.body), masterKey: ledger.masterKey };
+    this.compare(own, ledger, (status) => (status === undefined ? decide(own) : refuse(status)));
+  }
+
+  private compare(
+    request: AddRequest,
+    ledger: LedgerState,
+    done: (status: Status | undefined) => void,
+  ): void {
+    const { store } = this;
+    store.read(request.ledgerId, request.entryId, (error, stored) => {
+      if (error !== undefined || store.hasFailed) return done("EIO");
+      if (stored === undefined || sameBytes(stored, request.body)) return done(undefined);
+      // Two ledgers have this id. The fence stops the second one's writer at once.
+      const index = ledger.fenced ? store.journal.lastIndex : store.fence(ledger);
+      store.journal.whenDurable(index, () => done("EFENCED"));
+    });
+  }
+
+  private refusalOf(request: BookieRequest): Status | undefined {
+    if (!("ledgerId" in request)) return undefined;
+    const { verdict, survey } = this.guard;
+    const { ledgerId, type } = request;
+    const isRestored = verdict.state === "restored";
+    const isReused = isRestored && survey?.reused.has(ledgerId) === true;
+    const isWrite = type === "add" || type === "write-lac" || type === "force";
+    const isFence = request.type === "read" && request.flag === "FENCE_LEDGER";
+    if (!isWrite && !isFence) return isReused ? "EIO" : undefined;
+    if (this.store.hasFailed) return "EIO";
+    if (verdict.state === "verified") return undefined;
+    const isKnown = this.store.ledgers.has(ledgerId) && survey?.orphans.has(ledgerId) !== true;
+    // A recovery of a reused id would adopt the entries of the earlier ledger, so it waits for the survey.
+    if (isRestored && isKnown && !isReused && !(isFence && survey === undefined)) return undefined;
+    return type === "add" ? "EREADONLY" : "EIO";
+  }
+}

@@ -1,0 +1,162 @@
+import { LogError } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
+import type { Metadata, NodeKind, Znode, ZnodeStat } from "../../io/metadata.ts";
+import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import { advanceLedgerIds, createBelow } from "./ledger-ids.ts";
+import type { BookieId } from "./ledger-metadata.ts";
+
+/** Apache BookKeeper does not look for ledgers below `underreplication`. */
+const reportsPath = "underreplication/restore-reports";
+const decisionsPath = "underreplication/restore-decisions";
+const formatVersion = 1;
+/** Covers ledgers that were created after the backup but never reached a reporting bookie. */
+const idMargin = 1_000n;
+
+/** A report lists at most this many ids of each kind. */
+export const reportedIdsMax = 1_000;
+
+/** What a bookie publishes, in an ephemeral znode, while it waits for an operator to accept restored metadata. */
+export interface RestoreReport {
+  /** Identifies this restore, so that an earlier decision does not apply to it. */
+  readonly token: string;
+  readonly highestLedgerId: bigint;
+  /** Ledgers that the bookie holds and the metadata does not know. */
+  readonly orphanCount: number;
+  readonly orphans: readonly bigint[];
+  /** Ledgers that were created after the restore, with an id that had been issued before it. */
+  readonly reused: readonly bigint[];
+}
+
+export type OrphanPolicy = "keep" | "delete";
+
+/** The operator's answer to one report. The id counter was advanced before it was written. */
+export interface RestoreDecision {
+  readonly token: string;
+  readonly orphans: OrphanPolicy;
+}
+
+type Fields = { readonly [name: string]: unknown };
+
+/** The znodes through which bookies and an operator agree on what follows a restore of the metadata. */
+export class RestoreRecords {
+  private readonly metadata: Metadata;
+  private readonly root: string;
+
+  constructor(metadata: Metadata, root: string) {
+    this.metadata = metadata;
+    this.root = root;
+  }
+
+  /** Replaces an earlier report, which may belong to the session of a killed process. */
+  *publish(bookie: BookieId, report: RestoreReport): Task<void> {
+    yield* this.withdraw(bookie);
+    yield* this.write(`${reportsPath}/${bookie}`, report, "ephemeral");
+  }
+
+  *withdraw(bookie: BookieId): Task<void> {
+    try {
+      yield* wait<void>((done) =>
+        this.metadata.remove(`${this.root}/${reportsPath}/${bookie}`, anyVersion, done),
+      );
+    } catch (fault) {
+      if (!isMetadataFault(fault, "no-node")) throw fault;
+    }
+  }
+
+  /** @throws LogError wrong-version, malformed-frame. */
+  *reports(): Task<ReadonlyMap<BookieId, RestoreReport>> {
+    yield* wait<void>((done) => this.metadata.sync(this.root, done));
+    const reports = new Map<BookieId, RestoreReport>();
+    for (const bookie of yield* this.children(reportsPath)) {
+      const report = yield* this.read(`${reportsPath}/${bookie}`, reportOf);
+      if (report !== undefined) reports.set(bookie, report);
+    }
+    return reports;
+  }
+
+  decisionFor(bookie: BookieId): Task<RestoreDecision | undefined> {
+    return this.read(`${decisionsPath}/${bookie}`, decisionOf);
+  }
+
+  /** Advances the id counter past every reported id, then answers the reports. @returns the last id that was skipped. */
+  *accept(reports: ReadonlyMap<BookieId, RestoreReport>, orphans: OrphanPolicy): Task<bigint> {
+    let highest = -1n;
+    for (const { highestLedgerId } of reports.values())
+      if (highestLedgerId > highest) highest = highestLedgerId;
+    const skipped = yield* advanceLedgerIds(this.metadata, this.root, highest + idMargin);
+    for (const [bookie, { token }] of reports)
+      yield* this.write(`${decisionsPath}/${bookie}`, { token, orphans }, "persistent");
+    return skipped;
+  }
+
+  /** Bookies that were told to keep their orphans. */
+  *keepers(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
+    const keepers = new Map<BookieId, RestoreDecision>();
+    for (const bookie of yield* this.children(decisionsPath)) {
+      const decision = yield* this.decisionFor(bookie);
+      if (decision?.orphans === "keep") keepers.set(bookie, decision);
+    }
+    return keepers;
+  }
+
+  /** Lets a bookie delete the orphans that it has kept. */
+  release(bookie: BookieId, { token }: RestoreDecision): Task<void> {
+    return this.write(`${decisionsPath}/${bookie}`, { token, orphans: "delete" }, "persistent");
+  }
+
+  private *write(below: string, record: RestoreReport | RestoreDecision, kind: NodeKind): Task<void> {
+    const text = JSON.stringify({ formatVersion, ...record }, (_, value: unknown) =>
+      typeof value === "bigint" ? String(value) : value,
+    );
+    const data = new TextEncoder().encode(text);
+    try {
+      yield* createBelow(this.metadata, this.root, below, data, kind);
+    } catch (fault) {
+      if (!isMetadataFault(fault, "node-exists")) throw fault;
+      yield* wait<ZnodeStat>((done) => this.metadata.set(`${this.root}/${below}`, data, anyVersion, done));
+    }
+  }
+
+  private *read<T>(below: string, decode: (fields: Fields) => T): Task<T | undefined> {
+    const path = `${this.root}/${below}`;
+    let found: Znode;
+    try {
+      found = yield* wait<Znode>((done) => this.metadata.get(path, done));
+    } catch (fault) {
+      if (isMetadataFault(fault, "no-node")) return undefined;
+      throw fault;
+    }
+    try {
+      const fields = JSON.parse(new TextDecoder().decode(found.data)) as Fields;
+      if (fields["formatVersion"] !== formatVersion) throw new Error("unknown format version");
+      return decode(fields);
+    } catch (cause) {
+      throw new LogError("malformed-frame", `cannot read ${path}: ${(cause as Error).message}`, { cause });
+    }
+  }
+
+  private *children(below: string): Task<readonly string[]> {
+    try {
+      return yield* wait<readonly string[]>((done) => this.metadata.children(`${this.root}/${below}`, done));
+    } catch (fault) {
+      if (isMetadataFault(fault, "no-node")) return [];
+      throw fault;
+    }
+  }
+}
+
+function reportOf({ token, highestLedgerId, orphanCount, orphans, reused }: Fields): RestoreReport {
+  return {
+    token: String(token),
+    highestLedgerId: BigInt(highestLedgerId as string),
+    orphanCount: Number(orphanCount),
+    orphans: (orphans as string[]).map(BigInt),
+    reused: (reused as string[]).map(BigInt),
+  };
+}
+
+function decisionOf({ token, orphans }: Fields): RestoreDecision {
+  if (orphans !== "keep" && orphans !== "delete") throw new Error("unknown policy for orphans");
+  return { token: String(token), orphans };
+}
