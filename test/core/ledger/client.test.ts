@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { sameBytes } from "#core/base/bytes";
+import { MetadataFault } from "#core/io/metadata";
 import { EntryStream } from "#core/ledger/client/entry-stream";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
 import { payloadBytesMax } from "#core/ledger/client/limits";
@@ -321,6 +322,21 @@ describe("ledger client without metadata, or with newer", () => {
     const stream = new EntryStream(reader, client.limits, { from: 0, to: 9, follow: true });
     for (const id of ids(10))
       expect(cluster.call<Entry | undefined>((done) => stream.next(done))?.entryId).equal(id);
+  });
+
+  it("does not say that an entry is missing while the metadata may name other bookies", () => {
+    const cluster = new LedgerCluster(3);
+    const client = cluster.client();
+    const writer = cluster.create(client);
+    cluster.append(writer, "moved");
+    cluster.call((done) => writer.close(done));
+    const reader = cluster.open(client, writer.ledgerId);
+    for (const bookie of cluster.bookies) bookie.ledgers.clear();
+    const read = () => cluster.call((done) => reader.read(0, done));
+    expect(read).to.throw().with.property("code", "no-such-entry");
+    const { metadata } = client.ports;
+    metadata.get = (path, done) => done(new MetadataFault("session-expired", path));
+    expect(read).to.throw().with.property("code", "metadata-unavailable");
   });
 
   it("reads an entry whose bookies were replaced after the ledger was opened", () => {

@@ -62,16 +62,22 @@ export class LedgerReader {
     return this.confirmed;
   }
 
-  /** @param done is told the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`. */
+  /** @param done is told the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`. */
   read(entryId: number, done: Done<Entry>): void {
     const { context, keys, held } = this;
     readEntry(context, keys, held.metadata, entryId, (error, entry) => {
       if (error === undefined) return done(undefined, entry);
       // Its bookies may have been replaced since: whatever they had was copied to others.
-      runTask(context.store.read(this.ledgerId), (_, found) => {
+      runTask(context.store.read(this.ledgerId), (failure, found) => {
         if (found !== undefined) this.hold(found);
-        if (this.held.version <= held.version) return done(error, entry);
-        readEntry(context, keys, this.metadata, entryId, done);
+        if (this.held.version > held.version) return this.read(entryId, done);
+        // Only current metadata proves that the right bookies were asked.
+        const cause = failure === undefined ? undefined : ledgerFaultOf(this.ledgerId, failure);
+        const isUnproven =
+          cause?.code === "metadata-unavailable" &&
+          error instanceof LedgerFault &&
+          error.code === "no-such-entry";
+        done(isUnproven ? cause : error, entry);
       });
     });
   }
