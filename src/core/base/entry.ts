@@ -161,6 +161,17 @@ export function encodeEntries(
   return entries;
 }
 
+/** A data record of any size for use in memory. It has no chain checksum, so it is never written to a log. */
+export function unchainedRecord(at: Pick<Entry, "index" | "term" | "pos">, body: Uint8Array): Entry {
+  const size = recordHeaderBytes + body.length;
+  const block = new Uint8Array(size);
+  const view = new DataView(block.buffer);
+  block.set(body, recordHeaderBytes);
+  view.setUint32(40, bodyCrcOf(block, view, 0, size));
+  view.setUint32(44, body.length);
+  return { ...at, kind: "data", size, chainCrc: 0, block, offset: 0 };
+}
+
 /** The records' bytes as views into their blocks: neighbours of one block are one part, and nothing is copied. */
 export function recordParts(entries: readonly Entry[]): Uint8Array[] {
   const parts: Uint8Array[] = [];

@@ -27,7 +27,7 @@ export type LedgerFaultCode =
   | "bad-metadata"
   | "client-closed";
 
-/** Whether the same call may be made again. */
+/** Whether the same call may be made again, provided that it had no effect. */
 const retries: { readonly [code in LedgerFaultCode]: Retry } = {
   "no-such-ledger": "never",
   "ledger-exists": "never",
@@ -53,9 +53,19 @@ export class LedgerFault extends Error {
   readonly code: LedgerFaultCode;
   readonly retry: Retry;
 
-  constructor(code: LedgerFaultCode, message: string, cause?: unknown) {
+  constructor(code: LedgerFaultCode, message: string, cause?: unknown, retry: Retry = retries[code]) {
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
-    this.retry = retries[code];
+    this.retry = retry;
+  }
+
+  /** The same fault, as it ends a call that may have taken effect. */
+  withUnknownOutcome(what: string): LedgerFault {
+    return new LedgerFault(this.code, `${this.message}; ${what}`, this.cause, "unknown");
+  }
+
+  /** The same fault, as it ends a call that had no effect and fails again if it is repeated. */
+  asPermanent(): LedgerFault {
+    return this.retry === "never" ? this : new LedgerFault(this.code, this.message, this.cause, "never");
   }
 }

@@ -23,6 +23,7 @@ import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
 import { copiesLogged, returnWaitsText } from "./copies-logged.ts";
+import { logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
 /** How long a start waits for the metadata servers. */
@@ -52,6 +53,7 @@ export class BookieServer {
 
   constructor(settings: BookieSettings, logger: Logger) {
     const logged = copiesLogged(logger);
+    const logRefusal = logRefusals(logger);
     this.settings = settings;
     this.logger = logger;
     const turns = new Turns();
@@ -86,7 +88,10 @@ export class BookieServer {
         },
         readOnly: (readOnly, reason) =>
           logger.warn(`${readOnly ? "takes no new entries" : "takes entries again"}: ${reason}`),
-        refused: (operation, status) => metrics.refused(operation, status),
+        refused: (operation, status, why) => {
+          metrics.refused(operation, status);
+          logRefusal(operation, status, why);
+        },
         collected: (ledgers) => logger.info(`forgot ${ledgers} deleted ledgers`),
         ...logged,
         returnWaits: (reason) => {

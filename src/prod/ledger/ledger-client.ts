@@ -14,7 +14,7 @@ import { argument, checkedCreate, checkedLedgerId, checkedOpen } from "./ledger-
 import type { CreateLedgerOptions, LedgerClientOptions, OpenLedgerOptions } from "./ledger-options.ts";
 import { clientOptionNames } from "./ledger-options.ts";
 import type { ReadSide } from "./read-ledger.ts";
-import { ReadLedger } from "./read-ledger.ts";
+import { faultFor, ReadLedger } from "./read-ledger.ts";
 import { WrittenLedger } from "./written-ledger.ts";
 
 /** How long the first call waits for a metadata server. */
@@ -87,14 +87,14 @@ export class LedgerClient {
     if (!this.isClosed) await this.connected();
     this.turns.enter();
     return await new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(error)));
+      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.side, error))));
     });
   }
 
   private connected(): Promise<void> {
     this.answered ??= whenAnswered(this.metadata, this.servers, connectMsMax).catch((error: Error) => {
       this.answered = undefined;
-      throw new LedgerFault("metadata-unavailable", error.message, error);
+      throw faultFor(this.side, new LedgerFault("metadata-unavailable", error.message, error));
     });
     return this.answered;
   }

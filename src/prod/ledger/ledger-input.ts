@@ -64,6 +64,8 @@ export function checkedCreate(options: CreateLedgerOptions): CreateLedger {
   const type = Object.hasOwn(digestTypes, digestType) ? digestTypes[digestType] : undefined;
   if (type === undefined) throw refused("digestType", digestType, Object.keys(digestTypes).join(", "));
   const custom = argument(() => checkedObject("customMetadata", options.customMetadata ?? {}));
+  const named: readonly [unknown, string | Uint8Array][] =
+    custom instanceof Map ? [...custom] : Object.entries(custom);
   return {
     ensembleSize,
     writeQuorumSize,
@@ -71,7 +73,7 @@ export function checkedCreate(options: CreateLedgerOptions): CreateLedger {
     digestType: type,
     password: bytesOf("password", options.password ?? ""),
     customMetadata: new Map(
-      Object.entries(custom).map(([name, value]) => [name, bytesOf(`customMetadata.${name}`, value)]),
+      named.map(([name, value]) => [String(name), bytesOf(`customMetadata.${String(name)}`, value)]),
     ),
     ledgerId: ledgerId === undefined ? undefined : checkedLedgerId(ledgerId),
     ownEntryIds: argument(() => checkedSwitch(options.ownEntryIds ?? false, "ownEntryIds")),

@@ -27,7 +27,9 @@ export interface CreateLedgerOptions {
   /** Protects each entry. By default `CRC32C`; `MAC` can be made only by who knows the password. */
   readonly digestType?: "CRC32" | "CRC32C" | "MAC" | "DUMMY";
   /** Kept with the ledger, for anybody to see. */
-  readonly customMetadata?: { readonly [name: string]: string | Uint8Array };
+  readonly customMetadata?:
+    | { readonly [name: string]: string | Uint8Array }
+    | ReadonlyMap<string, string | Uint8Array>;
   /** An id of your own choice. By default the cluster gives the next one. */
   readonly ledgerId?: bigint | number;
   /** You number the entries: `append(data, { entryId })`, in any order. */

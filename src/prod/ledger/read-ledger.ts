@@ -17,6 +17,14 @@ export interface ReadSide {
   readonly isClosed: () => boolean;
 }
 
+/** Closing a client makes its servers look unavailable to the calls in flight, but no retry can succeed. */
+export function faultFor(side: Pick<ReadSide, "isClosed">, error: Error): Error {
+  const isRetriable = error instanceof LedgerFault && error.retry === "later";
+  return isRetriable && side.isClosed()
+    ? new LedgerFault("client-closed", "the client was closed", error)
+    : error;
+}
+
 function entryOf({ entryId, payload }: Entry): LedgerEntry {
   // A copy, so that a small entry never keeps the buffer that it came in.
   return { entryId, data: payload.slice() };
@@ -49,8 +57,9 @@ export class ReadLedger {
     return this.reader.metadata.length;
   }
 
+  /** A copy: editing it changes nothing. */
   get customMetadata(): ReadonlyMap<string, Uint8Array> {
-    return this.reader.metadata.customMetadata;
+    return new Map([...this.reader.metadata.customMetadata].map(([name, value]) => [name, value.slice()]));
   }
 
   /** @throws LedgerFault no-such-entry, damaged, bookies-unavailable. */
@@ -106,7 +115,7 @@ export class ReadLedger {
   private call<T>(make: (done: Done<T>) => void): Promise<T> {
     this.side.turns.enter();
     return new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(error)));
+      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.side, error))));
     });
   }
 }

@@ -100,8 +100,8 @@ export class BookieWatch {
     const fences = new Map<bigint, number>();
     /** The same of entries, by ledger and number. */
     const entries = new Map<string, number>();
-    bookie.handle = (request, answer) => {
-      if (!("ledgerId" in request)) return handle(request, answer);
+    bookie.handle = (request, answer, reads) => {
+      if (!("ledgerId" in request)) return handle(request, answer, reads);
       const { ledgerId } = request;
       const isFence = request.type === "read" && request.flag === "FENCE_LEDGER";
       // Of a deleted ledger a bookie has forgotten the fence too, and a writer that knows nothing may begin it again.
@@ -112,11 +112,15 @@ export class BookieWatch {
       const before = journal.lastIndex;
       /** What the request wrote is the journal's last record while it is handled. */
       let written: number | undefined;
-      handle(request, (response) => {
-        const index = isNew || request.type === "add" ? (written ?? journal.lastIndex) : known;
-        this.answered(request, response, wasFenced, (index ?? -1) <= journal.durable);
-        answer(response);
-      });
+      handle(
+        request,
+        (response) => {
+          const index = isNew || request.type === "add" ? (written ?? journal.lastIndex) : known;
+          this.answered(request, response, wasFenced, (index ?? -1) <= journal.durable);
+          answer(response);
+        },
+        reads,
+      );
       written = journal.lastIndex;
       if (isNew) fences.set(ledgerId, written);
       if (request.type === "add" && written > before) entries.set(entry, written);

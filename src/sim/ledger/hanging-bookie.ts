@@ -26,16 +26,20 @@ export function hangAfterFence(
     until = 0;
     for (const run of held.splice(0)) run();
   };
-  bookie.handle = (request, answer) => {
-    if (until > 0) return void held.push(() => handle(request, answer));
+  bookie.handle = (request, answer, reads) => {
+    if (until > 0) return void held.push(() => handle(request, answer, reads));
     const isFence = request.type === "read" && request.flag === "FENCE_LEDGER" && request.entryId < 0;
-    if (!isFence) return handle(request, answer);
-    handle(request, (response) => {
-      answer(response);
-      const span = until > 0 ? 0 : hangs();
-      if (span === 0) return;
-      until = clock.monotonic() + span;
-      look();
-    });
+    if (!isFence) return handle(request, answer, reads);
+    handle(
+      request,
+      (response) => {
+        answer(response);
+        const span = until > 0 ? 0 : hangs();
+        if (span === 0) return;
+        until = clock.monotonic() + span;
+        look();
+      },
+      reads,
+    );
   };
 }

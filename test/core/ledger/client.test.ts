@@ -3,9 +3,9 @@ import { sameBytes } from "#core/base/bytes";
 import { MetadataFault } from "#core/io/metadata";
 import { EntryStream } from "#core/ledger/client/entry-stream";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
-import { payloadBytesMax } from "#core/ledger/client/limits";
 import { encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import type { Entry } from "#core/ledger/protocol/entry";
+import { payloadBytesMax } from "#core/ledger/protocol/entry";
 import { faultOf, utf8 } from "./support/golden.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 

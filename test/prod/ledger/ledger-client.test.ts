@@ -4,8 +4,9 @@ import * as path from "node:path";
 import { expect } from "chai";
 import pino from "pino";
 import { LedgerFault } from "#core/ledger/fault";
+import { encodeBookieService } from "#core/ledger/metadata/registration";
 import { BookieServer } from "#prod/ledger/bookie-server";
-import { formatMetadata, settled, withMetadata } from "#prod/ledger/cluster-tools";
+import { called, formatMetadata, settled, withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { Ensemble } from "../../e2e/support/ensemble.ts";
 import { run } from "../../e2e/support/run.ts";
@@ -97,11 +98,64 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
 
   it("takes an entry of the largest size, and none above", async () => {
     const ledger = await client.create();
-    const largest = new Uint8Array(4_193_280).fill(7);
+    const largest = new Uint8Array(5_253_120).fill(7);
     expect(await ledger.append(largest)).equal(0);
     expect(await codeOf(ledger.append(new Uint8Array(largest.length + 1)))).equal("entry-too-large");
     expect((await ledger.get(0)).data.length).equal(largest.length);
     expect(await ledger.close()).equal(0);
+  });
+
+  it("is not affected by edits to the buffers that it was given or has returned", async () => {
+    const [password, value, data] = ["secret", "value", "one"].map((text) => Buffer.from(text));
+    const creating = client.create({ password, customMetadata: new Map([["name", value]]) });
+    for (const buffer of [password, value]) buffer.fill(0);
+    const ledger = await creating;
+    const appends = ["one", "two", "six"].map((text) => data.write(text) && ledger.append(data));
+    await Promise.all(appends);
+    await ledger.close();
+    const read = await client.open(ledger.ledgerId, { password: "secret" });
+    read.customMetadata.get("name").fill(0);
+    read.customMetadata.clear();
+    expect(textOf(read.customMetadata.get("name"))).equal("value");
+    (await read.get(0)).data.fill(0);
+    const texts = [];
+    for await (const entry of read.read()) {
+      texts.push(textOf(entry.data));
+      new Uint8Array(entry.data.buffer).fill(0);
+    }
+    expect(texts).deep.equal(["one", "two", "six"]);
+  });
+
+  it("does not advise a retry that cannot succeed", async () => {
+    const customMetadata = { large: new Uint8Array(600_000) };
+    expect(await client.create({ customMetadata }).catch((fault) => fault)).include({
+      code: "bad-arguments",
+      retry: "never",
+    });
+    const other = new LedgerClient({ zkServers });
+    const ledger = await other.create();
+    await ledger.append("one");
+    await other.close();
+    expect(await ledger.get(0).catch((fault) => fault)).include({ code: "client-closed", retry: "never" });
+  });
+
+  it("reaches a bookie by its id when its registration holds no usable address", async () => {
+    const ledger = await client.create({ ensembleSize: 1 });
+    await ledger.append("one");
+    await ledger.close();
+    const endpoint = { id: "bookie", host: "127.0.0.1", port: 99_999, protocol: "bookie-rpc" };
+    const registrations = [{ ...endpoint }, { ...endpoint, host: "", port: 1 }].map((one) =>
+      encodeBookieService({ endpoints: [one], properties: [] }),
+    );
+    for (const data of [...registrations, Uint8Array.of(255)]) {
+      await withMetadata({ zkServers, zkTimeoutMs: 10_000 }, async (metadata) => {
+        for (const { id } of bookies)
+          await called((done) => metadata.set(`/ledgers/available/${id}`, data, -1, done));
+      });
+      const other = new LedgerClient({ zkServers });
+      expect(textOf((await (await other.open(ledger.ledgerId)).get(0)).data)).equal("one");
+      await other.close();
+    }
   });
 
   it("ends a tail that is left, and one whose client is closed", async () => {

@@ -1,10 +1,13 @@
-import { bookieProtocol } from "../protocol/frames.ts";
+import { mebibyte } from "../../base/units.ts";
 import type { BatchRead } from "../protocol/frames-v2.ts";
 import { batchEntryBytes, batchHeadBytes } from "../protocol/frames-v2.ts";
 import type { BookieRequest } from "../protocol/request.ts";
 import { lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
+
+/** The default frame limit of BookKeeper's clients. */
+const batchBytesMax: number = 5 * mebibyte;
 
 type Handle = (request: BookieRequest, answer: (response: BookieResponse) => void) => void;
 
@@ -18,7 +21,7 @@ export function readBatch(
   done: (status: Status, entries: readonly Uint8Array[]) => void,
 ): void {
   const entries: Uint8Array[] = [];
-  const room = Math.min(bytesMax, bookieProtocol.frameBytesMax);
+  const room = Math.min(bytesMax, batchBytesMax);
   let bytes = batchHeadBytes;
   let isOver = false;
   /** @returns whether the batch goes on. */

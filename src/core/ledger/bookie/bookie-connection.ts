@@ -1,12 +1,25 @@
 import { LogError } from "../../base/errors.ts";
+import { kibibyte } from "../../base/units.ts";
+import type { CloseReason } from "../../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
+import { contain } from "../../wire/containment.ts";
 import { decodeRequest, encodeResponse } from "../protocol/frames.ts";
 import type { EarlierRequest } from "../protocol/frames-v2.ts";
 import { decodeEarlierRequest } from "../protocol/frames-v2.ts";
+import type { Status } from "../protocol/status.ts";
 import { readBatch } from "./batch-read.ts";
 import type { Bookie } from "./bookie.ts";
 import { refusal } from "./bookie.ts";
 import type { BookieLimits } from "./limits.ts";
+import type { ScheduleRead } from "./read-queue.ts";
+import { ReadQueue } from "./read-queue.ts";
+
+/** Of a request, besides its entry. Apache's clients can attach a logging context of a few hundred bytes. */
+const overheadBytesMax: number = 16 * kibibyte;
+
+function refusalFrame(asked: EarlierRequest, status: Status): Uint8Array {
+  return asked.type === "batch" ? asked.encode(status, []) : asked.encode(refusal(asked.request, status));
+}
 
 /**
  * One client's connection: requests in, answers out in whichever order they are ready. A client that does not read its
@@ -18,6 +31,7 @@ export class BookieConnection implements AcceptedEvents {
   private readonly limits: BookieLimits;
   private readonly forget: () => void;
   private readonly unsent: Uint8Array[] = [];
+  private readonly reads: ReadQueue;
   private outstanding = 0;
   private isEarlier = false;
   private open = true;
@@ -29,6 +43,7 @@ export class BookieConnection implements AcceptedEvents {
     this.connection = connection;
     this.bookie = bookie;
     this.limits = limits;
+    this.reads = new ReadQueue(limits.connectionReadsMax, () => !this.open || this.unsent.length > 0);
   }
 
   frame(frame: Uint8Array): void {
@@ -38,20 +53,74 @@ export class BookieConnection implements AcceptedEvents {
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       // As BookKeeper does: what cannot be read has no transaction to answer.
+      this.noteRefusal("frame", "EBADREQ", error.message);
       return this.end();
     }
-    const isFull = this.outstanding >= this.limits.connectionRequestsMax;
-    if (asked.type === "batch") {
-      const { batch, encode } = asked;
-      if (isFull) return this.send(encode("ETOOMANYREQUESTS", []));
-      this.outstanding += 1;
-      const handle = this.bookie.handle.bind(this.bookie);
-      return readBatch(handle, batch, (status, entries) => this.answer(encode(status, entries)));
-    }
-    const { request, encode } = asked;
-    if (isFull) return this.send(encode(refusal(request, "ETOOMANYREQUESTS")));
+    const status = this.refusalOf(asked, frame.length);
+    if (status !== undefined) return this.send(refusalFrame(asked, status));
     this.outstanding += 1;
-    this.bookie.handle(request, (response) => this.answer(encode(response)));
+    let isAnswered = false;
+    const answer = (response: Uint8Array): void => {
+      if (isAnswered) return;
+      isAnswered = true;
+      this.answer(response);
+    };
+    // EIO leaves open whether the request took effect.
+    const fail = (): void => answer(refusalFrame(asked, "EIO"));
+    const respond = (encode: () => Uint8Array): void => {
+      // Most responses are encoded in a later turn, outside the guard of the stream.
+      contain(this.connection, () => answer(encode()), fail);
+    };
+    const schedule: ScheduleRead = (read) =>
+      this.reads.schedule((finished) =>
+        contain(
+          this.connection,
+          () => read(finished),
+          () => {
+            fail();
+            finished();
+          },
+        ),
+      );
+    contain(this.connection, () => this.serve(asked, respond, schedule), fail);
+  }
+
+  private serve(
+    asked: EarlierRequest,
+    respond: (encode: () => Uint8Array) => void,
+    schedule: ScheduleRead,
+  ): void {
+    const { bookie } = this;
+    if (asked.type === "single")
+      return bookie.handle(asked.request, (response) => respond(() => asked.encode(response)), schedule);
+    // A batch counts as one read until it is complete, because it holds its entries until then.
+    schedule((finished) =>
+      readBatch(bookie.handle.bind(bookie), asked.batch, (status, entries) => {
+        respond(() => asked.encode(status, entries));
+        finished();
+      }),
+    );
+  }
+
+  private refusalOf(asked: EarlierRequest, frameBytes: number): Status | undefined {
+    const request = asked.type === "batch" ? asked.batch.first : asked.request;
+    if (this.outstanding >= this.limits.connectionRequestsMax) {
+      this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
+      return "ETOOMANYREQUESTS";
+    }
+    // A request keeps its whole frame in memory while it waits, and only entries count towards the limits in bytes.
+    const overhead = frameBytes - (request.type === "add" ? request.body.length : 0);
+    if (request.type === "auth" || overhead <= overheadBytesMax) return undefined;
+    this.noteRefusal(
+      request.type,
+      "EBADREQ",
+      `${overhead} bytes besides the entry; the limit is ${overheadBytesMax}`,
+    );
+    return "EBADREQ";
+  }
+
+  private noteRefusal(operation: string, status: Status, why: string): void {
+    this.bookie.noteRefusal(operation, status, `client ${this.connection.remote.host}: ${why}`);
   }
 
   /** A connection speaks version 3 until a frame is none of it, and version 2 from there on. */
@@ -90,6 +159,7 @@ export class BookieConnection implements AcceptedEvents {
     this.unsent.splice(0, sent);
     if (this.unsent.length > 0) return;
     this.connection.resume();
+    this.reads.advance();
     if (this.ending) this.endWhenAnswered();
   }
 
@@ -109,7 +179,8 @@ export class BookieConnection implements AcceptedEvents {
     this.forget();
   }
 
-  closed(): void {
+  closed(reason: CloseReason, why?: string): void {
+    if (reason === "protocol" && why !== undefined) this.noteRefusal("frame", "EBADREQ", why);
     this.open = false;
     this.unsent.length = 0;
     this.forget();

@@ -57,7 +57,7 @@ export interface BookieEvents extends MutualAidEvents {
   failed(error: Error): void;
   /** It takes entries again, or only those of recoveries. */
   readOnly(readOnly: boolean, reason: string): void;
-  refused?(operation: string, status: Status): void;
+  refused?(operation: string, status: Status, why?: string): void;
   collected?(ledgers: number): void;
   /** The metadata is foreign or was restored; undefined when it is verified again. */
   metadataProblem?(problem: string | undefined): void;
@@ -149,7 +149,7 @@ export class BookieNode {
       gate: new RequestGate(guard, store),
       limits: config.limits,
       capacity: () => ports.capacity(),
-      refused: (operation, status) => events.refused?.(operation, status),
+      refused: (operation, status, why) => events.refused?.(operation, status, why),
     });
     this.served = bookie;
     bookie.readOnly = config.readOnly;

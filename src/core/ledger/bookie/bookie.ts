@@ -1,8 +1,9 @@
 import { sameBytes } from "../../base/bytes.ts";
 import { millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import { critical } from "../../wire/containment.ts";
 import { encodeAvailability } from "../protocol/availability.ts";
-import { entryHeadOf } from "../protocol/entry.ts";
+import { entryBytesMax } from "../protocol/entry.ts";
 import type {
   AddRequest,
   BookieInfoRequest,
@@ -25,7 +26,10 @@ import type { EntryStore } from "./entry-store.ts";
 import type { LedgerState } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
 import { LongPolls } from "./long-polls.ts";
+import type { ScheduleRead } from "./read-queue.ts";
+import { readAtOnce } from "./read-queue.ts";
 import type { RequestGate } from "./request-gate.ts";
+import { shapeFlawOf } from "./request-shape.ts";
 
 export interface BookieOptions {
   readonly clock: Clock;
@@ -35,7 +39,7 @@ export interface BookieOptions {
   /** Of the disk with the ledgers, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
   /** A request was refused, or could not be served. */
-  refused?(operation: string, status: Status): void;
+  refused?(operation: string, status: Status, why?: string): void;
 }
 
 type Answer = (response: BookieResponse) => void;
@@ -79,29 +83,31 @@ export class Bookie {
   }
 
   /** @param answer is called once. */
-  handle(request: BookieRequest, answer: Answer): void {
-    const { gate } = this.options;
-    if (gate === undefined || gate.isOpen) return this.serve(request, answer);
+  handle(request: BookieRequest, answer: Answer, reads: ScheduleRead = readAtOnce): void {
+    const { gate, limits } = this.options;
+    if (request.version !== undefined && request.version !== 3)
+      return this.refuse(request, "EBADVERSION", answer);
+    const flaw = shapeFlawOf(request, limits.entryBytesMax);
+    if (flaw !== undefined) return this.refuse(request, "EBADREQ", answer, flaw);
+    if (gate === undefined || gate.isOpen) return this.serve(request, answer, reads);
     gate.check(
       request,
-      (checked) => this.serve(checked, answer),
+      (checked) => this.serve(checked, answer, reads),
       (status) => this.refuse(request, status, answer),
     );
   }
 
-  private serve(request: BookieRequest, answer: Answer): void {
+  private serve(request: BookieRequest, answer: Answer, reads: ScheduleRead): void {
     const { txnId } = request;
-    if (request.version !== undefined && request.version !== 3)
-      return answer(refusal(request, "EBADVERSION"));
     switch (request.type) {
       case "add":
         return this.add(request, answer);
       case "read":
-        return this.read(request, answer);
+        return this.read(request, answer, reads);
       case "write-lac":
         return this.writeLac(request, answer);
       case "read-lac":
-        return this.readLac(request, answer);
+        return reads((finished) => this.readLac(request, followedBy(answer, finished)));
       case "force": {
         const { ledgerId } = request;
         const { journal } = this.store;
@@ -110,7 +116,7 @@ export class Bookie {
         );
       }
       case "list-entries":
-        return this.listEntries(request, answer);
+        return reads((finished) => this.listEntries(request, followedBy(answer, finished)));
       case "bookie-info":
         return answer(this.info(request));
       case "auth": {
@@ -118,19 +124,26 @@ export class Bookie {
         return answer({ type: "auth", txnId, status: "EOK", authPluginName: noAuthentication, payload });
       }
       default:
-        return answer(refusal(request, "EBADREQ"));
+        return this.refuse(request, "EBADREQ", answer, "the operation is not supported");
     }
   }
 
-  private refuse(request: BookieRequest, status: Status, answer: Answer): void {
-    this.options.refused?.(request.type, status);
+  private refuse(request: BookieRequest, status: Status, answer: Answer, why?: string): void {
+    const ledger = "ledgerId" in request ? `ledger ${request.ledgerId}` : undefined;
+    this.noteRefusal(request.type, status, ledger && why ? `${ledger}: ${why}` : (ledger ?? why));
     answer(refusal(request, status));
+  }
+
+  /** Counts and logs a refusal. A connection reports those that never reach `handle`. */
+  noteRefusal(operation: string, status: Status, why?: string): void {
+    this.options.refused?.(operation, status, why);
   }
 
   /** @returns undefined when the key is not the ledger's. Whoever comes first decides which it is. */
   private ledgerFor(ledgerId: bigint, masterKey: Uint8Array): LedgerState | undefined {
     const ledger = this.store.ledgers.get(ledgerId);
-    if (ledger === undefined) return this.store.create(ledgerId, masterKey);
+    if (ledger === undefined)
+      return critical("journaling a ledger", () => this.store.create(ledgerId, masterKey));
     return sameBytes(ledger.masterKey, masterKey) ? ledger : undefined;
   }
 
@@ -144,7 +157,7 @@ export class Bookie {
     const ledger = this.ledgerFor(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", answer);
     if (ledger.fenced && !recovers) return this.refuse(request, "EFENCED", answer);
-    const index = this.store.add(ledger, body);
+    const index = critical("journaling an entry", () => this.store.add(ledger, body));
     const added = (): void => answer({ type: "add", txnId, status: "EOK", ledgerId, entryId });
     const told = (): void => this.polls.confirmed(ledgerId, ledger.lac);
     if (((request.writeFlags ?? 0) & deferredSync) !== 0) {
@@ -157,12 +170,8 @@ export class Bookie {
     });
   }
 
-  private flawOf({ ledgerId, entryId, body, priority }: AddRequest, recovers: boolean): Status | undefined {
+  private flawOf({ body, priority }: AddRequest, recovers: boolean): Status | undefined {
     const { limits } = this.options;
-    const head = entryHeadOf(body);
-    // A body under other ids than the request's would land where nobody looks for it.
-    if (head === undefined || head.ledgerId !== ledgerId || head.entryId !== entryId) return "EBADREQ";
-    if (entryId < 0 || ledgerId < 0n || body.length > limits.entryBytesMax) return "EBADREQ";
     const urgent = recovers || (priority ?? 0) >= highPriority;
     if (this.readOnly && !urgent) return "EREADONLY";
     const { journal, memoryBytes } = this.store;
@@ -174,10 +183,9 @@ export class Bookie {
 
   private writeLac(request: WriteLacRequest, answer: Answer): void {
     const { txnId, ledgerId, masterKey, lac, body } = request;
-    if (ledgerId < 0n || lac < -1 || body.length > 256) return this.refuse(request, "EBADREQ", answer);
     const ledger = this.ledgerFor(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", answer);
-    const index = this.store.writeLac(ledger, lac, body);
+    const index = critical("journaling a last add confirmed", () => this.store.writeLac(ledger, lac, body));
     this.store.journal.whenDurable(index, () =>
       answer({ type: "write-lac", txnId, status: "EOK", ledgerId }),
     );
@@ -187,17 +195,21 @@ export class Bookie {
 
   // ---- Reads
 
-  private read(request: ReadRequest, answer: Answer): void {
-    if (request.flag === "FENCE_LEDGER") return this.fence(request, answer);
+  private read(request: ReadRequest, answer: Answer, reads: ScheduleRead): void {
+    const find = (ledger: LedgerState, withLac: boolean): void =>
+      reads((finished) => this.find(ledger, request, withLac, followedBy(answer, finished)));
+    if (request.flag === "FENCE_LEDGER") return this.fence(request, answer, (ledger) => find(ledger, false));
     const { ledgerId, entryId, previousLac, timeoutMs = 0, flag } = request;
     const ledger = this.store.ledgers.get(ledgerId);
     if (ledger === undefined) return this.refuse(request, "ENOLEDGER", answer);
     if (entryId < lastEntry) return this.refuse(request, "EBADREQ", answer);
-    if (previousLac === undefined) return this.find(ledger, request, true, answer);
+    if (previousLac === undefined) return find(ledger, true);
     const piggyback = flag === "ENTRY_PIGGYBACK";
     if (piggyback && entryId !== lastEntry) return this.refuse(request, "EBADREQ", answer);
     const arrived = (waited: boolean): void =>
-      piggyback ? this.next(ledger, request, waited, answer) : this.find(ledger, request, true, answer);
+      piggyback
+        ? reads((finished) => this.next(ledger, request, waited, followedBy(answer, finished)))
+        : find(ledger, true);
     if (ledger.lac > previousLac || timeoutMs <= 0) return arrived(false);
     if (this.polls.count >= this.options.limits.longPollsMax)
       return this.refuse(request, "ETOOMANYREQUESTS", answer);
@@ -224,27 +236,30 @@ export class Bookie {
     const entryId = request.entryId === lastEntry ? ledger.lastEntryId : request.entryId;
     if (entryId < 0) return this.refuse(request, "ENOENTRY", answer);
     this.store.read(ledgerId, entryId, (error, body) => {
-      if (error !== undefined) return this.refuse(request, "EIO", answer);
+      if (error !== undefined) return this.refuse(request, "EIO", answer, error.message);
       if (body === undefined) return this.refuse(request, "ENOENTRY", answer);
       const maxLac = withLac ? ledger.lac : undefined;
       answer({ type: "read", txnId, status: "EOK", ledgerId, entryId: request.entryId, body, maxLac });
     });
   }
 
-  private fence(request: ReadRequest, answer: Answer): void {
+  private fence(request: ReadRequest, answer: Answer, fenced: (ledger: LedgerState) => void): void {
     const { ledgerId, masterKey } = request;
     if (masterKey === undefined || masterKey.length === 0 || ledgerId < 0n)
       return this.refuse(request, "EUA", answer);
     const ledger = this.ledgerFor(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", answer);
     if (!ledger.fenced) {
-      this.fences.set(ledgerId, this.store.fence(ledger));
+      this.fences.set(
+        ledgerId,
+        critical("journaling a fence", () => this.store.fence(ledger)),
+      );
       // The writer that they wait for adds nothing any more.
       this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
     }
     // Whatever the answer says, the fence must survive a crash before it: recovery counts on this bookie from then on.
     this.store.journal.whenDurable(this.fences.get(ledgerId) ?? -1, () => {
-      this.find(ledger, request, false, answer);
+      fenced(ledger);
     });
   }
 
@@ -266,8 +281,11 @@ export class Bookie {
     const { txnId, ledgerId } = request;
     if (!this.store.ledgers.has(ledgerId)) return this.refuse(request, "ENOLEDGER", answer);
     this.store.entryIds(ledgerId, (error, ids) => {
-      if (error !== undefined) return this.refuse(request, "EIO", answer);
-      answer({ type: "list-entries", txnId, status: "EOK", ledgerId, availability: encodeAvailability(ids) });
+      if (error !== undefined) return this.refuse(request, "EIO", answer, error.message);
+      const availability = encodeAvailability(ids);
+      if (availability.length > entryBytesMax)
+        return this.refuse(request, "EIO", answer, "the list of its entries exceeds a frame");
+      answer({ type: "list-entries", txnId, status: "EOK", ledgerId, availability });
     });
   }
 
@@ -281,6 +299,13 @@ export class Bookie {
       freeDiskSpace: (requested & freeDiskSpace) === 0 ? undefined : free,
     };
   }
+}
+
+function followedBy(answer: Answer, finished: () => void): Answer {
+  return (response) => {
+    answer(response);
+    finished();
+  };
 }
 
 /** An answer of the request's own kind that carries nothing but the status. */

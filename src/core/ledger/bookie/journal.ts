@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { groupId, nodeId } from "../../base/brand.ts";
 import { BlockSpace, ByteReader, ByteWriter } from "../../base/bytes.ts";
 import type { Entry, LogEnd } from "../../base/entry.ts";
-import { bodyOf, encodeEntries, endOf } from "../../base/entry.ts";
+import { bodyOf, encodeEntries, endOf, entryBodyBytesMax } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Done } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
@@ -13,6 +13,8 @@ import type { LogStore } from "../../storage/log-store.ts";
 import type { Recovered } from "../../storage/open-store.ts";
 import { openStore } from "../../storage/open-store.ts";
 import type { StoreLimits } from "../../storage/options.ts";
+import type { EntryPart } from "./entry-parts.ts";
+import { PartJoiner, partBytesMax, partsOf, recordOfParts } from "./entry-parts.ts";
 import { getId, noteBytesMax, putId } from "./ledger-state.ts";
 
 /** What a bookie must not forget. An entry is written as it came; the others are notes about ledgers. */
@@ -21,6 +23,8 @@ export type JournalRecord =
   | { readonly kind: "ledger"; readonly ledgerId: bigint; readonly masterKey: Uint8Array }
   | { readonly kind: "fence"; readonly ledgerId: bigint }
   | { readonly kind: "lac"; readonly ledgerId: bigint; readonly lac: number; readonly packet: Uint8Array };
+
+type WrittenRecord = JournalRecord | ({ readonly kind: "part" } & EntryPart);
 
 export interface JournalEvents {
   /** The disk failed: nothing is acknowledged any more. */
@@ -50,6 +54,7 @@ export class Journal {
   private end: LogEnd;
   private readonly space = new BlockSpace(blockBytes);
   private readonly writer = new ByteWriter(1_024);
+  private readonly joiner = new PartJoiner();
   private waiting: Waiting[] = [];
   private waited = 0;
   private durableIndex: number;
@@ -129,7 +134,17 @@ export class Journal {
     if (first > this.end.index) return done(undefined, this);
     this.store.read(first, { last: this.end.index, bytesMax: replayBytes }, (error, value) => {
       if (error !== undefined) return done(error, undefined as never);
-      for (const entry of value.entries) replay(decodeRecord(entry), entry);
+      try {
+        for (const entry of value.entries) {
+          const record = decodeRecord(entry);
+          const whole = record.kind === "part" ? this.joiner.add(record, entry) : undefined;
+          if (record.kind !== "part") replay(record, entry);
+          else if (whole !== undefined) replay({ kind: "entry", entry: bodyOf(whole) }, whole);
+        }
+      } catch (fault) {
+        if (!(fault instanceof LogError)) throw fault;
+        return done(fault, undefined as never);
+      }
       this.replay(first + value.entries.length, replay, done);
     });
   }
@@ -161,6 +176,12 @@ export class Journal {
 
   /** @returns the record: it is durable once `whenDurable` says so of its index. */
   append(record: JournalRecord): Entry {
+    if (record.kind !== "entry" || record.entry.length <= entryBodyBytesMax) return this.write(record);
+    const parts = partsOf(record.entry).map((part) => this.write({ kind: "part", ...part }));
+    return recordOfParts(record.entry, parts[0] as Entry, parts.at(-1) as Entry);
+  }
+
+  private write(record: WrittenRecord): Entry {
     const isEntry = record.kind === "entry";
     const body = isEntry ? record.entry : encodeNote(this.writer, record);
     const content = {
@@ -235,10 +256,11 @@ function flawOf({ damage: [damage], start, end }: Recovered, mark: number): stri
   return `the checkpoint covers the journal up to record ${mark}, but the journal holds ${held}: one of them is an old copy`;
 }
 
-const noteKinds = { ledger: 1, fence: 2, lac: 3 } as const;
+const noteKinds = { ledger: 1, fence: 2, lac: 3, part: 4 } as const;
 
-function encodeNote(w: ByteWriter, record: Exclude<JournalRecord, { kind: "entry" }>): Uint8Array {
+function encodeNote(w: ByteWriter, record: Exclude<WrittenRecord, { kind: "entry" }>): Uint8Array {
   w.u8(noteKinds[record.kind]);
+  if (record.kind === "part") return w.u32(record.offset).u32(record.entryBytes).bytes(record.bytes).finish();
   putId(w, record.ledgerId);
   if (record.kind === "ledger") w.bytes(record.masterKey);
   if (record.kind === "lac") w.u64(record.lac + 1).bytes(record.packet);
@@ -246,10 +268,12 @@ function encodeNote(w: ByteWriter, record: Exclude<JournalRecord, { kind: "entry
 }
 
 /** @throws LogError damaged. */
-function decodeRecord(entry: Entry): JournalRecord {
+function decodeRecord(entry: Entry): WrittenRecord {
   if (entry.kind === "data") return { kind: "entry", entry: bodyOf(entry) };
   const r = new ByteReader(bodyOf(entry));
   const kind = r.u8();
+  if (kind === noteKinds.part)
+    return { kind: "part", offset: r.u32(), entryBytes: r.u32(), bytes: r.bytes(partBytesMax) };
   const ledgerId = getId(r);
   switch (kind) {
     case noteKinds.ledger:

@@ -1,9 +1,9 @@
-import { entryBodyBytesMax } from "../../base/entry.ts";
 import { mebibyte } from "../../base/units.ts";
+import { entryBytesMax } from "../protocol/entry.ts";
 
 /** What a bookie keeps within bounds, by name. */
 export interface BookieLimits {
-  /** A larger entry is refused (EBADREQ): one record of the journal holds it. */
+  /** A larger entry is refused (EBADREQ). */
   readonly entryBytesMax: number;
   /** Entries are written to an entry log once the newest ones take so much memory. */
   readonly memtableBytesMax: number;
@@ -11,6 +11,8 @@ export interface BookieLimits {
   readonly unsyncedBytesMax: number;
   /** Requests of one connection without an answer; beyond, ETOOMANYREQUESTS. */
   readonly connectionRequestsMax: number;
+  /** Reads of one connection that are loading their entries; further ones wait. It bounds the memory for responses. */
+  readonly connectionReadsMax: number;
   /** Long polls that wait, of all connections. */
   readonly longPollsMax: number;
   /** Longest wait of a long poll, in milliseconds. */
@@ -20,10 +22,11 @@ export interface BookieLimits {
 }
 
 export const defaultBookieLimits: BookieLimits = {
-  entryBytesMax: entryBodyBytesMax,
+  entryBytesMax,
   memtableBytesMax: 64 * mebibyte,
   unsyncedBytesMax: 64 * mebibyte,
   connectionRequestsMax: 10_000,
+  connectionReadsMax: 16,
   longPollsMax: 100_000,
   longPollMsMax: 60_000,
   readCacheBytesMax: 32 * mebibyte,

@@ -28,6 +28,12 @@ export interface LedgerPorts {
 /** How long the metadata may take to say where a bookie is. */
 const addressPatience: Micros = second;
 
+/** Registrations and ledgers are written by others, and the network throws on an address that is not `host:port`. */
+function isAddress(text: string): boolean {
+  const port = /^\[?[^\s\p{Cc}/[\]]{1,255}\]?:(\d{1,5})$/u.exec(text)?.[1];
+  return port !== undefined && Number(port) <= 65_535;
+}
+
 /** A client's connections to bookies, and what it knows of their health. */
 export class Bookies {
   private readonly ports: LedgerPorts;
@@ -71,7 +77,7 @@ export class Bookies {
   private resolve(bookie: BookieId, done: (address: string | undefined) => void): void {
     const { clock, metadata } = this.ports;
     const last = (): string | undefined =>
-      this.addresses.get(bookie) ?? (/^[^\s/]+:\d{1,5}$/.test(bookie) ? bookie : undefined);
+      this.addresses.get(bookie) ?? (isAddress(bookie) ? bookie : undefined);
     let isOpen = true;
     const end = (): void => {
       if (isOpen) done(last());
@@ -80,7 +86,7 @@ export class Bookies {
     };
     const patience = clock.at(clock.monotonic() + addressPatience, end);
     runTask(readBookie(metadata, this.root, bookie), (_, found) => {
-      if (found !== undefined) this.addresses.set(bookie, found.address);
+      if (found !== undefined && isAddress(found.address)) this.addresses.set(bookie, found.address);
       end();
     });
   }

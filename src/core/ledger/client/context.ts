@@ -1,5 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import type { MetadataFault } from "../../io/metadata.ts";
+import { metadataBytesMax } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
 import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
@@ -36,9 +37,30 @@ export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
     case "malformed-frame":
     case "wrong-version":
       return new LedgerFault("bad-metadata", `ledger ${ledgerId}: ${message}`, error);
+    case "too-large":
+      return new LedgerFault(
+        "bad-arguments",
+        `the metadata of ledger ${ledgerId} exceeds ${metadataBytesMax} bytes`,
+        error,
+      );
+    case "not-authorised":
+      return new LedgerFault("metadata-unavailable", `ledger ${ledgerId}: ${message}`, error, "never");
+    case "closed":
+      return new LedgerFault("client-closed", "the client was closed", error);
     default:
       return new LedgerFault("metadata-unavailable", `ledger ${ledgerId}: ${message}`, error);
   }
+}
+
+/**
+ * The same for a write. A request whose answer was lost may still take effect, also when a later attempt was refused.
+ * @param uncertain says what may have happened.
+ */
+export function writeFaultOf(ledgerId: bigint, error: unknown, uncertain: string): LedgerFault {
+  const fault = ledgerFaultOf(ledgerId, error);
+  const isUnanswered =
+    fault.code === "client-closed" || (fault.code === "metadata-unavailable" && fault.retry !== "never");
+  return isUnanswered ? fault.withUnknownOutcome(uncertain) : fault;
 }
 
 export function isClosed({ state }: LedgerMetadata): boolean {

@@ -14,8 +14,9 @@ import { encodePart } from "../protocol/frames.ts";
 import { deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Bookies } from "./bookies.ts";
+import { forceAt } from "./force.ts";
 import type { LedgerClientLimits } from "./limits.ts";
-import { entrySpaceBytes } from "./limits.ts";
+import { entrySpaceBytes, portableRequestBytes } from "./limits.ts";
 import type { Quorums } from "./schedule.ts";
 import { placeInWriteSet, writeSet } from "./schedule.ts";
 
@@ -259,6 +260,7 @@ export class EnsembleWriter {
   /** A bookie that fails while another one is replaced makes a change of its own, behind this one. */
   private *replaceFailed(): Task<void> {
     for (;;) {
+      this.checkNotTooLarge();
       const failed = this.slots.flatMap((slot, index) => (slot.failed ? [index] : []));
       const found = yield* this.replacementsFor(failed);
       if (this.ended !== undefined || found.size === 0) return;
@@ -276,6 +278,16 @@ export class EnsembleWriter {
       this.isChanging = false;
       this.acknowledge();
     }
+  }
+
+  /** Bookies with a lower limit drop the connection or refuse the entry each time, and would be replaced forever. */
+  private checkNotTooLarge(): void {
+    const next = this.entries.get(this.last + 1);
+    if (next === undefined || next.part.length <= portableRequestBytes) return;
+    if (this.ports.clock.monotonic() - next.since < 4 * this.ports.limits.addTimeout) return;
+    const what = `entry ${next.entryId} of ledger ${this.options.ledgerId} (${next.part.length} bytes)`;
+    const remedy = "check that the bookies are running and accept entries of this size";
+    throw new LedgerFault("not-enough-bookies", `no ack quorum has stored ${what}; ${remedy}`);
   }
 
   /** What a former bookie stored does not count for the new one. */
@@ -349,24 +361,7 @@ export class EnsembleWriter {
     const upTo = this.last;
     yield* wait<void>((told) => this.whenSettled(upTo, told));
     const slots = this.slots.filter(({ failed }) => !failed);
-    yield* wait<void>((told) => {
-      let left = slots.length;
-      for (const slot of slots) {
-        this.ports.bookies.ask(
-          slot.bookie,
-          { type: "force", ledgerId },
-          this.ports.limits.addTimeout,
-          (answer) => {
-            if (left <= 0) return;
-            const isForced = answer?.status === "EOK" && !slot.failed;
-            left = isForced ? left - 1 : -1;
-            const text = `${slot.bookie} has not synced ledger ${ledgerId}`;
-            if (!isForced) told(new LedgerFault("bookies-unavailable", text), undefined);
-            else if (left === 0) told(undefined, undefined);
-          },
-        );
-      }
-    });
+    yield* wait<void>((told) => forceAt(this.ports, ledgerId, slots, told));
     return upTo;
   }
 

@@ -3,6 +3,7 @@ import { runTask } from "../../base/task.ts";
 import type { Entry } from "../protocol/entry.ts";
 import type { LedgerReader } from "./ledger-reader.ts";
 import type { LedgerClientLimits } from "./limits.ts";
+import { ReadWindow } from "./read-window.ts";
 
 export interface EntryStreamOptions {
   readonly from: number;
@@ -11,8 +12,6 @@ export interface EntryStreamOptions {
   /** Waits for entries that are still to come, until the ledger is closed. */
   readonly follow: boolean;
 }
-
-const firstAhead = 16;
 
 /** Entries of a ledger in order, fetched a little ahead of whoever asks for them. */
 export class EntryStream {
@@ -24,8 +23,8 @@ export class EntryStream {
   private fetchId: number;
   private readonly fetched = new Map<number, Entry>();
   private fetchedBytes = 0;
-  /** Entries that are fetched ahead: few until one has come and shows how large they are. */
-  private ahead: number;
+  private readonly window: ReadWindow;
+  private readonly inFlight = new Set<number>();
   private readonly failed = new Map<number, Error>();
   private isAwaiting = false;
   private waiting: Done<Entry | undefined> | undefined;
@@ -37,7 +36,10 @@ export class EntryStream {
     this.options = options;
     this.nextId = options.from;
     this.fetchId = options.from;
-    this.ahead = Math.min(firstAhead, limits.readAheadEntriesMax);
+    this.window = new ReadWindow({
+      entriesMax: limits.readAheadEntriesMax,
+      bytesMax: limits.readAheadBytesMax,
+    });
   }
 
   /** @param done is told the next entry, or undefined at the end; never inside the call. One call at a time. */
@@ -82,7 +84,7 @@ export class EntryStream {
   }
 
   private fetch(): void {
-    const { ahead } = this;
+    const ahead = this.window.size;
     // Requests that leave together cost less than one by one.
     if (this.fetchId - this.nextId > ahead / 2) return;
     const last = Math.min(this.options.to, this.reader.lastConfirmed);
@@ -95,9 +97,14 @@ export class EntryStream {
       !this.reader.isEnded
     ) {
       const entryId = this.fetchId++;
-      if (this.fetched.has(entryId)) continue;
+      if (this.fetched.has(entryId) || this.inFlight.has(entryId)) continue;
+      this.inFlight.add(entryId);
+      const distance = entryId - this.nextId;
       this.reader.read(entryId, (error, entry) => {
+        this.inFlight.delete(entryId);
         if (error === undefined) this.keep(entry);
+        // It was requested before the entries turned out to be large, and may have timed out behind them.
+        else if (distance >= this.window.size) this.fetchAgain(entryId);
         else if (entryId >= this.nextId && !this.fetched.has(entryId)) this.failed.set(entryId, error);
         this.proceed();
       });
@@ -105,12 +112,18 @@ export class EntryStream {
   }
 
   private keep(entry: Entry): void {
-    if (entry.entryId < this.nextId || this.fetched.has(entry.entryId)) return;
-    this.fetched.set(entry.entryId, entry);
-    this.fetchedBytes += entry.payload.length;
-    const { readAheadBytesMax, readAheadEntriesMax } = this.limits;
-    const fitting = Math.floor(readAheadBytesMax / Math.max(entry.payload.length, 1));
-    this.ahead = Math.min(Math.max(fitting, 1), readAheadEntriesMax);
+    const { entryId, payload } = entry;
+    if (entryId < this.nextId || this.fetched.has(entryId)) return;
+    this.window.received(payload.length);
+    // Sizes are unknown when entries are requested, so the limit is enforced here as well.
+    const isFull = this.fetchedBytes >= 2 * this.limits.readAheadBytesMax;
+    if (isFull && entryId > this.nextId) return this.fetchAgain(entryId);
+    this.fetched.set(entryId, entry);
+    this.fetchedBytes += payload.length;
+  }
+
+  private fetchAgain(entryId: number): void {
+    this.fetchId = Math.max(this.nextId, Math.min(this.fetchId, entryId));
   }
 
   /** Behind the last add confirmed: waits until there is more. */

@@ -7,12 +7,12 @@ import { LedgerFault } from "../fault.ts";
 import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
-import { encodeEntry, encodeLac } from "../protocol/entry.ts";
+import { encodeEntry, encodeLac, payloadBytesMax } from "../protocol/entry.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
-import { ledgerFaultOf } from "./context.ts";
+import { ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
 import { LedgerReader } from "./ledger-reader.ts";
-import { entrySpaceBytes, payloadBytesMax } from "./limits.ts";
+import { entrySpaceBytes } from "./limits.ts";
 
 export interface WriterOptions {
   /** The caller numbers the entries: in any order, without gaps in the end. */
@@ -42,6 +42,8 @@ export class LedgerWriter {
   /** The last add confirmed that bookies know of. */
   private writtenLac = -1;
   private lacTimer: Timer | undefined;
+  /** Shared by all appends that were in flight when the writer failed. */
+  private uncertain: LedgerFault | undefined;
   private closing: "no" | "draining" | "closed" = "no";
   /** Told once nothing is pending any more. */
   private drained: (() => void)[] = [];
@@ -106,15 +108,24 @@ export class LedgerWriter {
         this.storedBytes = Math.max(this.storedBytes, length);
         if (!this.options.deferredSync) this.confirm(entryId, this.storedBytes);
       }
-      done(error, entryId);
+      done(error && this.inFlightFault(error as LedgerFault), entryId);
       this.tellDrained();
     });
     this.writtenLac = Math.max(this.writtenLac, this.confirmed);
   }
 
+  /** A bookie may have stored an append that was in flight, and then a recovery keeps it. Only one after a gap is certainly lost. */
+  private inFlightFault(fault: LedgerFault): LedgerFault {
+    if (fault.code === "ledger-closed") return fault;
+    this.uncertain ??= fault.withUnknownOutcome(
+      "the entry may or may not be in the ledger: open the ledger to find out",
+    );
+    return this.uncertain;
+  }
+
   private admit(payload: Uint8Array): void {
     const { ledgerId, context, entries } = this;
-    if (entries.fault !== undefined) throw entries.fault;
+    if (entries.fault !== undefined) throw entries.fault.asPermanent();
     if (this.closing !== "no") throw new LedgerFault("ledger-closed", `ledger ${ledgerId} is closed`);
     if (payload.length > payloadBytesMax) {
       const text = `an entry of ${payload.length} bytes; at most ${payloadBytesMax} are allowed`;
@@ -207,7 +218,10 @@ export class LedgerWriter {
    * Writes changed metadata. Others may have changed it since: those who replicate entries that a lost bookie had do so
    * while the ledger is open. The change is made anew on what they wrote.
    */
-  private *change(made: (metadata: LedgerMetadata) => LedgerMetadata | undefined): Task<void> {
+  private *change(
+    made: (metadata: LedgerMetadata) => LedgerMetadata | undefined,
+    faultOf = (error: unknown): LedgerFault => ledgerFaultOf(this.ledgerId, error),
+  ): Task<void> {
     const { store } = this.context;
     for (;;) {
       const changed = made(this.metadata);
@@ -215,7 +229,7 @@ export class LedgerWriter {
       try {
         return this.hold(yield* store.write(this.ledgerId, changed, this.held.version));
       } catch (error) {
-        if (!isMetadataFault(error, "bad-version")) throw ledgerFaultOf(this.ledgerId, error);
+        if (!isMetadataFault(error, "bad-version")) throw faultOf(error);
       }
       try {
         this.hold(yield* store.read(this.ledgerId));
@@ -238,7 +252,7 @@ export class LedgerWriter {
     const bytes = this.storedBytes;
     this.entries.force((error, upTo) => {
       if (error === undefined) this.confirm(upTo, bytes);
-      done(error, this.confirmed);
+      done(error && (this.entries.fault?.asPermanent() ?? error), this.confirmed);
     });
   }
 
@@ -268,13 +282,18 @@ export class LedgerWriter {
     // Entries behind a gap that the caller left can never be read.
     this.entries.end(new LedgerFault("ledger-closed", `ledger ${this.ledgerId} is closed`));
     this.lacTimer?.cancel();
+    if (this.context.bookies.isClosed && this.closing !== "closed")
+      throw new LedgerFault("client-closed", "the client was closed");
     const [lastEntryId, length] = [this.confirmed, this.confirmedBytes];
-    yield* this.change((metadata) => {
-      if (metadata.state === "OPEN") return { ...metadata, state: "CLOSED", lastEntryId, length };
-      // A recovery that ended has kept every acknowledged entry.
-      if (metadata.state === "CLOSED" && metadata.lastEntryId >= lastEntryId) return undefined;
-      throw this.fenced();
-    });
+    yield* this.change(
+      (metadata) => {
+        if (metadata.state === "OPEN") return { ...metadata, state: "CLOSED", lastEntryId, length };
+        // A recovery that ended has kept every acknowledged entry.
+        if (metadata.state === "CLOSED" && metadata.lastEntryId >= lastEntryId) return undefined;
+        throw this.fenced();
+      },
+      (error) => writeFaultOf(this.ledgerId, error, "the ledger may have been closed: call close again"),
+    );
     this.closing = "closed";
     this.context.writers.delete(this);
   }

@@ -1,6 +1,7 @@
 import { sameBytes } from "../../base/bytes.ts";
 import type { Done, Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
+import type { ZnodeStat } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
@@ -12,7 +13,7 @@ import { digestOf, masterKeyOf } from "../protocol/digest.ts";
 import type { LedgerPorts } from "./bookies.ts";
 import { Bookies } from "./bookies.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
-import { isClosed, ledgerFaultOf } from "./context.ts";
+import { isClosed, ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { LedgerReader } from "./ledger-reader.ts";
 import { LedgerWriter } from "./ledger-writer.ts";
 import type { LedgerClientLimits } from "./limits.ts";
@@ -141,7 +142,11 @@ export class Ledgers {
         ledgerId = chosen ?? (yield* store.newId());
         return [ledgerId, yield* store.create(ledgerId, metadata)];
       } catch (error) {
-        const fault = ledgerFaultOf(ledgerId, error);
+        // While an id is drawn, nothing has been created yet.
+        const fault =
+          ledgerId < 0n
+            ? ledgerFaultOf(ledgerId, error)
+            : writeFaultOf(ledgerId, error, `ledger ${ledgerId} may have been created`);
         if (fault.code !== "ledger-exists" || chosen !== undefined || attempt === idAttemptsMax) throw fault;
       }
     }
@@ -192,10 +197,14 @@ export class Ledgers {
 
   private *removeLedger(ledgerId: bigint): Task<boolean> {
     const { store } = yield* this.begin();
+    // If an answer is lost, the retry finds no ledger and cannot tell whether there was one.
+    const before = yield* wait<ZnodeStat | undefined>((done) =>
+      store.port.exists(store.pathOf(ledgerId), (_, stat) => done(undefined, stat)),
+    );
     try {
-      return yield* store.remove(ledgerId);
+      return (yield* store.remove(ledgerId)) || before !== undefined;
     } catch (error) {
-      throw ledgerFaultOf(ledgerId, error);
+      throw writeFaultOf(ledgerId, error, `ledger ${ledgerId} may have been deleted`);
     }
   }
 

@@ -1,4 +1,3 @@
-import { entryBodyBytesMax } from "../../base/entry.ts";
 import type { Micros } from "../../base/units.ts";
 import { kibibyte, mebibyte, millisecond, second } from "../../base/units.ts";
 
@@ -42,8 +41,8 @@ export const defaultLedgerClientLimits: LedgerClientLimits = {
   readAheadBytesMax: 4 * mebibyte,
 };
 
-/** Our bookies take entries of this size with their head and digest; Apache's take a fifth more. */
-export const payloadBytesMax: number = entryBodyBytesMax - kibibyte;
+/** Every bookie takes a request of this size. Larger ones exceed the limit of earlier versions, and from 5 MiB Apache's default. */
+export const portableRequestBytes: number = 4 * mebibyte;
 
 /** Memory for entries on their way is taken at once for many. */
 export const entrySpaceBytes: number = 64 * kibibyte;

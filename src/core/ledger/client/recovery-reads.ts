@@ -8,11 +8,12 @@ import { decodeEntry } from "../protocol/entry.ts";
 import { highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
+import { ReadWindow } from "./read-window.ts";
 import { refusalsThatProve, writeSet } from "./schedule.ts";
 
 /** Entries that are asked for at the same time. It begins with one, for most ledgers end soon. */
 const aheadMax = 64;
-/** The same in bytes, by the size of the last one. */
+/** The same in bytes, estimated from recent entries. */
 const aheadBytesMax: number = 16 * mebibyte;
 
 export interface FoundEntry {
@@ -28,7 +29,7 @@ export class RecoveryReads {
   private readonly metadata: LedgerMetadata;
   private nextId: number;
   private askedId: number;
-  private ahead = 1;
+  private readonly window = new ReadWindow({ entriesMax: aheadMax, bytesMax: aheadBytesMax });
   private readonly outcomes = new Map<number, FoundEntry | LedgerFault | undefined>();
   private waiting: Done<FoundEntry | undefined> | undefined;
 
@@ -46,7 +47,7 @@ export class RecoveryReads {
    */
   next(done: Done<FoundEntry | undefined>): void {
     this.waiting = done;
-    while (this.askedId < this.nextId + this.ahead) this.ask(this.askedId++);
+    while (this.askedId < this.nextId + this.window.size) this.ask(this.askedId++);
     this.context.clock.soon(() => this.tell());
   }
 
@@ -58,7 +59,7 @@ export class RecoveryReads {
     this.waiting = undefined;
     this.nextId += 1;
     const bytes = outcome instanceof LedgerFault ? 0 : (outcome?.body.length ?? 0);
-    this.ahead = Math.max(1, Math.min(2 * this.ahead, aheadMax, Math.floor(aheadBytesMax / (bytes + 1))));
+    this.window.received(bytes);
     if (outcome instanceof LedgerFault) waiting(outcome, undefined);
     else waiting(undefined, outcome);
   }

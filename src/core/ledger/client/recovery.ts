@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
+import { mebibyte } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
 import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
@@ -20,6 +21,7 @@ import { coversAckQuorums } from "./schedule.ts";
 
 /** Entries that are written back at the same time. */
 const rewritesMax = 100;
+const rewriteBytesMax: number = 16 * mebibyte;
 
 /**
  * Closes a ledger whose writer is gone, or is to be shut out: behind its last entry that may have been acknowledged.
@@ -168,7 +170,8 @@ class Recovery {
         lastEntryId += 1;
         length = found.entry.length;
         writer.add(lastEntryId, found.body, () => look?.());
-        if (lastEntryId - writer.lastStored > rewritesMax) yield* until(rewritesMax);
+        const pendingMax = writer.pendingBytes > rewriteBytesMax ? 0 : rewritesMax;
+        if (lastEntryId - writer.lastStored > pendingMax) yield* until(pendingMax);
       }
       yield* until(0);
     } finally {

@@ -20,6 +20,8 @@ interface Group {
 const headBytes = 64;
 const groupBytes = 24;
 const version = 0;
+/** A period is a signed 32-bit field. */
+const periodMax = 0x7fff_ffff;
 
 /** @param entryIds in ascending order, each once. */
 export function encodeAvailability(entryIds: readonly number[]): Uint8Array {
@@ -31,7 +33,7 @@ export function encodeAvailability(entryIds: readonly number[]): Uint8Array {
     at += size;
     const group = groups[groups.length - 1];
     const period = group === undefined ? 0 : first - group.last;
-    if (group?.size === size && (group.period === 0 || group.period === period)) {
+    if (group?.size === size && period <= periodMax && (group.period === 0 || group.period === period)) {
       group.last = first;
       group.period = period;
     } else groups.push({ first, last: first, size, period: 0 });

@@ -26,7 +26,11 @@ export interface Entry extends EntryHead {
 }
 
 export const entryHeadBytes = 32;
-const lacHeadBytes = 16;
+export const lacHeadBytes = 16;
+/** Pulsar's default frame size: its largest message of 5 MiB, and 10 KiB of padding. */
+export const payloadBytesMax = 5_253_120;
+/** The largest payload with its head and the longest digest. */
+export const entryBytesMax: number = payloadBytesMax + entryHeadBytes + 20;
 
 /** @param space where it stands among others. */
 export function encodeEntry(
@@ -55,7 +59,7 @@ export function entryHeadOf(entry: Uint8Array): EntryHead | undefined {
     length: getInteger(entry, 24),
   };
   const { entryId, lastAddConfirmed, length } = head;
-  return Number.isSafeInteger(entryId + lastAddConfirmed + length) ? head : undefined;
+  return Number.isNaN(entryId + lastAddConfirmed + length) ? undefined : head;
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { BlockSpace } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
-import { kibibyte, mebibyte } from "../../base/units.ts";
+import { kibibyte } from "../../base/units.ts";
 import type { WireProtocol } from "../../io/wire.ts";
+import { entryBytesMax } from "./entry.ts";
 import type { MessageType } from "./protobuf.ts";
 import { integer, message, optional, required, uint64 } from "./protobuf.ts";
 import { bytesOfTag, bytesOfWords, lengthDelimited, ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
@@ -30,10 +31,10 @@ import { status as statusType } from "./status.ts";
 /** Frames between clients and bookies: version 3 of BookKeeper's protocol. Nobody greets; the first frame is a request. */
 export const bookieProtocol: WireProtocol = {
   name: "bookkeeper",
-  frameBytesMax: 5 * mebibyte,
-  firstFrameBytesMax: 5 * mebibyte,
+  frameBytesMax: entryBytesMax + 2 * kibibyte,
+  firstFrameBytesMax: entryBytesMax + 2 * kibibyte,
   // An answer carries the entry too, and a little more around it than the request that added it.
-  answerBytesMax: 5 * mebibyte + kibibyte,
+  answerBytesMax: entryBytesMax + 3 * kibibyte,
 };
 
 /** The version of the protocol that requests and answers name. */

@@ -42,6 +42,8 @@ export function entryOf(
 export class BookieRig {
   readonly world: World;
   readonly disk: DiskWorld;
+  /** What the bookie has reported for its log. */
+  readonly refusals: string[] = [];
   private readonly process;
   private readonly memtableBytesMax: number;
   private transactions = 0n;
@@ -79,7 +81,13 @@ export class BookieRig {
     if (failure !== undefined || opened === undefined) throw failure;
     this.store = opened;
     const capacity = { total: 100, free: 50 };
-    this.bookie = new Bookie({ clock: this.clock, store: opened, limits, capacity: () => capacity });
+    this.bookie = new Bookie({
+      clock: this.clock,
+      store: opened,
+      limits,
+      capacity: () => capacity,
+      refused: (...refusal) => this.refusals.push(refusal.join(" ")),
+    });
   }
 
   /** Loses what was not synced, or not even that, and starts again. */

@@ -1,7 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { decodeAvailability } from "#core/ledger/protocol/availability";
-import { BookieRig, entryOf, key } from "./bookie-rig.ts";
+import { encodeLac } from "#core/ledger/protocol/entry";
+import { BookieRig, digest, entryOf, key } from "./bookie-rig.ts";
 
 const other = new Uint8Array(20).fill(2);
 const none = new Uint8Array(0);
@@ -103,7 +104,7 @@ describe("a bookie", () => {
     const rig = new BookieRig();
     expect(rig.ask({ type: "read-lac", ledgerId: 4n }).status).to.equal("ENOENTRY");
     rig.add(4n, 0);
-    const body = new Uint8Array(20).fill(7);
+    const body = encodeLac(digest, 4n, 0);
     expect(rig.ask({ type: "write-lac", ledgerId: 4n, lac: 0, masterKey: key, body }).status).to.equal("EOK");
     rig.restart("power");
     const answer = rig.ask({ type: "read-lac", ledgerId: 4n });

@@ -1,0 +1,27 @@
+import type { Done } from "../../base/task.ts";
+import { LedgerFault } from "../fault.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import type { ClientContext } from "./context.ts";
+
+/**
+ * Has each bookie sync what it stored of a ledger.
+ * @param slots one that has failed by the time it answers does not count.
+ */
+export function forceAt(
+  { bookies, limits }: Pick<ClientContext, "bookies" | "limits">,
+  ledgerId: bigint,
+  slots: readonly { readonly bookie: BookieId; readonly failed: boolean }[],
+  done: Done<void>,
+): void {
+  let left = slots.length;
+  for (const slot of slots) {
+    bookies.ask(slot.bookie, { type: "force", ledgerId }, limits.addTimeout, (answer) => {
+      if (left <= 0) return;
+      const isForced = answer?.status === "EOK" && !slot.failed;
+      left = isForced ? left - 1 : -1;
+      const text = `${slot.bookie} has not synced ledger ${ledgerId}`;
+      if (!isForced) done(new LedgerFault("bookies-unavailable", text), undefined);
+      else if (left === 0) done(undefined, undefined);
+    });
+  }
+}
