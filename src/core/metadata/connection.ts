@@ -9,6 +9,7 @@ import { authenticated, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { buffer, ustring } from "./jute.ts";
+import { setsHardQuota } from "./quota.ts";
 import { answerRead, isRead } from "./reads.ts";
 import type { ConnectRequest } from "./records.ts";
 import { authPacket, connectRequest, connectResponse, watcherEvent } from "./records.ts";
@@ -196,7 +197,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.lastXid = call.xid;
     this.calls.push(call);
     this.callBytes += call.bytes;
-    if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
+    if (isWrite(type) && readable(() => setsHardQuota(type, frame)))
+      this.settleAs(call, errors.unimplemented);
+    else if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
     else if (type === operations.sync) this.sync(call, r);
     else this.begin(call, r);
     this.answer();
