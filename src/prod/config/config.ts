@@ -11,6 +11,7 @@ import { didYouMean } from "../base/suggest.ts";
 import { visible } from "../base/visible.ts";
 import type { TlsMaterial, TlsOwner } from "../tls/tls-files.ts";
 import { isPem, readTls } from "../tls/tls-files.ts";
+import { brokerKeyProblems } from "./broker-keys.ts";
 import { readConfigFile, whyMisread } from "./config-file.ts";
 import type { ConfigKey } from "./config-keys.ts";
 import { brokerKeys, configKeys } from "./config-keys.ts";
@@ -19,6 +20,7 @@ import { readValue } from "./config-value.ts";
 import type { Environment } from "./environment.ts";
 import { variablesOf } from "./environment.ts";
 import { exposureOf } from "./exposure.ts";
+import { checkOptionNames } from "./option-names.ts";
 
 /** Where settings come from; a later one wins: file, environment, flags. */
 export interface ConfigSources {
@@ -87,13 +89,19 @@ const unknownKeysMax = 50;
  * @throws LogError bad-configuration, one line for each thing that is wrong: key, value, origin, what is allowed.
  */
 export function loadConfig(sources: ConfigSources): ServerConfig {
+  checkOptionNames(sources, ["file", "environment", "flags"], (name) =>
+    keysByName.has(name) ? "Put it into flags." : undefined,
+  );
   const problems: string[] = [];
   const warnings: string[] = [];
   const given = new Map<string, Given>();
-  const stray = sources.file === undefined ? [] : takeFile(sources.file, given, problems, warnings);
+  const ofBroker: Setting[] = [];
+  const stray =
+    sources.file === undefined ? [] : takeFile(sources.file, { given, ofBroker }, problems, warnings);
   const environment = variablesOf(sources.environment);
   takeEnvironment(environment, given, warnings);
   takeFlags(sources.flags, given, problems);
+  problems.push(...brokerKeyProblems(ofBroker, given));
   if (environment["QUORUMLOG_PEERS"] !== undefined && !given.has("dLegerPeers"))
     warnings.push(
       "variable QUORUMLOG_PEERS is of clients and left out: voters stand in dLegerPeers or QUORUMLOG_VOTERS",
@@ -114,7 +122,7 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
 /** @returns the lines that set nothing, which are among the warnings too. */
 function takeFile(
   file: string,
-  given: Map<string, Given>,
+  { given, ofBroker }: { readonly given: Map<string, Given>; readonly ofBroker: Setting[] },
   problems: string[],
   warnings: string[],
 ): readonly string[] {
@@ -137,8 +145,10 @@ function takeFile(
           warnings.push(`${key} is set twice, at ${before.origin} and ${origin}; the later one wins`);
         const why = isPath(key) && !isPem(value) ? whyMisread(written) : undefined;
         given.set(key, why === undefined ? { key, value, origin } : { key, value: written, origin, why });
-      } else if (brokerKeys.has(key)) warnings.push(`${key} (${origin}) belongs to a broker and is left out`);
-      else if (++unknown <= unknownKeysMax)
+      } else if (brokerKeys.has(key)) {
+        warnings.push(`${key} (${origin}) belongs to a broker and is left out`);
+        ofBroker.push({ key, value, origin });
+      } else if (++unknown <= unknownKeysMax)
         problems.push(`unknown key ${visible(key)} (${origin})${didYouMean(key, keysByName.keys())}`);
     }
     if (unknown > unknownKeysMax) problems.push(`${shown}: ${unknown - unknownKeysMax} more unknown keys`);

@@ -13,6 +13,7 @@ import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { checkServerOptions } from "../config/option-names.ts";
 import { LogService } from "../grpc/log-service.ts";
 import { Metrics } from "../metrics/metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
@@ -66,6 +67,9 @@ export class QuorumServer<P extends Application = Application> {
   private stopping = false;
 
   constructor(asked: ServerConfig, logger: Logger, options: QuorumServerOptions<P> = {}) {
+    checkServerOptions(options);
+    if (options.authorise !== undefined && asked.tls === undefined)
+      logger.warn("the option authorise has no effect without TLS: set tlsCert, tlsKey and tlsCa");
     const { listener, authorise = authoriseByRole } = options;
     this.slow = options.slow;
     const application = options.application?.();

@@ -1,0 +1,33 @@
+import * as path from "node:path";
+
+interface Setting {
+  readonly key: string;
+  readonly value: string;
+  readonly origin: string;
+}
+
+/**
+ * A log node accepts a RocketMQ broker's file and ignores the broker's keys, except where one of them asks for another
+ * retention or another place than the node has.
+ * @returns what is wrong with each such key.
+ */
+export function brokerKeyProblems(
+  brokerSettings: readonly Setting[],
+  given: ReadonlyMap<string, Setting>,
+): readonly string[] {
+  const root = given.get("storePathRootDir")?.value;
+  return brokerSettings.flatMap(({ key, value, origin }) => {
+    const unsupported = `${key} (${origin}) is not supported by a log node.`;
+    if (value === "") return [];
+    if (key === "fileReservedTime" && !given.has("retentionHours"))
+      return [
+        `${unsupported} Set retentionHours=${value} to delete older entries, or retentionHours=0 to keep all.`,
+      ];
+    const isOutside = root === undefined || path.relative(root, value).split(path.sep)[0] === "..";
+    if (key === "storePathCommitLog" && isOutside)
+      return [
+        `${unsupported} Its log is in storePathRootDir, by default data/ and its id. Remove this line.`,
+      ];
+    return [];
+  });
+}

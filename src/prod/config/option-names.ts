@@ -1,0 +1,31 @@
+import { LogError } from "../../core/base/errors.ts";
+import { configKeys } from "./config-keys.ts";
+import { KeySorter } from "./key-table.ts";
+
+/**
+ * Refuses an option of a library call that would be ignored although it was meant as a setting: a near miss of a known
+ * one, or one that belongs elsewhere. Other properties pass, as they always have.
+ * @param elsewhere says where an option belongs, if it knows.
+ * @throws LogError bad-configuration.
+ */
+export function checkOptionNames(
+  options: object,
+  known: readonly string[],
+  elsewhere: (name: string) => string | undefined,
+): void {
+  const sorter = new KeySorter(known, { product: "", restricted: [], harmless: [] });
+  for (const [name, value] of Object.entries(options)) {
+    const found = sorter.classOf(name);
+    if (found.kind === "honoured" || value === undefined) continue;
+    const advice = found.kind === "misspelt" ? `Did you mean ${found.meant}?` : elsewhere(name);
+    if (advice !== undefined) throw new LogError("bad-configuration", `unknown option ${name}. ${advice}`);
+  }
+}
+
+/** For the options of `QuorumServer`. @throws LogError bad-configuration. */
+export function checkServerOptions(options: object): void {
+  checkOptionNames(options, ["application", "listener", "slow", "authorise"], (name) => {
+    if (name === "tls") return "Give tlsCert, tlsKey and tlsCa to loadConfig.";
+    return configKeys.some(({ key }) => key === name) ? "Give it to loadConfig, in flags." : undefined;
+  });
+}
