@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { LogError } from "../../core/base/errors.ts";
+import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
 import { root } from "../called.ts";
 import type { DaemonSetup } from "../dlog/daemon.ts";
@@ -20,7 +21,14 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
     process.stderr.write(`there is no ${missing}\n`);
     return exitCodes.failed;
   }
-  const brokers = files.map((file) => ({ file, port: loadBrokerSettings(file).port }));
+  let brokers: readonly { readonly file: string; readonly port: number }[];
+  try {
+    brokers = files.map((file) => ({ file, port: loadBrokerSettings(file).port }));
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    process.stderr.write(`${error.message}\n`);
+    return exitCodeOf(error);
+  }
   const run = (name: string, port: number, args: readonly string[]): Promise<number> => {
     const setup: DaemonSetup = {
       services: [
@@ -28,7 +36,8 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
       ],
       program: path.join(root, "dist/cli/mq.js"),
       home: root,
-      environment: { ...process.env, [portVariable]: String(port) },
+      // The proxy must ask the name server that starts here, not one that the shell names for its clients.
+      environment: { ...process.env, NAMESRV_ADDR: undefined, [portVariable]: String(port) },
     };
     return daemonCommand([action, name, ...args], setup);
   };

@@ -1,4 +1,5 @@
 import { readSmallFile } from "../base/read-file.ts";
+import { visible } from "../base/visible.ts";
 import type { ConfigFile, FileSetting } from "./config-file.ts";
 import { fileBytesMax, parseConfig } from "./config-file.ts";
 import { textOf } from "./file-text.ts";
@@ -13,7 +14,8 @@ export function readOriginalFile(
   allowJson: boolean,
 ): ConfigFile {
   const text = textOf(readSmallFile(file, fileBytesMax));
-  if (text.trimStart().startsWith("{")) {
+  // Also below a comment, where JSON allows none: read as properties, its keys would keep their quotes.
+  if (/^[ \t]*\{/m.test(text) && !/^[ \t]*[\w.-]+[ \t]*=/m.test(text)) {
     if (!allowJson) throw new Error("it is JSON, and this server reads lines of the form key=value");
     return { settings: jsonSettings(text), stray: [] };
   }
@@ -34,7 +36,7 @@ function jsonSettings(text: string): FileSetting[] {
   try {
     parsed = JSON.parse(text) as object;
   } catch (cause) {
-    throw new Error(`it is not valid JSON: ${(cause as Error).message}`, { cause });
+    throw new Error(`it is not valid JSON: ${visible((cause as Error).message)}`, { cause });
   }
   return Object.entries(parsed).map(([key, given]: [string, unknown]) => {
     const value = typeof given === "string" ? given.trim() : given === null ? "" : JSON.stringify(given);

@@ -76,6 +76,7 @@ describe("configuration files of the Apache servers", () => {
       `authenticationEnabled=true (${bench.file}:5) is not supported`,
     );
     expect(refused("endpoint", '{"namesrvAddr": "a:1",}')).to.contain("not valid JSON");
+    expect(refused("endpoint", "// mine", json(stock))).to.contain("not valid JSON");
     expect(refused("nameServer", json(stock))).to.contain("it is JSON");
   });
 
