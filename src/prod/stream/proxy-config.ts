@@ -72,8 +72,13 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const retentionKey = config.either("logSegmentRetentionHours", "retention-size");
   const hours = config.number(retentionKey);
   const truncatedOnly = config.flag("explicitTruncationByApp");
+  // Earlier releases ignored this key and kept 72 hours, and DistributedLog's sample file says 4. An upgrade must not delete data.
   if (retentionKey === "retention-size" && hours > 0 && hours < retentionHoursUsual && !truncatedOnly)
-    config.warnings.push(`${config.named(retentionKey)}: log segments are deleted after ${hours} hours`);
+    config.refuse(
+      retentionKey,
+      `That would delete segments that earlier releases kept for ${retentionHoursUsual} hours. ` +
+        `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${retentionHoursUsual}`,
+    );
   const minutes = config.number(config.either("logSegmentRollingMinutes", "rolling-interval"));
   const rateLimit = config.value("bpsHardServiceLimit");
   if (rateLimit === sampleRateLimit)

@@ -105,8 +105,9 @@ describe("configuration files of the Apache servers", () => {
     expect(refused("broker", group, "enableDLegerCommitLog=false")).to.contain("always replicate");
   });
 
-  it("warn when retention-size is shorter than the default", () => {
-    expect(bench.load("proxy", "retention-size=4").warnings.join()).to.contain("deleted after 4 hours");
+  it("refuse a retention-size that would delete what an earlier release kept", () => {
+    expect(refused("proxy", "retention-size=4")).to.contain("logSegmentRetentionHours=4");
+    expect(bench.load("proxy", "logSegmentRetentionHours=4").streams.retention.span).to.equal(4 * 3_600e6);
   });
 
   describe("and the environment", () => {

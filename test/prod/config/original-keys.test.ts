@@ -120,9 +120,10 @@ const servers: { readonly [server in Server]: Expected } = {
       ...tls,
     },
     unsafe: `zkAclId=a digestPw=a bkRowAwareEnsemblePlacement=true bkc.ensemblePlacementPolicy=a.RegionAware
-      bkc.tlsProviderFactoryClass=a rpsHardWriteLimit=10 bpsHardWriteLimit=10 federatedNamespaceEnabled=true`,
+      bkc.tlsProviderFactoryClass=a rpsHardWriteLimit=10 bpsHardWriteLimit=10 federatedNamespaceEnabled=true
+      retention-size=4`,
     stock: `zkNumRetries=0 bkc.numChannelsPerBookie=1 bkc.enablePerHostStats=true ledger-metadata-layout=5
-      createStreamIfNotExists=true encodeDCIDInVersion=true retention-size=4 rolling-interval=120 server_mode=DURABLE
+      createStreamIfNotExists=true encodeDCIDInVersion=true rolling-interval=120 server_mode=DURABLE
       bkc.ensemblePlacementPolicy=org.apache.bookkeeper.client.RackawareEnsemblePlacementPolicy
       maxLogSegmentBytes=2147483648 perWriterOutstandingWriteLimit=-1 bpsHardServiceLimit=52428800
       bpsStreamAcquireServiceLimit=47185920 maxAcquiredPartitionsPerProxy=-1 compressionType=lz4`,
