@@ -165,6 +165,17 @@ class LedgerRepair {
     return true;
   }
 
+  /** A replacement that failed is retried in every round, and must not fill the disk with duplicates. */
+  private *copiedBefore(ledgerId: bigint, heir: BookieId): Task<(entryId: number) => boolean> {
+    try {
+      return yield* entriesAt(this.context, ledgerId, heir);
+    } catch (error) {
+      // Apache's DbLedgerStorage cannot list its entries.
+      if (error instanceof LedgerFault) return () => false;
+      throw error;
+    }
+  }
+
   private *replace(ledger: Settled, share: Share, at: number): Task<boolean> {
     const { store, bookies } = this.context;
     const { ledgerId } = ledger.keys;
@@ -173,7 +184,8 @@ class LedgerRepair {
     const [heir] = yield* bookies.pick(1, new Set(ensemble), ensemble);
     if (heir === undefined) throw new LedgerFault("not-enough-bookies", "no bookie can take the entries");
     if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, heir);
-    this.copied += yield* copyShare(this.context, ledger, share, heir, () => false);
+    const heirHas = yield* this.copiedBefore(ledgerId, heir);
+    this.copied += yield* copyShare(this.context, ledger, share, heir, heirHas);
     const fragments = metadata.fragments.map((fragment, place) =>
       place === at ? { ...fragment, bookies: ensemble.with(share.index, heir) } : fragment,
     );
