@@ -32,6 +32,12 @@ export interface RemoteEnd {
   readonly isLoopback: boolean;
 }
 
+/**
+ * What a request needs of the client's certificate. `append` includes `read`, and `admin` includes both. `node` is for
+ * what servers ask of each other; `admin` includes it too.
+ */
+export type Permission = "read" | "append" | "admin" | "node";
+
 /** One side of a connection. `send`, `queuedBytes` and `close` are those of every connection. */
 export interface WireConnection extends Connection {
   readonly remote: RemoteEnd;
@@ -43,6 +49,8 @@ export interface WireConnection extends Connection {
   resume(): void;
   /** Records an exception that was contained while this connection was served: see `core/wire/containment.ts`. */
   report(error: unknown): void;
+  /** Why the client may not make such a request; undefined when it may. Without TLS it always may. */
+  refusal(needs: Permission): string | undefined;
 }
 
 export interface DialledWire extends WireConnection {

@@ -9,6 +9,7 @@ import { authenticated, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { buffer, ustring } from "./jute.ts";
+import { permissionOf } from "./permissions.ts";
 import { setsHardQuota } from "./quota.ts";
 import { answerRead, isRead } from "./reads.ts";
 import type { ConnectRequest } from "./records.ts";
@@ -197,7 +198,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.lastXid = call.xid;
     this.calls.push(call);
     this.callBytes += call.bytes;
-    if (isWrite(type) && readable(() => setsHardQuota(type, frame)))
+    if (this.socket.refusal(permissionOf(type)) !== undefined) this.settleAs(call, errors.noAuth);
+    else if (isWrite(type) && readable(() => setsHardQuota(type, frame)))
       this.settleAs(call, errors.unimplemented);
     else if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
     else if (type === operations.sync) this.sync(call, r);

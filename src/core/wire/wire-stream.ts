@@ -1,7 +1,14 @@
 import { assert } from "../base/assert.ts";
 import { putU32 } from "../base/bytes.ts";
 import type { CloseReason } from "../io/network.ts";
-import type { AcceptedEvents, DialledEvents, DialledWire, RemoteEnd, WireProtocol } from "../io/wire.ts";
+import type {
+  AcceptedEvents,
+  DialledEvents,
+  DialledWire,
+  Permission,
+  RemoteEnd,
+  WireProtocol,
+} from "../io/wire.ts";
 import { contain } from "./containment.ts";
 import type { ReadBudget } from "./wire-reader.ts";
 import { sentBytesMax, WireReader } from "./wire-reader.ts";
@@ -63,6 +70,8 @@ export interface WireStreamOptions {
   readonly budget?: ReadBudget | undefined;
   /** Receives contained exceptions. Without it they are thrown again, which fails a simulated run or a test. */
   readonly contained?: ((error: unknown) => void) | undefined;
+  /** What the client's certificate does not allow. Without it everything is allowed. */
+  readonly refusal?: ((needs: Permission) => string | undefined) | undefined;
 }
 
 /** Frames over a pipe of bytes, the same in both worlds. */
@@ -74,6 +83,7 @@ export class WireStream implements DialledWire, PipeEvents {
   private readonly reader: WireReader;
   private readonly sentBytesMax: number;
   private readonly contained: WireStreamOptions["contained"];
+  private readonly refusalOf: WireStreamOptions["refusal"];
   private accepted: AcceptedEvents | undefined;
   private dialled: DialledEvents | undefined;
   private queue: Outgoing[] = [];
@@ -102,6 +112,7 @@ export class WireStream implements DialledWire, PipeEvents {
   constructor(pipe: BytePipe, accepting: boolean, options: WireStreamOptions) {
     const { protocol, remote, limits, budget } = options;
     this.contained = options.contained;
+    this.refusalOf = options.refusal;
     this.pipe = pipe;
     this.protocol = protocol;
     this.remote = remote;
@@ -121,6 +132,10 @@ export class WireStream implements DialledWire, PipeEvents {
       closed: (reason, why) => guard(() => events.closed(reason, why)),
       word: (word) => guard(() => (events.word === undefined ? this.close() : events.word(word))),
     };
+  }
+
+  refusal(needs: Permission): string | undefined {
+    return this.refusalOf?.(needs);
   }
 
   report(error: unknown): void {

@@ -172,12 +172,13 @@ export class GrpcDoor {
   private refusal({ from, stranger, surplus }: Guest, headers: Headers): Refusal | undefined {
     if (surplus) return crowded;
     const method = String(headers[":path"]).split("/").at(-1) ?? "";
-    const action = actionOfMethod[method];
-    // What nobody knows is for grpc-js to refuse.
+    const action = Object.hasOwn(actionOfMethod, method) ? actionOfMethod[method] : undefined;
     if (stranger || action !== undefined) {
       const why = this.options.entrance.refusal(from, "client", action ?? "read");
       if (why !== undefined) return { ...notAuthorised, text: why };
     }
+    // Default deny: a method without a role is not served, even if somebody registers a handler for it.
+    if (action === undefined) return unknownMethod;
     const encoding = headers["grpc-encoding"] ?? "identity";
     return encoding === "identity" ? undefined : compressed;
   }
@@ -188,6 +189,12 @@ interface Refusal {
   readonly text: string;
   readonly trailers: { readonly [name: string]: string };
 }
+
+const unknownMethod: Refusal = {
+  code: status.UNIMPLEMENTED,
+  text: "the server has no such method",
+  trailers: {},
+};
 
 const notAuthorised: Omit<Refusal, "text"> = {
   code: status.PERMISSION_DENIED,

@@ -7,9 +7,10 @@ import { frameTypeAt, requestIdAt } from "../../core/commitlog/protocol-frame.ts
 import { requestTypes } from "../../core/commitlog/request-codec.ts";
 import { encodeResponse } from "../../core/commitlog/response-codec.ts";
 import type { Connection, ConnectionEvents } from "../../core/io/network.ts";
+import type { Permission } from "../../core/io/wire.ts";
 import { decodeHello, frameTypes, readFrameHeader } from "../../core/node/peer-frame.ts";
 import type { Action, Authorise, Identity } from "./tls-identity.ts";
-import { describe } from "./tls-identity.ts";
+import { authoriseByRole, describe } from "./tls-identity.ts";
 
 /** What the other end of a connection showed: a certificate that was checked, one that was refused, or none. */
 export interface Presented {
@@ -58,6 +59,21 @@ export class Gatekeeper {
     const who = identity === undefined ? "a client without a certificate" : describe(identity);
     return `${who} has not the role ${action}`;
   }
+}
+
+/**
+ * The same rules for the ports of other protocols: ZooKeeper's, and RocketMQ's remoting and gRPC.
+ * @param identity undefined for a client without a verified certificate.
+ */
+export function clientRefusal(
+  identity: Identity | undefined,
+  clientAuth: boolean,
+  needs: Permission,
+): string | undefined {
+  const gatekeeper = new Gatekeeper({ forNodes: true, clientAuth, authorise: authoriseByRole });
+  const presented = identity === undefined ? {} : { identity };
+  if (needs !== "node") return gatekeeper.refusal(presented, needs);
+  return gatekeeper.refusal(presented, "admin") && gatekeeper.peerRefusal(presented);
 }
 
 /** What a request of the client protocol takes. A hello tells who leads, and that much any role may know. */
@@ -124,8 +140,8 @@ export function gatedClient(
   refusal: (action: Action) => string | undefined,
 ): ConnectionEvents {
   return through(inner, (frame) => {
-    // What has no known type is for the codec to refuse.
-    const why = refusal(actionOfType.get(frame[frameTypeAt] ?? 0) ?? "read");
+    // A type that is not classified needs the highest role. Then the codec refuses it.
+    const why = refusal(actionOfType.get(frame[frameTypeAt] ?? 0) ?? "admin");
     if (why === undefined) inner.frame(frame);
     // A client that does not read its refusals gets no more of them.
     else connection.send(refusalFrame(frame, why));

@@ -48,7 +48,8 @@ export class WireDoor {
     this.sweeps = setInterval(() => this.sweep(), standstillMsMax).unref();
   }
 
-  meet(socket: net.Socket): void {
+  /** @param refusal what the client's certificate does not allow. */
+  meet(socket: net.Socket, refusal?: WireConnection["refusal"]): void {
     // It is gone already.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     const pipe = new SocketPipe(socket, this.turns);
@@ -63,6 +64,7 @@ export class WireDoor {
       limits: bufferLimits.client,
       budget,
       contained,
+      refusal,
     });
     pipe.attach(stream);
     const guest: Guest = { pipe, stream, received: -1 };

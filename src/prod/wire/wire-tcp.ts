@@ -6,6 +6,7 @@ import type {
   AcceptedEvents,
   DialledEvents,
   DialledWire,
+  Permission,
   RemoteEnd,
   WireConnection,
   WireListenOptions,
@@ -15,7 +16,9 @@ import type {
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
+import { clientRefusal } from "../tls/gatekeeper.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
+import { identityOf } from "../tls/tls-identity.ts";
 import type { Contained } from "./contained-log.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { listenError } from "./listen-error.ts";
@@ -129,7 +132,8 @@ function tlsServer(
       cert,
       key,
       minVersion: "TLSv1.2",
-      requestCert: clientAuth,
+      // Also where clients need none: nodes and administrators show theirs, to get their roles.
+      requestCert: true,
       // Refused below, where the reason can be told.
       rejectUnauthorized: false,
       handshakeTimeout: handshakeMsMax,
@@ -137,8 +141,12 @@ function tlsServer(
       allowHalfOpen: true,
     },
     (socket) => {
-      if (!clientAuth || socket.authorized) return door.meet(socket);
-      const why = String(socket.authorizationError);
+      // A resumed session counts as authorized even if it never had a certificate.
+      const subject = socket.authorized ? socket.getPeerCertificate().subject : undefined;
+      const identity = subject && identityOf(subject);
+      const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
+      const why = clientAuth && !socket.authorized ? String(socket.authorizationError) : refusal("read");
+      if (why === undefined) return door.meet(socket, refusal);
       options.turnedAway?.(socket.remoteAddress ?? "", `its certificate is refused: ${why}`);
       socket.destroy();
     },
