@@ -30,7 +30,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/raft/",
     "src/core/storage/",
   ],
-  "src/core/broker/": ["src/core/broker/", "src/core/base/", "src/core/io/", "src/core/commitlog/"],
+  "src/core/broker/": [
+    "src/core/broker/",
+    "src/core/base/",
+    "src/core/io/",
+    "src/core/wire/",
+    "src/core/commitlog/",
+  ],
   "src/core/metadata/": [
     "src/core/metadata/",
     "src/core/base/",

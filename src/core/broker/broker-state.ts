@@ -7,12 +7,15 @@ import { Deliveries } from "./deliveries.ts";
 import type { ConsumerOffset, Topic } from "./entries.ts";
 import { fromJson, kinds, messageOf, noteOf, refusals, toJson, usualQueues, usualTopic } from "./entries.ts";
 import type { Inherited } from "./inheritance.ts";
+import { positionsMax, topicsMax, topicTableBytesMax } from "./limits.ts";
 import { decodeMessage } from "./message.ts";
 import { QueueIndex, queueKey, queueOfKey } from "./queue-index.ts";
 import { Schedule } from "./schedule.ts";
 
 /** Messages of one chunk of a snapshot. */
 const chunkMessages = 10_000;
+/** What a topic takes in a registration, besides its name, which appears twice. */
+const registeredTopicBytes = 90;
 const emptyQueue = new QueueIndex();
 
 /** In front of a snapshot's queues, which follow in this order. */
@@ -42,6 +45,8 @@ export class BrokerState implements Application {
       },
     ],
   ]);
+  /** Total length of the topics' names. */
+  private topicNameBytes = defaultTopic.length;
   private readonly queues = new Map<string, QueueIndex>();
   private readonly offsets = new Map<string, number>();
   readonly deliveries: Deliveries = new Deliveries();
@@ -63,7 +68,7 @@ export class BrokerState implements Application {
 
   /** Begins with what an old master had. */
   inherit({ topics, queues, offsets, delayed, held }: Inherited): void {
-    for (const topic of topics) this.topics.set(topic.name, topic);
+    for (const topic of topics) this.putTopic(topic);
     for (const [key, queue] of queues) this.queues.set(key, queue);
     this.note(offsets);
     for (const one of delayed) this.delayed.add(one);
@@ -124,13 +129,30 @@ export class BrokerState implements Application {
     }
   }
 
-  private setTopic(topic: Topic): void {
+  private putTopic(topic: Topic): void {
+    if (!this.topics.has(topic.name)) this.topicNameBytes += topic.name.length;
     this.topics.set(topic.name, topic);
+  }
+
+  /** Whether a topic exists or may be created. The leader asks before it appends; applying an entry never does. */
+  admitsTopic(name: string): boolean {
+    const { size } = this.topics;
+    const tableBytes = size * registeredTopicBytes + 2 * this.topicNameBytes;
+    return this.topics.has(name) || (size < topicsMax && tableBytes < topicTableBytesMax);
+  }
+
+  /** As `admitsTopic`, for a consumer offset. */
+  admitsPosition({ group, topic, queue }: ConsumerOffset): boolean {
+    return this.offsets.size < positionsMax || this.consumed(group, topic, queue) !== undefined;
+  }
+
+  private setTopic(topic: Topic): void {
+    this.putTopic(topic);
     this.topicsChanged();
   }
 
   private deleteTopic(name: string): void {
-    this.topics.delete(name);
+    if (this.topics.delete(name)) this.topicNameBytes -= name.length;
     for (const key of [...this.queues.keys()]) if (queueOfKey(key).topic === name) this.queues.delete(key);
     for (const key of [...this.offsets.keys()]) if (key.split("@").at(-2) === name) this.offsets.delete(key);
     this.deliveries.forgetTopic(name);
@@ -215,9 +237,10 @@ export class BrokerState implements Application {
     const head = fromJson<SnapshotHead>(bytes.subarray(0, end));
     this.expired = head.expired;
     this.topics.clear();
+    this.topicNameBytes = 0;
     this.queues.clear();
     this.offsets.clear();
-    for (const topic of head.topics) this.topics.set(topic.name, topic);
+    for (const topic of head.topics) this.putTopic(topic);
     for (const [key, offset] of head.offsets) this.offsets.set(key, offset);
     this.deliveries.load(head.deliveries);
     this.delayed.load(head.delayed);

@@ -4,15 +4,16 @@ import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import type { BrokerState } from "./broker-state.ts";
-import { answers, defaultTopic, requests, topicNameRule } from "./codes.ts";
+import { answers, defaultTopic, requests } from "./codes.ts";
 import { ConsumerGroups } from "./consumers.ts";
 import type { BrokerContext } from "./context.ts";
-import { doesNotLead } from "./context.ts";
+import { doesNotLead, tooManyTopics } from "./context.ts";
 import type { Topic } from "./entries.ts";
 import { barrier, deleteTopicEntry, toJson, topicEntry, usualTopic } from "./entries.ts";
 import type { BrokerGroup, OldLog } from "./group-log.ts";
 import { GroupLog } from "./group-log.ts";
 import { Inspection } from "./inspection.ts";
+import { releaseBytesMax } from "./limits.ts";
 import type { Host } from "./message.ts";
 import { decodeMessage } from "./message.ts";
 import { Pops, receiptOf } from "./pops.ts";
@@ -22,7 +23,8 @@ import { Rate } from "./rate.ts";
 import { Releases } from "./releases.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Reply } from "./remoting-server.ts";
-import { refuse, serveRequest } from "./remoting-server.ts";
+import { RemotingConnection, refuse } from "./remoting-server.ts";
+import { brokerRules, receiptFields } from "./request-rules.ts";
 import { Sends } from "./sends.ts";
 
 export interface BrokerOptions {
@@ -38,6 +40,9 @@ export interface BrokerOptions {
   readonly state: BrokerState;
   /** Longer than that a message cannot be delayed: the log has to keep it. */
   readonly delayMsMax: number;
+  /** Of the delayed messages that are released in one append. Default: 1 MiB. */
+  readonly releaseBytesMax?: number | undefined;
+  readonly warn: (text: string) => void;
   /** Told when it begins or ceases to lead, and when topics changed. */
   readonly changed: () => void;
   /** For people, by GET_BROKER_RUNTIME_INFO. */
@@ -46,7 +51,8 @@ export interface BrokerOptions {
 
 /** How often it looks whether it leads, besides whenever that changes: what it wrote as a new leader may have been refused. */
 const lookEvery: Micros = second;
-const topicsMax = 100_000;
+/** Retry topics that one heartbeat creates. The next heartbeat creates more. */
+const retryTopicsMax = 1_024;
 
 /** One broker of a group. Its leader takes messages and gives them; all keep them, through the group's log. */
 export class Broker {
@@ -70,7 +76,12 @@ export class Broker {
     this.options = options;
     const { state, clock, changed } = options;
     this.given = new Rate(clock);
-    this.context = { ...options, log: new GroupLog(options.group, options.old), given: this.given };
+    this.context = {
+      ...options,
+      log: new GroupLog(options.group, options.old),
+      given: this.given,
+      releaseBytesMax: options.releaseBytesMax ?? releaseBytesMax,
+    };
     this.sends = new Sends(this.context);
     this.pulls = new Pulls(this.context);
     this.pops = new Pops(this.context, this.sends);
@@ -82,7 +93,16 @@ export class Broker {
       this.pulls.arrived(topic, queue);
       this.pops.arrived(topic);
     };
-    state.topicsChanged = () => clock.soon(changed);
+    // A registration carries every topic, so changes that come together share one.
+    let isPending = false;
+    state.topicsChanged = () => {
+      if (isPending) return;
+      isPending = true;
+      clock.soon(() => {
+        isPending = false;
+        changed();
+      });
+    };
   }
 
   start(): void {
@@ -146,25 +166,15 @@ export class Broker {
   }
 
   accept(connection: WireConnection): AcceptedEvents {
-    const gone = (): void => {
-      this.pulls.gone(connection);
-      this.pops.gone(connection);
-      this.consumers.gone(connection);
-    };
-    return {
-      frame: (frame) =>
-        serveRequest(connection, frame, (request, reply) => {
-          // Clients answer the broker's one-way notices with nothing.
-          if (!request.isAnswer) this.handle(connection, request, reply);
-        }),
-      drained: () => undefined,
-      // A process that ends hangs up so. After our own `close` nothing more is told.
-      ended: () => {
-        gone();
-        connection.close();
+    return new RemotingConnection(connection, {
+      rules: brokerRules,
+      handle: (request, reply) => this.handle(connection, request, reply),
+      gone: () => {
+        this.pulls.gone(connection);
+        this.pops.gone(connection);
+        this.consumers.gone(connection);
       },
-      closed: gone,
-    };
+    });
   }
 
   private handle(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
@@ -173,9 +183,13 @@ export class Broker {
         return reply({ body: toJson({ table: this.options.about() }) });
       case requests.heartBeat:
         reply(this.consumers.answer(connection, request));
-        if (this.isServing)
-          for (const topic of this.consumers.missingRetryTopics())
-            this.context.log.append([topicEntry(usualTopic(topic, 1))], () => undefined);
+        if (this.isServing) {
+          const missing = [...this.consumers.missingRetryTopics()].slice(0, retryTopicsMax);
+          this.context.log.append(
+            missing.map((topic) => topicEntry(usualTopic(topic, 1))),
+            () => undefined,
+          );
+        }
         return;
       case requests.unregisterClient:
       case requests.getConsumerListByGroup:
@@ -240,12 +254,14 @@ export class Broker {
 
   /** A consumer that acknowledges each message gives one up, by its receipt. */
   private bury(fields: Fields, reply: Reply): void {
+    receiptFields(fields, "header");
     const receipt = receiptOf(fields);
     const { place = -1 } = this.options.state.queue(receipt.topic, receipt.queue).at(receipt.offset) ?? {};
-    this.context.log.read([place], 1, ([message]) => {
+    this.context.log.readFor(reply, [place], 1, ([message]) => {
       if (message === undefined)
         return reply(refuse(answers.staleReceipt, "there is no such message any more"));
-      this.sends.bury({ ...decodeMessage(message), place }, receipt, reply);
+      const refusal = this.sends.bury({ ...decodeMessage(message), place }, receipt, reply);
+      if (refusal !== undefined) reply(refusal);
     });
   }
 
@@ -257,15 +273,7 @@ export class Broker {
       writeQueues: Number(writeQueueNums),
       permission: Number(perm),
     };
-    const counts = [topic.readQueues, topic.writeQueues];
-    if (!topicNameRule.test(name) || !counts.every((one) => Number.isInteger(one) && one > 0 && one <= 1_024))
-      return reply(
-        refuse(answers.systemError, "a topic has a name of letters, digits, %|_- and 1 to 1,024 queues"),
-      );
-    if (!Number.isInteger(topic.permission) || topic.permission < 0 || topic.permission > 7)
-      return reply(refuse(answers.systemError, "perm is 2 to write, 4 to read, 6 for both"));
-    if (this.options.state.topics.size >= topicsMax)
-      return reply(refuse(answers.systemError, `there are ${topicsMax} topics already`));
+    if (!this.options.state.admitsTopic(name)) return reply(tooManyTopics);
     this.context.log.append([topicEntry(topic)], (refusal) => reply(refusal ?? {}));
   }
 

@@ -1,22 +1,46 @@
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
+import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
 import { answers, isGroupName, requests, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import type { ConsumerOffset } from "./entries.ts";
-import { barrier, fromJson, offsetsEntry, toJson } from "./entries.ts";
+import { offsetsEntry, toJson } from "./entries.ts";
+import { expressionBytesMax, positionsMax } from "./limits.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import { encodeCommand, noBody } from "./remoting.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
+import { name } from "./request-rules.ts";
+import type { Shape } from "./shapes.ts";
+import { jsonBody, list, optional, record, text } from "./shapes.ts";
+
+const groupsMax = 4_096;
+const subscriptionsMax = 16_384;
+/** What is only repeated to tools. Clients in different languages write it as a string, a number or a boolean. */
+const scalar: Shape<unknown> = (value, path) => (typeof value === "object" ? name(value, path) : value);
+const subscriptionShape = record({
+  topic: name,
+  subString: optional(text(expressionBytesMax)),
+  expressionType: optional(scalar),
+  classFilterMode: optional(scalar),
+  subVersion: optional(scalar),
+  tagsSet: optional(list(scalar, expressionBytesMax)),
+  codeSet: optional(list(scalar, expressionBytesMax)),
+});
+const subscribingShape = record({
+  groupName: name,
+  consumeType: optional(scalar),
+  messageModel: optional(scalar),
+  consumeFromWhere: optional(scalar),
+  subscriptionDataSet: optional(list(subscriptionShape, subscriptionsMax)),
+});
+const heartbeatShape = record({
+  clientID: name,
+  consumerDataSet: optional(list(subscribingShape, groupsMax)),
+});
 
 /** A consumer group, as a heartbeat describes it. */
-interface Subscribing {
-  readonly groupName: string;
-  readonly consumeType?: string;
-  readonly messageModel?: string;
-  readonly consumeFromWhere?: string;
-  readonly subscriptionDataSet?: readonly { readonly topic: string; readonly subString?: string }[];
-}
+type Subscribing = ReturnType<typeof subscribingShape>;
 
 /** A client, as its heartbeats describe it. */
 interface Client {
@@ -26,12 +50,15 @@ interface Client {
 
 /** Positions that come in within this time share an entry of the log. */
 const gatherTime: Micros = 20 * millisecond;
+/** Positions of one entry. Their names are bounded, so the entry stays below 400 KiB. */
+const gatheredMax = 1_024;
 
 /** Who consumes in which group, and how far each group has read. */
 export class ConsumerGroups {
   private readonly context: BrokerContext;
   private readonly clients = new Map<WireConnection, Client>();
   private gathered: { readonly position: ConsumerOffset; readonly reply: Reply }[] = [];
+  private gathering: Timer | undefined;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -53,19 +80,11 @@ export class ConsumerGroups {
   }
 
   private heartbeat(connection: WireConnection, body: Uint8Array): Answer {
-    try {
-      const { clientID, consumerDataSet = [] } = fromJson<{
-        clientID?: unknown;
-        consumerDataSet?: readonly Subscribing[];
-      }>(body);
-      if (typeof clientID !== "string") throw new TypeError("clientID is missing");
-      const before = this.clients.get(connection)?.groups ?? new Map();
-      const groups = new Map(consumerDataSet.map((one) => [one.groupName, one]));
-      this.clients.set(connection, { id: clientID, groups });
-      for (const group of groups.keys()) if (!before.has(group)) this.tell(group);
-    } catch {
-      return { code: answers.systemError, remark: "the heartbeat is not JSON with a clientID" };
-    }
+    const { clientID, consumerDataSet = [] } = jsonBody(body, heartbeatShape);
+    const before = this.clients.get(connection)?.groups ?? new Map();
+    const groups = new Map(consumerDataSet.map((one) => [one.groupName, one]));
+    this.clients.set(connection, { id: clientID, groups });
+    for (const group of groups.keys()) if (!before.has(group)) this.tell(group);
     return { fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
   }
 
@@ -73,7 +92,8 @@ export class ConsumerGroups {
   missingRetryTopics(): ReadonlySet<string> {
     const groups = [...this.clients.values()].flatMap((client) => [...client.groups.keys()]);
     const topics = groups.filter(isGroupName).map(retryTopicOf);
-    return new Set(topics.filter((topic) => !this.context.state.topics.has(topic)));
+    const { state } = this.context;
+    return new Set(topics.filter((topic) => !state.topics.has(topic) && state.admitsTopic(topic)));
   }
 
   /** What a group's consumers want of a topic; undefined where none has said so. */
@@ -134,25 +154,35 @@ export class ConsumerGroups {
     const { consumerGroup: group = "", topic = "", queueId, commitOffset } = fields;
     const { state, clock, log } = this.context;
     const queue = Number(queueId);
-    if (code === requests.queryConsumerOffset)
+    if (code === requests.queryConsumerOffset) {
+      // Consumers commit one-way, and ask at once after a rebalance: the query must not overtake the commit.
+      this.note();
       // A leader that is none any more may not know the newest position.
-      return log.append([barrier], (refusal) => {
+      return log.confirm(reply, () => {
         // A new group begins with the oldest message that is kept.
         const offset = state.consumed(group, topic, queue) ?? state.queue(topic, queue).first;
-        reply(refusal ?? { fields: { offset: String(offset) } });
+        reply({ fields: { offset: String(offset) } });
       });
-    const offset = Number(commitOffset);
-    if (!Number.isInteger(offset) || offset < 0 || !Number.isInteger(queue) || !isGroupName(group))
-      return reply({ code: answers.systemError, remark: "no position of a group" });
+    }
+    const position = { group, topic, queue, offset: Number(commitOffset) };
     if (!state.topics.has(topic))
       return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
-    this.gathered.push({ position: { group, topic, queue, offset }, reply });
-    if (this.gathered.length === 1) clock.at(clock.monotonic() + gatherTime, () => this.note());
+    if (!state.admitsPosition(position))
+      return reply({
+        code: answers.forbidden,
+        remark: `this broker group stores at most ${positionsMax} consumer offsets; delete unused topics`,
+      });
+    this.gathered.push({ position, reply });
+    if (this.gathered.length === 1)
+      this.gathering = clock.at(clock.monotonic() + gatherTime, () => this.note());
+    else if (this.gathered.length === gatheredMax) this.note();
   }
 
   /** Notes the positions that have come in. A consumer is answered once its position outlives the leader. */
   private note(): void {
     const { gathered } = this;
+    if (gathered.length === 0) return;
+    this.gathering?.cancel();
     this.gathered = [];
     this.context.log.append([offsetsEntry(gathered.map(({ position }) => position))], (refusal) => {
       for (const { reply } of gathered) reply(refusal ?? {});

@@ -10,6 +10,11 @@ import { refuse } from "./remoting-server.ts";
 /** What a broker answers that does not lead: the client asks the name service who does. */
 export const doesNotLead: Answer = refuse(answers.notServing, "this broker does not lead its group");
 
+export const tooManyTopics: Answer = refuse(
+  answers.forbidden,
+  "cannot create the topic: this broker group has reached its limit of topics; delete unused ones",
+);
+
 /** What the parts of a broker share. */
 export interface BrokerContext {
   readonly clock: Clock;
@@ -24,4 +29,8 @@ export interface BrokerContext {
   readonly address: Host;
   /** Longer than that a message cannot be delayed. */
   readonly delayMsMax: number;
+  /** Of the delayed messages that are released in one append. */
+  readonly releaseBytesMax: number;
+  /** Logs what an operator has to know and no client is told. */
+  readonly warn: (text: string) => void;
 }

@@ -79,6 +79,11 @@ export class Deliveries {
     );
   }
 
+  /** Whether a group has taken messages of a topic. */
+  has(group: string, topic: string): boolean {
+    return this.groups.has(`${group}@${topic}`);
+  }
+
   /** Somebody has a message already. */
   hold({ group, topic, queue, offset, until }: Omit<Receipt & Delivery, "attempt">, queued: Queued): void {
     const progress = this.progress(group, topic);
@@ -108,12 +113,13 @@ export class Deliveries {
       taken.push(again);
     }
     let passed = 0;
+    const tags = take.tags && new Set(take.tags);
     for (const [queue, queued] of queues.entries()) {
       let offset = Math.max(progress.next[queue] ?? 0, queued.first);
       for (; offset < queued.end && taken.length < countMax; offset++) {
         if (progress.open.size >= openMax || passed >= passedMax) break;
         const { tag = 0, order = 0 } = queued.at(offset) ?? {};
-        if (take.tags !== undefined && !take.tags.includes(tag)) {
+        if (tags !== undefined && !tags.has(tag)) {
           passed += 1;
           continue;
         }

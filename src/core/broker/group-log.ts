@@ -1,12 +1,14 @@
 import type { NodeId } from "../base/brand.ts";
+import { entryBodyBytesMax } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import { answers } from "./codes.ts";
-import { messageOf } from "./entries.ts";
-import type { Answer } from "./remoting-server.ts";
+import { barrier, messageOf } from "./entries.ts";
+import type { Answer, Reply } from "./remoting-server.ts";
+import { outcomeUnknown, refuse } from "./remoting-server.ts";
 
 /** What a broker asks of the group on its own node. */
 export interface BrokerGroup {
@@ -38,8 +40,12 @@ export interface OldLog {
   keptFrom(now: number): number;
 }
 
-/** Messages that are read at once. */
+/** Undefined stands for one that cannot be read. */
+export type Messages = readonly (Uint8Array | undefined)[];
+
+/** Messages that are read at once, and before any of their sizes is known. */
 const readsMax = 16;
+const firstReadsMax = 4;
 const tooLarge: readonly FaultCode[] = ["entry-too-large", "batch-too-large"];
 
 /** The log of a broker's group: messages go in, and come out by their places. */
@@ -68,6 +74,11 @@ export class GroupLog {
     });
   }
 
+  /** Whether a message is in the files of the old master. */
+  isOld(place: number): boolean {
+    return place < this.firstPlace;
+  }
+
   /** The term of an applied entry. */
   termAt(place: number): number {
     return this.group()?.termAt(place - this.firstPlace) ?? 0;
@@ -75,13 +86,16 @@ export class GroupLog {
 
   private readOne(group: BrokerGroup, place: number, done: (message: Uint8Array | undefined) => void): void {
     const { old, firstPlace } = this;
-    if (old !== undefined && place < firstPlace) return old.read(place, done);
+    if (old !== undefined && this.isOld(place)) return old.read(place, done);
     group.get(place - firstPlace, false, (error, entry) =>
       done(error === undefined ? messageOf(entry.body) : undefined),
     );
   }
 
-  /** Appends entries one behind the other. @param done gets what came of each, or what to answer when one has failed. */
+  /**
+   * Appends entries in order.
+   * @param done gets the result of each, or what to answer. Only `outcomeUnknown` is answered when any entry may be stored.
+   */
   append(
     bodies: readonly Uint8Array[],
     done: (refusal: Answer | undefined, applied: readonly Applied[]) => void,
@@ -89,44 +103,106 @@ export class GroupLog {
     const group = this.group();
     if (group === undefined) return done({ code: answers.notServing, remark: "this broker is starting" }, []);
     const applied: Applied[] = [];
-    let left = bodies.length;
-    let refusal: Answer | undefined;
-    for (let from = 0; from < bodies.length; from += commandsMax) {
-      const some = bodies.slice(from, from + commandsMax);
-      group.append({ session: 0, firstSequence: 0, bodies: some }, (error, appended) => {
-        left -= some.length;
-        if (error !== undefined) {
-          const isTooLarge = error instanceof LogError && tooLarge.includes(error.code);
-          refusal = { code: isTooLarge ? answers.illegalMessage : answers.notServing, remark: error.message };
-        } else
+    let failure: Error | undefined;
+    let mayBeStored = false;
+    // The loop counts as one, for an append may be refused at once.
+    let left = 1;
+    const settle = (): void => {
+      left -= 1;
+      if (left > 0) return;
+      if (failure === undefined) return done(undefined, applied);
+      done(mayBeStored ? outcomeUnknown(failure.message) : refusalOf(failure), applied);
+    };
+    for (let next = 0; next < bodies.length && failure === undefined; ) {
+      const from = next;
+      next = appendEnd(bodies, from);
+      left += 1;
+      group.append({ session: 0, firstSequence: 0, bodies: bodies.slice(from, next) }, (error, appended) => {
+        mayBeStored ||= !(error instanceof LogError) || error.retry === "unknown";
+        if (error !== undefined) failure = error;
+        else
           for (const [at, index] of appended.indexes.entries())
             applied[from + at] = { place: this.firstPlace + index, outcome: appended.outcomes?.[at] };
-        if (left === 0) done(refusal, applied);
+        settle();
       });
     }
+    settle();
   }
 
-  /** Reads messages until `bytesMax` of them are there. @param done gets undefined for each that cannot be read. */
-  read(
+  /** Calls `read` once this broker has proved that it still leads, and has applied every earlier append. */
+  confirm(reply: Reply, read: () => void): void {
+    this.append(
+      [barrier],
+      reply.guard((refusal) => {
+        if (refusal === undefined) read();
+        else reply(refuse(answers.notServing, "this broker cannot confirm that it leads its group"));
+      }),
+    );
+  }
+
+  /** As `read`, for a request: paced by its connection, and an exception fails that request alone. */
+  readFor(
+    reply: Reply,
     places: readonly number[],
     bytesMax: number,
-    done: (messages: readonly (Uint8Array | undefined)[]) => void,
+    done: (messages: Messages) => void,
   ): void {
+    reply.paced((finished) =>
+      this.read(places, bytesMax, (messages) => {
+        reply.guard(done)(messages);
+        finished();
+      }),
+    );
+  }
+
+  /** @param done gets the first messages, as many as fit into `bytesMax`. One larger message comes alone. */
+  read(places: readonly number[], bytesMax: number, done: (messages: Messages) => void): void {
     const found: (Uint8Array | undefined)[] = [];
-    const more = (from: number, bytes: number): void => {
-      const some = places.slice(from, from + readsMax);
+    let bytes = 0;
+    const take = (some: Messages): void => {
+      let largest = 1;
+      for (const message of some) {
+        const length = message?.length ?? 0;
+        if (bytes > 0 && bytes + length > bytesMax) return done(found);
+        found.push(message);
+        bytes += length;
+        largest = Math.max(largest, length);
+      }
+      // Sizes are not known in advance: the last ones are the estimate.
+      more(Math.min(readsMax, Math.ceil((bytesMax - bytes) / largest)));
+    };
+    const more = (count: number): void => {
+      const some = places.slice(found.length, found.length + Math.max(0, count));
       const group = this.group();
-      if (some.length === 0 || bytes >= bytesMax || group === undefined) return done(found);
+      if (some.length === 0) return done(found);
+      if (group === undefined) return done([...found, undefined]);
+      const read: (Uint8Array | undefined)[] = [];
       let left = some.length;
       for (const [at, place] of some.entries())
         this.readOne(group, place, (message) => {
-          found[from + at] = message;
+          read[at] = message;
           left -= 1;
-          if (left > 0) return;
-          const read = found.slice(from).reduce((sum, message) => sum + (message?.length ?? 0), bytes);
-          more(from + some.length, read);
+          if (left === 0) take(read);
         });
     };
-    more(0, 0);
+    more(firstReadsMax);
   }
+}
+
+/** Where the append that begins at `from` ends: it is bounded by count and by bytes. */
+function appendEnd(bodies: readonly Uint8Array[], from: number): number {
+  let end = from;
+  let bytes = 0;
+  for (const { length } of bodies.slice(from, from + commandsMax)) {
+    bytes += length;
+    if (end > from && bytes > entryBodyBytesMax) break;
+    end += 1;
+  }
+  return end;
+}
+
+/** For an append of which nothing was stored. */
+function refusalOf(error: Error): Answer {
+  const isTooLarge = error instanceof LogError && tooLarge.includes(error.code);
+  return refuse(isTooLarge ? answers.illegalMessage : answers.notServing, error.message);
 }

@@ -3,9 +3,13 @@ import { answers, propertyNames, requests } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import type { Topic } from "./entries.ts";
 import { toJson } from "./entries.ts";
-import { decodeMessage, placed, propertiesOf } from "./message.ts";
+import { answerBytesMax } from "./limits.ts";
+import { readable } from "./long-properties.ts";
+import { decodeMessage, propertiesOf } from "./message.ts";
+import type { QueueIndex } from "./queue-index.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
+import { boolean, integer, jsonBody, optional, record } from "./shapes.ts";
 
 const encoder = new TextEncoder();
 /** A search by key looks at so many messages, the newest first. */
@@ -56,10 +60,8 @@ export class Inspection {
       }
       case requests.getGroupsOfTopic:
         return reply({ body: toJson({ groupList: [...this.groups(topic)] }) });
-      case requests.getTopicsOfGroup: {
-        const topics = [...state.topics.keys()].filter((one) => this.groups(one).has(consumerGroup));
-        return reply({ body: toJson({ topicList: topics }) });
-      }
+      case requests.getTopicsOfGroup:
+        return reply({ body: toJson({ topicList: this.topicsOf(consumerGroup) }) });
       case requests.createConsumerGroup:
         return reply(settled(body));
       case requests.viewMessageById:
@@ -78,6 +80,14 @@ export class Inspection {
     return groups;
   }
 
+  /** In one pass over the positions, however many topics there are. */
+  private topicsOf(group: string): readonly string[] {
+    const { state } = this.context;
+    const noted = new Set<string>();
+    for (const one of state.positions()) if (one.group === group) noted.add(one.topic);
+    return [...state.topics.keys()].filter((topic) => noted.has(topic) || state.deliveries.has(group, topic));
+  }
+
   private topicStats(topic: string): Answer {
     const { state, name } = this.context;
     if (!state.topics.has(topic)) return noTopic(topic);
@@ -93,8 +103,8 @@ export class Inspection {
   private consumeStats(group: string, only: string): Answer {
     const { state, name } = this.context;
     const rows: string[] = [];
-    for (const topic of state.topics.keys()) {
-      if ((only !== "" && topic !== only) || !this.groups(topic).has(group)) continue;
+    for (const topic of this.topicsOf(group)) {
+      if (only !== "" && topic !== only) continue;
       const popped = state.deliveries.ofTopic(topic).find((one) => one.group === group);
       for (const [id, queue] of state.queuesOf(topic).entries()) {
         const pullOffset = popped?.next[id] ?? state.consumed(group, topic, id) ?? queue.first;
@@ -109,10 +119,10 @@ export class Inspection {
   }
 
   private view(place: number, reply: Reply): void {
-    this.context.log.read([place], 1, ([message]) => {
+    this.context.log.readFor(reply, [place], 1, ([message]) => {
       if (message === undefined)
         return reply({ code: answers.systemError, remark: `there is no message at offset ${place}` });
-      reply({ body: placed(message, this.offsetOf(message, place), place) });
+      reply({ body: readable(message, this.offsetOf(message, place), place) });
     });
   }
 
@@ -125,36 +135,62 @@ export class Inspection {
     const { state, log, clock } = this.context;
     if (!state.topics.has(topic)) return reply(noTopic(topic));
     const countMax = Math.min(foundMax, Math.max(1, Number(maxNum) || 32));
+    const candidates = newestFirst(state.queuesOf(topic), {
+      from: Number(beginTimestamp) || 0,
+      to: Number(endTimestamp) || Number.MAX_SAFE_INTEGER,
+    });
     const found: Uint8Array[] = [];
-    const candidates: { readonly place: number; readonly offset: number }[] = [];
-    for (const queue of state.queuesOf(topic)) {
-      const from = queue.offsetAt(Number(beginTimestamp) || 0);
-      const to = queue.offsetAt((Number(endTimestamp) || Number.MAX_SAFE_INTEGER) + 1);
-      for (let offset = to - 1; offset >= Math.max(from, to - searchedMax); offset--)
-        candidates.push({ offset, place: queue.at(offset)?.place ?? -1 });
-    }
-    candidates.sort((a, b) => b.place - a.place);
-    const look = (start: number): void => {
-      const some = candidates.slice(start, Math.min(searchedMax, start + searchedAtOnce));
-      if (some.length === 0 || found.length >= countMax)
-        return reply(
-          found.length > 0
-            ? {
-                fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" },
-                body: joined(found.slice(0, countMax)),
-              }
-            : { code: answers.notFound, remark: "can not find message, maybe time range not correct" },
-        );
+    let bytes = 0;
+    const finish = (): void =>
+      reply(
+        found.length > 0
+          ? { fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" }, body: joined(found) }
+          : { code: answers.notFound, remark: "can not find message, maybe time range not correct" },
+      );
+    const look = (some: Candidate[]): void => {
+      while (some.length < searchedAtOnce) {
+        const { value } = candidates.next();
+        if (value === undefined) break;
+        some.push(value);
+      }
+      if (some.length === 0) return finish();
       const places = some.map(({ place }) => place);
-      log.read(places, Number.POSITIVE_INFINITY, (messages) => {
+      log.readFor(reply, places, answerBytesMax, (messages) => {
         for (const [at, message] of messages.entries()) {
           const { offset = -1, place = -1 } = some[at] ?? {};
-          if (message !== undefined && hasKey(message, key)) found.push(placed(message, offset, place));
+          if (message === undefined || !hasKey(message, key)) continue;
+          bytes += message.length;
+          if (found.length > 0 && bytes > answerBytesMax) return finish();
+          if (found.push(readable(message, offset, place)) === countMax) return finish();
         }
-        clock.soon(() => look(start + searchedAtOnce));
+        clock.soon(reply.guard(() => look(some.slice(messages.length))));
       });
     };
-    look(0);
+    look([]);
+  }
+}
+
+interface Candidate {
+  readonly place: number;
+  readonly offset: number;
+}
+
+/** The newest `searchedMax` messages of all queues that were stored between two times. */
+function* newestFirst(
+  queues: readonly QueueIndex[],
+  { from, to }: { readonly from: number; readonly to: number },
+): Generator<Candidate, undefined> {
+  const cursors = queues.map((queue) => {
+    const [first, offset] = [queue.offsetAt(from), queue.offsetAt(to + 1) - 1];
+    return { queue, first, offset, place: offset < first ? -1 : (queue.at(offset)?.place ?? -1) };
+  });
+  for (let left = cursors.length === 0 ? 0 : searchedMax; left > 0; left--) {
+    const newest = cursors.reduce((a, b) => (b.place > a.place ? b : a));
+    const { queue, first, offset, place } = newest;
+    if (place < 0) return;
+    yield { place, offset };
+    newest.offset -= 1;
+    newest.place = offset === first ? -1 : (queue.at(offset - 1)?.place ?? -1);
   }
 }
 
@@ -169,16 +205,14 @@ function hasKey(message: Uint8Array, key: string): boolean {
   return properties.get(propertyNames.uniqueId) === key || keys.includes(key);
 }
 
+const groupShape = record({
+  consumeEnable: optional(boolean),
+  retryMaxTimes: optional(integer(-1, 2 ** 31)),
+});
+
 /** Groups come into being by themselves, and have the original's usual settings. */
 function settled(body: Uint8Array): Answer {
-  try {
-    const { consumeEnable = true, retryMaxTimes = 16 } = JSON.parse(new TextDecoder().decode(body)) as {
-      consumeEnable?: boolean;
-      retryMaxTimes?: number;
-    };
-    if (consumeEnable && retryMaxTimes === 16) return {};
-  } catch {
-    return { code: answers.systemError, remark: "the group's settings are not JSON" };
-  }
+  const { consumeEnable = true, retryMaxTimes = 16 } = jsonBody(body, groupShape);
+  if (consumeEnable && retryMaxTimes === 16) return {};
   return { code: answers.systemError, remark: "a group consumes, and tries each message again 16 times" };
 }

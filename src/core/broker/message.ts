@@ -1,5 +1,6 @@
 import { getU16, getU32, getU64, joined, putU16, putU32, putU64 } from "../base/bytes.ts";
 import { crc32 } from "../base/crc32.ts";
+import { LogError } from "../base/errors.ts";
 import { sysFlags } from "./codes.ts";
 
 /** A message as a producer sent it, with where and when it came from. */
@@ -94,7 +95,8 @@ const hostAt = (from: Uint8Array, position: number): Host => ({
 
 /** Gives a message its place, in a copy. */
 export function placed(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
-  const copy = message.slice();
+  // Not `slice`: that of a Buffer is a view, and this would write into the log's own entry.
+  const copy = new Uint8Array(message);
   putU64(copy, at.queueOffset, queueOffset);
   putU64(copy, at.place, place);
   return copy;
@@ -106,14 +108,31 @@ export function hostBytes(sysFlag: number): { readonly born: number; readonly bo
   return { born, both: born + ((sysFlag & sysFlags.storeHostV6) === 0 ? 0 : longHostBytes) };
 }
 
-export function decodeMessage(message: Uint8Array): StoredMessage {
-  const allFlags = getU32(message, at.sysFlag);
-  const { born, both } = hostBytes(allFlags);
+/** Where the parts of variable length are. */
+function layoutOf(message: Uint8Array) {
+  const { born, both } = hostBytes(getU32(message, at.sysFlag));
   const bodyStart = at.body + both + 4;
   const bodyEnd = bodyStart + getU32(message, at.body + both);
   const isLong = getU32(message, 4) === magics.longTopic;
   const topicStart = bodyEnd + (isLong ? 2 : 1);
   const topicEnd = topicStart + (isLong ? getU16(message, bodyEnd) : (message[bodyEnd] ?? 0));
+  // The properties end with the message. Their own length has 16 bits, and earlier versions stored longer ones.
+  const properties = message.subarray(topicEnd + 2, getU32(message, 0));
+  return { born, both, bodyStart, bodyEnd, topicStart, topicEnd, properties };
+}
+
+export const propertiesBytesOf = (message: Uint8Array): number => layoutOf(message).properties.length;
+
+/** Whether a message begins here that was stored at this place. */
+export function beginsMessage(bytes: Uint8Array, place: number): boolean {
+  const magic = getU32(bytes, 4);
+  const isKnown = magic === magics.plain || magic === magics.longTopic;
+  return isKnown && getU32(bytes, 0) >= messageBytesMin && getU64(bytes, at.place) === place;
+}
+
+export function decodeMessage(message: Uint8Array): StoredMessage {
+  const allFlags = getU32(message, at.sysFlag);
+  const { born, both, bodyStart, bodyEnd, topicStart, topicEnd, properties } = layoutOf(message);
   return {
     topic: decoder.decode(message.subarray(topicStart, topicEnd)),
     queue: getU32(message, at.queue),
@@ -126,16 +145,17 @@ export function decodeMessage(message: Uint8Array): StoredMessage {
     storedAt: getU64(message, at.storedAt + born),
     storeHost: both === born ? hostAt(message, at.storeHost + born) : unknownHost,
     reconsumed: getU32(message, at.reconsumed + both),
-    properties: decoder.decode(message.subarray(topicEnd + 2, topicEnd + 2 + getU16(message, topicEnd))),
+    properties: decoder.decode(properties),
     body: message.subarray(bodyStart, bodyEnd),
   };
 }
 
-/** The messages that stand one behind the other, as a broker answers a pull. */
+/** The messages that stand one behind the other, as a broker answers a pull. @throws LogError malformed-frame */
 export function decodeMessages(bytes: Uint8Array): readonly StoredMessage[] {
   const messages: StoredMessage[] = [];
   for (let from = 0; from < bytes.length; ) {
     const size = getU32(bytes, from);
+    if (size < messageBytesMin) throw new LogError("malformed-frame", `a message of ${size} bytes`);
     messages.push(decodeMessage(bytes.subarray(from, from + size)));
     from += size;
   }

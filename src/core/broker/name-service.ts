@@ -1,16 +1,34 @@
+import { mebibyte } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { answers, requests } from "./codes.ts";
+import { queueIdMax } from "./limits.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Answer } from "./remoting-server.ts";
-import { serveRequest } from "./remoting-server.ts";
+import { RemotingConnection, refuse } from "./remoting-server.ts";
+import { nameServerRules } from "./request-rules.ts";
+import { integer, jsonBody, matching, optional, record, table } from "./shapes.ts";
 
-interface TopicConfig {
-  readonly topicName: string;
-  readonly readQueueNums: number;
-  readonly writeQueueNums: number;
-  readonly perm: number;
-  readonly topicSysFlag?: number;
-}
+const brokersMax = 10_000;
+/** The registrations of all leaders together, as they were sent. */
+const tablesBytesMax = 256 * mebibyte;
+
+const queueCount = integer(0, queueIdMax + 1);
+const bits = integer(-(2 ** 31), 2 ** 31 - 1);
+const topicShape = record({
+  readQueueNums: queueCount,
+  writeQueueNums: queueCount,
+  perm: bits,
+  topicSysFlag: optional(bits),
+});
+/** Any name: earlier versions created topics with names that are invalid, and their brokers must still register. */
+const anyName = matching(() => true, "a string");
+const registrationShape = record({
+  topicConfigSerializeWrapper: record({
+    topicConfigTable: table(anyName, topicShape),
+    dataVersion: optional(record({ stateVersion: optional(integer(0, Number.MAX_SAFE_INTEGER)) })),
+  }),
+});
+type TopicConfig = ReturnType<typeof topicShape>;
 
 /** One broker process, as it registered itself. */
 interface Registered {
@@ -23,7 +41,6 @@ interface Registered {
 }
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 /**
  * Tells clients which brokers there are. It keeps nothing: every broker registers itself again and again, and is forgotten once its
@@ -35,23 +52,18 @@ export class NameService {
   private readonly terms = new Map<string, number>();
   /** Of each group, as its leader told them. */
   private readonly topics = new Map<string, ReadonlyMap<string, TopicConfig>>();
+  /** The size of the registration that brought each group's topics. */
+  private readonly tableBytes = new Map<string, number>();
 
   accept(connection: WireConnection): AcceptedEvents {
-    const gone = (): void => {
-      for (const [address, broker] of this.brokers)
-        if (broker.connection === connection) this.forget(address);
-    };
-    return {
-      frame: (frame) =>
-        serveRequest(connection, frame, (request, reply) => reply(this.answer(connection, request))),
-      drained: () => undefined,
-      // A process that ends hangs up so. After our own `close` nothing more is told.
-      ended: () => {
-        gone();
-        connection.close();
+    return new RemotingConnection(connection, {
+      rules: nameServerRules,
+      handle: (request, reply) => reply(this.answer(connection, request)),
+      gone: () => {
+        for (const [address, broker] of this.brokers)
+          if (broker.connection === connection) this.forget(address);
       },
-      closed: gone,
-    };
+    });
   }
 
   private forget(address: string): void {
@@ -92,33 +104,16 @@ export class NameService {
   }
 
   private register(connection: WireConnection, fields: Fields, body: Uint8Array): Answer {
-    const { brokerName: name, brokerAddr: address, clusterName: cluster, brokerId } = fields;
+    const { brokerName: name = "", brokerAddr: address = "", clusterName: cluster = "", brokerId } = fields;
     const id = Number(brokerId);
-    if (
-      name === undefined ||
-      address === undefined ||
-      cluster === undefined ||
-      !Number.isInteger(id) ||
-      id < 0
-    )
-      return {
-        code: answers.systemError,
-        remark: "a registration names brokerName, brokerAddr, clusterName, brokerId",
-      };
-    let table: { [topic: string]: TopicConfig };
-    let term: number;
-    try {
-      const { topicConfigSerializeWrapper: wrapper } = JSON.parse(decoder.decode(body)) as {
-        topicConfigSerializeWrapper: {
-          topicConfigTable: { [topic: string]: TopicConfig };
-          dataVersion?: { stateVersion?: number };
-        };
-      };
-      table = wrapper.topicConfigTable;
-      term = Number(wrapper.dataVersion?.stateVersion ?? 0);
-    } catch {
-      return { code: answers.systemError, remark: "the table of topics is not JSON" };
-    }
+    const { topicConfigTable, dataVersion } = jsonBody(body, registrationShape).topicConfigSerializeWrapper;
+    const term = dataVersion?.stateVersion ?? 0;
+    const isFull = this.brokers.size >= brokersMax && !this.brokers.has(address);
+    if (isFull || (id === 0 && !this.admitsTable(name, body.length)))
+      return refuse(
+        answers.systemError,
+        `this name server is full: it holds ${brokersMax} brokers and ${tablesBytesMax} bytes of topics`,
+      );
     if (id === 0) {
       if (term < (this.terms.get(name) ?? 0))
         return { code: answers.systemError, remark: "another broker has been elected since" };
@@ -126,10 +121,25 @@ export class NameService {
       // Of a group one leads.
       for (const [other, broker] of this.brokers)
         if (broker.name === name && broker.id === 0 && other !== address) this.brokers.delete(other);
-      this.topics.set(name, new Map(Object.entries(table)));
+      this.topics.set(name, topicConfigTable);
+      this.tableBytes.set(name, body.length);
     }
     this.brokers.set(address, { cluster, name, id, address, connection });
     return {};
+  }
+
+  /** The topics of a group outlive its brokers, until their space is needed. */
+  private admitsTable(name: string, bytes: number): boolean {
+    const fits = (): boolean => {
+      let total = bytes;
+      for (const [other, taken] of this.tableBytes) if (other !== name) total += taken;
+      return total <= tablesBytesMax && (this.topics.size < brokersMax || this.topics.has(name));
+    };
+    if (fits()) return true;
+    const live = this.groups();
+    for (const other of this.topics.keys())
+      if (!live.has(other)) for (const map of [this.topics, this.tableBytes, this.terms]) map.delete(other);
+    return fits();
   }
 
   private groups(): ReadonlyMap<string, readonly Registered[]> {
@@ -141,16 +151,16 @@ export class NameService {
 
   /** Numbers stand as keys without quotes here: the original's tools expect it. */
   private clusterInfo(): string {
-    const clusters: { [cluster: string]: string[] } = {};
-    const table: string[] = [];
+    const clusters = new Map<string, readonly string[]>();
+    const rows: string[] = [];
     for (const [name, brokers] of [...this.groups()].sort(([a], [b]) => (a < b ? -1 : 1))) {
       const cluster = brokers[0]?.cluster ?? "";
-      clusters[cluster] = [...(clusters[cluster] ?? []), name];
+      clusters.set(cluster, [...(clusters.get(cluster) ?? []), name]);
       const addresses = brokers.map(({ id, address }) => `${id}:${JSON.stringify(address)}`).join(",");
       const about = `"brokerName":${JSON.stringify(name)},"cluster":${JSON.stringify(cluster)},"enableActingMaster":false`;
-      table.push(`${JSON.stringify(name)}:{"brokerAddrs":{${addresses}},${about}}`);
+      rows.push(`${JSON.stringify(name)}:{"brokerAddrs":{${addresses}},${about}}`);
     }
-    return `{"brokerAddrTable":{${table.join(",")}},"clusterAddrTable":${JSON.stringify(clusters)}}`;
+    return `{"brokerAddrTable":{${rows.join(",")}},"clusterAddrTable":${JSON.stringify(Object.fromEntries(clusters))}}`;
   }
 
   private route(topic: string): Answer {

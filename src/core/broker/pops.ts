@@ -3,17 +3,20 @@ import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
-import { answers, isGroupName, requests } from "./codes.ts";
+import { answers, requests, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
-import { doesNotLead } from "./context.ts";
+import { doesNotLead, tooManyTopics } from "./context.ts";
 import { retriesMax } from "./delay.ts";
 import type { Delivery, Receipt } from "./deliveries.ts";
 import { receiptEntry, takeEntry, takenOf } from "./entries.ts";
 import type { Filter } from "./filter.ts";
 import { filterOf, fits } from "./filter.ts";
+import { answerBytesMax } from "./limits.ts";
 import { decodeMessage, placed } from "./message.ts";
+import { PopSizes } from "./pop-sizes.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
-import type { Reply } from "./remoting-server.ts";
+import type { Answer, Reply } from "./remoting-server.ts";
+import { outcomeUnknown } from "./remoting-server.ts";
 import type { Sends } from "./sends.ts";
 
 interface Waiting {
@@ -27,9 +30,6 @@ interface Waiting {
   readonly reply: Reply;
 }
 
-const countMax = 32;
-const bytesMax = 8 * 1_024 * 1_024;
-const invisibleMsMax = 12 * 3_600_000;
 const waitMax: Micros = 60_000 * millisecond;
 /** How often those who wait are looked at: the time of a message may be over. */
 const lookEvery: Micros = 100 * millisecond;
@@ -46,6 +46,7 @@ export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
   private readonly waiting = new Set<Waiting>();
+  private readonly sizes = new PopSizes();
   private looks: Timer | undefined;
   private isOpen = false;
 
@@ -69,11 +70,6 @@ export class Pops {
       expType,
     } = fields;
     const invisibleMs = Number(invisibleTime);
-    if (code !== requests.ackMessage && !(invisibleMs >= 0 && invisibleMs <= invisibleMsMax))
-      return reply({
-        code: answers.illegalMessage,
-        remark: "invisibleTime is 0 to 12 hours, in milliseconds",
-      });
     if (code !== requests.popMessage)
       return this.settleOrExtend(
         receiptOf(fields),
@@ -83,16 +79,14 @@ export class Pops {
     if (!this.context.state.topics.has(topic))
       return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
     const filter = filterOf(exp, expType);
-    if (filter === undefined || !isGroupName(group))
-      return reply({
-        code: answers.systemError,
-        remark: "a group has a name of letters, digits, %|_- and tags are named as TAG1 || TAG2",
-      });
+    if (filter === undefined)
+      return reply({ code: answers.illegalMessage, remark: "only tags are filtered, as TAG1 || TAG2" });
+    if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
     const one: Waiting = {
       connection,
       group,
       topic,
-      countMax: Math.min(countMax, Math.max(1, Number(maxMsgNums) || 1)),
+      countMax: Math.max(1, Number(maxMsgNums) || 1),
       invisibleMs,
       filter,
       until: this.context.clock.monotonic() + Math.min(waitMax, (Number(pollTime) || 0) * millisecond),
@@ -101,7 +95,7 @@ export class Pops {
     if (!this.serve(one)) this.wait(one);
   }
 
-  private settleOrExtend(receipt: Receipt, until: number | undefined, reply: Reply): void {
+  private settleOrExtend(receipt: Receipt, until: number | undefined, reply: (answer: Answer) => void): void {
     const entry = receiptEntry({ ...receipt, ...(until === undefined ? {} : { until }) });
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
@@ -111,7 +105,9 @@ export class Pops {
         code: answers.staleReceipt,
         remark: "the message was given to somebody else meanwhile",
       };
-      reply(refusal ?? (counted ? {} : stale));
+      const failure =
+        applied?.outcome === undefined ? outcomeUnknown("its result is no longer known") : stale;
+      reply(refusal ?? (counted ? {} : failure));
     });
   }
 
@@ -122,21 +118,28 @@ export class Pops {
     const { group, topic, invisibleMs, reply, filter } = one;
     if (!state.deliveries.hasSome(group, topic, now, state.queuesOf(topic))) return false;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
-    const take = { group, topic, countMax: one.countMax, now, invisibleMs, ...tags };
-    log.append([takeEntry(take)], (refusal, [applied]) => {
-      if (refusal !== undefined) return reply(refusal);
-      if (applied?.outcome === undefined)
-        return reply({ code: answers.notServing, remark: "what was taken is not known" });
-      this.read(one, takenOf(applied.outcome));
-    });
+    const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
+    const take = { group, topic, countMax, now, invisibleMs, ...tags };
+    log.append(
+      [takeEntry(take)],
+      reply.guard((refusal, [applied]) => {
+        if (refusal !== undefined) return reply(refusal);
+        if (applied?.outcome === undefined) return reply(outcomeUnknown("what was taken is not known"));
+        this.read(one, takenOf(applied.outcome));
+      }),
+    );
     return true;
   }
 
   private read(one: Waiting, taken: readonly Delivery[]): void {
     const { state, log } = this.context;
-    const { topic } = one;
+    const { group, topic } = one;
     const places = taken.map(({ queue, offset }) => state.queue(topic, queue).at(offset)?.place ?? -1);
-    log.read(places, bytesMax, (messages) => {
+    log.readFor(one.reply, places, answerBytesMax, (messages) => {
+      this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
+      // What the answer cannot hold is available to the next pop at once.
+      for (const { queue, offset, attempt } of taken.slice(messages.length))
+        this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
       const given: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       for (const [at, delivery] of taken.entries()) {
         const message = messages[at];
@@ -160,11 +163,14 @@ export class Pops {
     const { queue, offset, attempt } = delivery;
     const receipt = { group, topic, queue, offset, attempt };
     // It is settled, or comes again: nobody waits for the answer.
-    const answered: Reply = () => undefined;
-    if (!fits(filter, message)) this.settleOrExtend(receipt, undefined, answered);
-    else if (attempt > retriesMax + 1) this.sends.bury(decodeMessage(message), receipt, answered);
-    else return true;
-    return false;
+    const answered = (): void => undefined;
+    if (!fits(filter, message)) {
+      this.settleOrExtend(receipt, undefined, answered);
+      return false;
+    }
+    if (attempt <= retriesMax + 1) return true;
+    // One that cannot become a dead letter is still delivered, or it would block its message group for good.
+    return this.sends.bury(decodeMessage(message), receipt, answered) !== undefined;
   }
 
   private wait(one: Waiting): void {
@@ -180,9 +186,11 @@ export class Pops {
     const now = this.context.clock.monotonic();
     for (const one of [...this.waiting]) {
       this.waiting.delete(one);
-      if (this.serve(one)) continue;
-      if (now < one.until) this.wait(one);
-      else one.reply({ code: answers.pullNotFound, remark: "there is no message" });
+      one.reply.guard(() => {
+        if (this.serve(one)) return;
+        if (now < one.until) this.wait(one);
+        else one.reply({ code: answers.pullNotFound, remark: "there is no message" });
+      })();
     }
   }
 
@@ -193,9 +201,11 @@ export class Pops {
       if (one.topic !== topic || groups.has(one.group)) continue;
       groups.add(one.group);
       this.waiting.delete(one);
-      this.context.clock.soon(() => {
-        if (!this.serve(one)) this.wait(one);
-      });
+      this.context.clock.soon(
+        one.reply.guard(() => {
+          if (!this.serve(one)) this.wait(one);
+        }),
+      );
     }
   }
 

@@ -6,10 +6,9 @@ import type { WireConnection } from "../io/wire.ts";
 import { answers } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import { doesNotLead } from "./context.ts";
-import { barrier } from "./entries.ts";
 import type { Filter } from "./filter.ts";
 import { filterOf, fits } from "./filter.ts";
-import { placed } from "./message.ts";
+import { readable } from "./long-properties.ts";
 import { queueKey } from "./queue-index.ts";
 import type { Fields } from "./remoting.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
@@ -81,13 +80,12 @@ export class Pulls {
 
   /** Sends a consumer to where there are messages. One that stands behind the end may know more than a leader that is none any more. */
   private elsewhere(pull: Pull): void {
-    this.context.log.append([barrier], (refusal) => {
-      if (refusal !== undefined) return pull.reply(refusal);
+    this.context.log.confirm(pull.reply, () => {
       const { first, end } = this.context.state.queue(pull.topic, pull.queue);
       const next = pull.offset > end ? end : Math.max(first, pull.offset);
       pull.reply({
         code: answers.pullOffsetMoved,
-        fields: this.about(pull, Number.isInteger(next) ? next : first),
+        fields: this.about(pull, next),
       });
     });
   }
@@ -100,12 +98,23 @@ export class Pulls {
     const one: Waiting = {
       ...pull,
       connection,
-      late: clock.at(clock.monotonic() + Math.min(waitMax, waitMs * millisecond), () => {
-        all.delete(one);
-        pull.reply({ code: answers.pullNotFound, fields: this.about(pull, pull.offset) });
-      }),
+      late: clock.at(
+        clock.monotonic() + Math.min(waitMax, Math.max(0, waitMs) * millisecond),
+        pull.reply.guard(() => {
+          this.forget(one);
+          pull.reply({ code: answers.pullNotFound, fields: this.about(pull, pull.offset) });
+        }),
+      ),
     };
     all.add(one);
+  }
+
+  private forget(one: Waiting): void {
+    const key = queueKey(one.topic, one.queue);
+    const all = this.waiting.get(key);
+    one.late.cancel();
+    all?.delete(one);
+    if (all?.size === 0) this.waiting.delete(key);
   }
 
   private about({ topic, queue }: Pull, next: number): Fields {
@@ -131,18 +140,16 @@ export class Pulls {
       if (filter.hashes === undefined || filter.hashes.includes(tag)) wanted.push({ offset: at, place });
     }
     const places = wanted.map(({ place }) => place);
-    log.read(places, pull.bytesMax, (found) => {
+    log.readFor(reply, places, pull.bytesMax, (found) => {
       const whole: Uint8Array[] = [];
-      let bytes = 0;
       let next = until;
       for (const [at, one] of wanted.entries()) {
         const message = found[at];
         next = one.offset;
-        if (message === undefined || (whole.length > 0 && bytes + message.length > pull.bytesMax)) break;
+        if (message === undefined) break;
         next = at + 1 < wanted.length ? one.offset + 1 : until;
         if (!fits(filter, message)) continue;
-        whole.push(placed(message, one.offset, one.place));
-        bytes += message.length;
+        whole.push(readable(message, one.offset, one.place));
       }
       reply(this.found(pull, next, whole));
     });
@@ -158,22 +165,16 @@ export class Pulls {
 
   arrived(topic: string, queue: number): void {
     const all = this.waiting.get(queueKey(topic, queue));
-    if (all === undefined || all.size === 0) return;
-    const woken = [...all];
-    all.clear();
-    for (const one of woken) {
-      one.late.cancel();
-      this.context.clock.soon(() => this.answer(one));
+    if (all === undefined) return;
+    for (const one of all) {
+      this.forget(one);
+      this.context.clock.soon(one.reply.guard(() => this.answer(one)));
     }
   }
 
   gone(connection: WireConnection): void {
     for (const all of this.waiting.values())
-      for (const one of all) {
-        if (one.connection !== connection) continue;
-        one.late.cancel();
-        all.delete(one);
-      }
+      for (const one of all) if (one.connection === connection) this.forget(one);
   }
 
   /** Sends all that wait to the new leader. */

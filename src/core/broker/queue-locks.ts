@@ -1,16 +1,22 @@
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import { answers, requests } from "./codes.ts";
-import { fromJson, toJson } from "./entries.ts";
+import { requests } from "./codes.ts";
+import { toJson } from "./entries.ts";
+import { queueIdMax } from "./limits.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import type { Answer } from "./remoting-server.ts";
+import { name } from "./request-rules.ts";
+import { integer, jsonBody, list, optional, record } from "./shapes.ts";
 
-interface Queue {
-  readonly topic: string;
-  readonly brokerName: string;
-  readonly queueId: number;
-}
+const locksMax = 200_000;
+const requestShape = record({
+  consumerGroup: optional(name),
+  clientId: optional(name),
+  mqSet: optional(
+    list(record({ topic: name, brokerName: optional(name), queueId: integer(0, queueIdMax) }), 16_384),
+  ),
+});
 
 interface Lock {
   readonly client: string;
@@ -29,19 +35,16 @@ export class QueueLocks {
     this.clock = clock;
   }
 
+  /** @throws InvalidRequest */
   answer({ code, body }: RemotingCommand): Answer {
-    let asked: { consumerGroup?: string; clientId?: string; mqSet?: readonly Queue[] };
-    try {
-      asked = fromJson(body);
-    } catch {
-      return { code: answers.systemError, remark: "no JSON with consumerGroup, clientId and mqSet" };
-    }
-    const { consumerGroup = "", clientId: client = "", mqSet = [] } = asked;
+    const { consumerGroup = "", clientId: client = "", mqSet = [] } = jsonBody(body, requestShape);
     const now = this.clock.monotonic();
     for (const [key, { until }] of this.locks) if (until <= now) this.locks.delete(key);
     const lockOKMQSet = mqSet.filter(({ topic, queueId }) => {
       const key = `${consumerGroup}@${topic}@${queueId}`;
-      const isFree = (this.locks.get(key)?.client ?? client) === client;
+      const isFree = this.locks.has(key)
+        ? this.locks.get(key)?.client === client
+        : this.locks.size < locksMax;
       if (isFree && code === requests.unlockQueues) this.locks.delete(key);
       else if (isFree) this.locks.set(key, { client, until: now + lockTime });
       return isFree;

@@ -1,10 +1,11 @@
+import { entryBodyBytesMax } from "../base/entry.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { BrokerContext } from "./context.ts";
 import { expireEntry, messageEntry, noteFor } from "./entries.ts";
 import { asGiven } from "./inheritance.ts";
-import { decodeMessage, encodeMessage, propertiesOf } from "./message.ts";
+import { decodeMessage, encodeMessage, messageId, propertiesOf } from "./message.ts";
 
 /** Between two looks for messages whose time has come: the earliest of those that wait decides. */
 const lookTimeMin: Micros = 50 * millisecond;
@@ -12,7 +13,9 @@ const lookTimeMax: Micros = 200 * millisecond;
 const expireEvery: Micros = second;
 /** Messages that are released at once. */
 const countMax = 64;
-const bytesMax = 16 * 1_024 * 1_024;
+/** A message that cannot be released steps aside for this long, so that it does not block the others. */
+const unreadableWaitMs = 1_000;
+const tooLargeWaitMs = 3_600_000;
 
 /** What a leader does by the clock: delayed messages join their queues, and queues forget what the log has let go. */
 export class Releases {
@@ -27,8 +30,6 @@ export class Releases {
 
   /** Of a new leader. */
   start(): void {
-    this.context.state.delayed.restart();
-    this.isBusy = false;
     this.look();
   }
 
@@ -56,25 +57,41 @@ export class Releases {
   }
 
   private release(): void {
-    const { log, state, clock } = this.context;
+    const { log, state, clock, releaseBytesMax } = this.context;
     const now = Math.floor(clock.wall() / millisecond);
     const places = state.delayed.due(now, countMax);
     if (places.length === 0) return;
     this.isBusy = true;
-    log.read(places, bytesMax, (messages) => {
-      const bodies = messages.flatMap((bytes, at) => {
-        if (bytes === undefined) return [];
-        const message = asGiven(decodeMessage(bytes));
-        const note = { ...noteFor(propertiesOf(message.properties)), released: places[at] as number };
-        return [messageEntry(encodeMessage({ ...message, storedAt: now }), note)];
+    log.read(places, releaseBytesMax, (messages) => {
+      for (const place of places.slice(messages.length)) state.delayed.putBack(place);
+      const batch = messages.flatMap((message, at) => {
+        const place = places[at] as number;
+        const entry = this.entryFor(place, message, now);
+        return entry === undefined ? [] : [{ place, entry }];
       });
-      const done = (isWhole: boolean): void => {
+      const entries = batch.map(({ entry }) => entry);
+      log.append(entries, () => {
         this.isBusy = false;
-        // What was not released waits on.
-        if (!isWhole) state.delayed.restart();
-      };
-      if (bodies.length === 0) return done(false);
-      log.append(bodies, (refusal) => done(refusal === undefined && bodies.length === places.length));
+        // What was released waits no more, and is not put back.
+        for (const { place } of batch) state.delayed.putBack(place);
+      });
     });
+  }
+
+  /** @returns undefined for a message that cannot be released now. It is postponed. */
+  private entryFor(place: number, bytes: Uint8Array | undefined, now: number): Uint8Array | undefined {
+    const { log, state, warn } = this.context;
+    if (bytes === undefined) return void state.delayed.putBack(place, now + unreadableWaitMs);
+    const stored = decodeMessage(bytes);
+    // Only an old master's message names its destination in its properties. A producer must not choose one that way.
+    const message = log.isOld(place) ? asGiven(stored) : stored;
+    const note = { ...noteFor(propertiesOf(message.properties)), released: place };
+    const entry = messageEntry(encodeMessage({ ...message, storedAt: now }), note);
+    if (entry.length <= entryBodyBytesMax) return entry;
+    warn(
+      `Cannot release the delayed message ${messageId(stored.storeHost, place)} of topic ${message.topic}: it has ` +
+        `${entry.length} bytes, and the limit is ${entryBodyBytesMax}. Read it with mqadmin queryMsgById before it expires.`,
+    );
+    return void state.delayed.putBack(place, now + tooLargeWaitMs);
   }
 }

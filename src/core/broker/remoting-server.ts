@@ -1,31 +1,184 @@
 import { LogError } from "../base/errors.ts";
-import type { WireConnection } from "../io/wire.ts";
+import { mebibyte } from "../base/units.ts";
+import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
+import { contain } from "../wire/containment.ts";
 import { answers } from "./codes.ts";
 import type { RemotingCommand } from "./remoting.ts";
-import { decodeCommand, encodeCommand, noBody } from "./remoting.ts";
+import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "./remoting.ts";
+import type { RequestRules } from "./request-rules.ts";
+import { InvalidRequest } from "./shapes.ts";
 
 export type Answer = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" | "body">>;
 export const refuse = (code: number, remark: string): Answer => ({ code, remark });
-/** Answers a request, now or later. */
-export type Reply = (answer: Answer) => void;
 
-/** Reads a request and sends what `handle` replies. Whoever sends nonsense, or does not take his answers, is not served any more. */
-export function serveRequest(
-  connection: WireConnection,
-  frame: Uint8Array,
-  handle: (request: RemotingCommand, reply: Reply) => void,
-): void {
-  let request: RemotingCommand;
-  try {
-    request = decodeCommand(frame);
-  } catch (error) {
-    if (!(error instanceof LogError)) throw error;
-    return connection.close();
+/**
+ * Answers a request that may or may not have taken effect. The code is RocketMQ's for a send that no majority confirmed
+ * in time; its producers send again. The field distinguishes it from other errors with that code.
+ */
+export const outcomeUnknown = (why: string): Answer => ({
+  code: answers.systemError,
+  remark: `the request may or may not have taken effect: ${why}`,
+  fields: { outcome: "unknown" },
+});
+export const isOutcomeUnknown = ({ fields }: Answer): boolean => fields?.["outcome"] === "unknown";
+
+/** Answers a request, now or later. Only the first answer counts. */
+export interface Reply {
+  (answer: Answer): void;
+  /** Wraps a continuation of the request, so that an exception in it fails this request alone. */
+  guard<Args extends readonly unknown[]>(run: (...args: Args) => void): (...args: Args) => void;
+  /** Runs a read of messages once the client has taken its earlier answers. @param read calls `done` when it has answered. */
+  paced(read: (done: () => void) => void): void;
+}
+
+export interface RemotingService {
+  readonly rules: RequestRules;
+  /** Receives only requests that have passed their rule. @throws InvalidRequest */
+  handle(request: RemotingCommand, reply: Reply): void;
+  /** The connection has ended. */
+  gone(): void;
+}
+
+/** Unanswered requests of one connection, long polls included. Beyond these the connection is not read. */
+const requestsMax = 65_536;
+const requestBytesMax = 64 * mebibyte;
+/** Reads of messages that one connection has in flight. Each may produce an answer of several megabytes. */
+const readsMax = 8;
+
+/** One client of a broker or name server: checks its requests, contains their failures, and paces their answers. */
+export class RemotingConnection implements AcceptedEvents {
+  private readonly connection: WireConnection;
+  private readonly service: RemotingService;
+  /** Answers for which the connection has no buffer space yet. */
+  private readonly unsent: Uint8Array[] = [];
+  private readonly waitingReads: (() => void)[] = [];
+  private reads = 0;
+  private requests = 0;
+  private requestBytes = 0;
+  private isPacing = false;
+  private isOpen = true;
+
+  constructor(connection: WireConnection, service: RemotingService) {
+    this.connection = connection;
+    this.service = service;
   }
-  const { opaque, isOneWay } = request;
-  handle(request, ({ code = answers.success, remark, fields = {}, body = noBody }) => {
-    if (isOneWay) return;
-    const answer = { code, opaque, isAnswer: true, isOneWay: false, remark, fields, body };
-    if (!connection.send(encodeCommand(answer))) connection.close();
-  });
+
+  frame(frame: Uint8Array): void {
+    let request: RemotingCommand;
+    try {
+      request = decodeCommand(frame);
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      // Without a header there is no request id to answer.
+      return this.ended();
+    }
+    // Some clients answer the broker's one-way notices.
+    if (request.isAnswer) return;
+    const reply = this.replyTo(request.opaque, request.isOneWay, frame.length);
+    reply.guard(() => this.serve(request, reply))();
+    this.pace();
+  }
+
+  private serve(request: RemotingCommand, reply: Reply): void {
+    const rule = this.service.rules.get(request.code);
+    if (rule === undefined)
+      return reply(refuse(answers.unknownRequest, `request type ${request.code} not supported`));
+    const denied = this.connection.refusal(rule.needs);
+    if (denied !== undefined) return reply(refuse(answers.forbidden, denied));
+    try {
+      rule.fields(request.fields, "header");
+      this.service.handle(request, reply);
+    } catch (error) {
+      if (!(error instanceof InvalidRequest)) throw error;
+      reply(refuse(rule.invalid, error.message));
+    }
+  }
+
+  private replyTo(opaque: number, isOneWay: boolean, bytes: number): Reply {
+    let isAnswered = false;
+    this.requests += 1;
+    this.requestBytes += bytes;
+    const reply: Reply = (answer) => {
+      if (isAnswered) return;
+      const frame = isOneWay || !this.isOpen ? undefined : frameOf(opaque, answer);
+      isAnswered = true;
+      this.requests -= 1;
+      this.requestBytes -= bytes;
+      if (frame !== undefined && (this.unsent.length > 0 || !this.connection.send(frame)))
+        this.unsent.push(frame);
+      this.pace();
+    };
+    const failed = (): void => reply(outcomeUnknown("an internal error occurred; see the server's log"));
+    reply.guard =
+      (run) =>
+      (...args) =>
+        contain(this.connection, () => run(...args), failed);
+    reply.paced = (read) => {
+      this.waitingReads.push(() => this.startRead(read, failed));
+      this.pace();
+    };
+    return reply;
+  }
+
+  private startRead(read: (done: () => void) => void, failed: () => void): void {
+    let isDone = false;
+    const done = (): void => {
+      if (isDone) return;
+      isDone = true;
+      this.reads -= 1;
+      this.pace();
+    };
+    this.reads += 1;
+    contain(
+      this.connection,
+      () => read(done),
+      () => {
+        failed();
+        done();
+      },
+    );
+  }
+
+  /** A client that does not take its answers is not read from, and no messages are read for it. */
+  private pace(): void {
+    if (this.isPacing || !this.isOpen) return;
+    this.isPacing = true;
+    while (this.waitingReads.length > 0 && this.reads < readsMax && this.unsent.length === 0)
+      this.waitingReads.shift()?.();
+    this.isPacing = false;
+    if (this.unsent.length > 0 || this.requests >= requestsMax || this.requestBytes >= requestBytesMax)
+      this.connection.pause();
+    else this.connection.resume();
+  }
+
+  drained(): void {
+    const refused = this.unsent.findIndex((frame) => !this.connection.send(frame));
+    this.unsent.splice(0, refused === -1 ? this.unsent.length : refused);
+    this.pace();
+  }
+
+  /** No event follows our own `close`. */
+  ended(): void {
+    this.connection.close();
+    this.closed();
+  }
+
+  closed(): void {
+    this.isOpen = false;
+    this.unsent.length = 0;
+    this.waitingReads.length = 0;
+    this.service.gone();
+  }
+}
+
+/** An answer above the protocol's limit would close the connection, and fail every other request on it. */
+function frameOf(
+  opaque: number,
+  { code = answers.success, remark, fields = {}, body = noBody }: Answer,
+): Uint8Array {
+  const frame = encodeCommand({ code, opaque, isAnswer: true, isOneWay: false, remark, fields, body });
+  const { frameBytesMax } = remotingProtocol;
+  if (frame.length <= frameBytesMax) return frame;
+  const why = `the answer has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; ask for less`;
+  return frameOf(opaque, refuse(answers.systemError, why));
 }

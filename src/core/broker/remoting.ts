@@ -66,20 +66,21 @@ export function encodeCommand({
 
 /** @throws LogError malformed-frame */
 export function decodeCommand(frame: Uint8Array): RemotingCommand {
-  const malformed = new LogError("malformed-frame", "no command of the remoting protocol");
-  if (frame.length < 4) throw malformed;
+  const malformed = (): LogError => new LogError("malformed-frame", "no command of the remoting protocol");
+  if (frame.length < 4) throw malformed();
   const form = frame[0];
   const length = new ByteReader(frame, 1, 4).u8() * 65_536 + new ByteReader(frame, 2, 4).u16();
-  if (length > frame.length - 4 || length > headerBytesMax) throw malformed;
+  if (length > frame.length - 4 || length > headerBytesMax) throw malformed();
   const header = frame.subarray(4, 4 + length);
-  const body = frame.slice(4 + length);
+  // A copy even of a Buffer, whose `slice` is a view.
+  const body = new Uint8Array(frame.subarray(4 + length));
   try {
     if (form === jsonForm) return { ...jsonHeader(header), body };
     if (form === binaryForm) return { ...binaryHeader(header), body };
   } catch (cause) {
     throw new LogError("malformed-frame", "no header of the remoting protocol", { cause });
   }
-  throw malformed;
+  throw malformed();
 }
 
 function flagsOf(flag: number): Pick<RemotingCommand, "isAnswer" | "isOneWay"> {
@@ -89,17 +90,19 @@ function flagsOf(flag: number): Pick<RemotingCommand, "isAnswer" | "isOneWay"> {
 function jsonHeader(bytes: Uint8Array): Omit<RemotingCommand, "body"> {
   const header = JSON.parse(decoder.decode(bytes)) as {
     readonly [name in "code" | "opaque" | "flag"]?: unknown;
-  } & { readonly extFields?: object | null; readonly remark?: unknown };
+  } & { readonly extFields?: unknown; readonly remark?: unknown };
   const { code, opaque, flag, extFields, remark } = header;
   if (!Number.isInteger(code) || !Number.isInteger(opaque))
     throw new TypeError("code and opaque are numbers");
-  const entries = Object.entries(extFields ?? {}).filter(([, value]) => value !== null);
+  const given = typeof extFields === "object" && !Array.isArray(extFields) ? extFields : undefined;
+  const entries = Object.entries(given ?? {}).filter(([, value]) => value !== null);
+  const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
   return {
     code: code as number,
     opaque: opaque as number,
-    ...flagsOf(Number(flag ?? 0)),
+    ...flagsOf(typeof flag === "object" ? 0 : Number(flag ?? 0)),
     remark: typeof remark === "string" ? remark : undefined,
-    fields: Object.fromEntries(entries.map(([name, value]) => [name, String(value)])),
+    fields: Object.fromEntries(entries.map(([name, value]) => [name, textOf(value)])),
   };
 }
 

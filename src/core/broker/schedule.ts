@@ -25,6 +25,16 @@ export class Schedule {
 
   add(one: Delayed): void {
     this.waiting.set(one.place, one.due);
+    this.push(one);
+  }
+
+  /** Returns a message that `due` gave and that was not released. It is given again at `notBefore`, or in its old turn. */
+  putBack(place: number, notBefore = 0): void {
+    const due = this.waiting.get(place);
+    if (due !== undefined) this.push({ place, due: Math.max(due, notBefore) });
+  }
+
+  private push(one: Delayed): void {
     const { heap } = this;
     let at = heap.push(one) - 1;
     for (let above = (at - 1) >> 1; at > 0 && isBefore(one, heap[above]); above = (at - 1) >> 1) {
@@ -38,7 +48,7 @@ export class Schedule {
   remove(place: number): boolean {
     const waited = this.waiting.delete(place);
     // Only leaders take from the heap.
-    if (this.heap.length > 2 * this.waiting.size + sparesMax) this.restart();
+    if (this.heap.length > 2 * this.waiting.size + sparesMax) this.load(this.save());
     return waited;
   }
 
@@ -86,11 +96,6 @@ export class Schedule {
     this.waiting.clear();
     this.heap.length = 0;
     for (const [place, due] of saved) this.add({ place, due });
-  }
-
-  /** A new leader begins with all that wait: its predecessor may have taken some and not released them. */
-  restart(): void {
-    this.load(this.save());
   }
 }
 

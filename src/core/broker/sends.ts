@@ -1,4 +1,5 @@
 import { ByteReader } from "../base/bytes.ts";
+import { entryBodyBytesMax, recordOverheadBytes } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { millisecond } from "../base/units.ts";
 import type { WireConnection } from "../io/wire.ts";
@@ -6,55 +7,49 @@ import {
   answers,
   deadLetterTopicOf,
   defaultTopic,
-  isGroupName,
   permissions,
   propertyNames,
   requests,
   retryTopicOf,
   sysFlags,
-  topicNameRule,
 } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
+import { tooManyTopics } from "./context.ts";
 import { delayOfLevel, delayOfRetry, dueOf, retriesMax } from "./delay.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { MessageNote } from "./entries.ts";
 import { messageEntry, noteFor, queueOffsetOf, usualQueues } from "./entries.ts";
 import type { Applied } from "./group-log.ts";
+import {
+  batchEntryBytesMax,
+  batchMessagesMax,
+  bodyBytesMax,
+  messageEntryBytesMax,
+  propertiesBytesMax,
+} from "./limits.ts";
 import type { Host, NewMessage, StoredMessage } from "./message.ts";
 import { decodeMessage, encodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
 import { Rate } from "./rate.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
-import { refuse } from "./remoting-server.ts";
+import { outcomeUnknown, refuse } from "./remoting-server.ts";
+import { groupName, shortSendNames } from "./request-rules.ts";
 import { delayedMax } from "./schedule.ts";
+import { InvalidRequest, text } from "./shapes.ts";
 
-const bodyBytesMax = 4 * 1_024 * 1_024;
-const propertiesMax = 32_767;
-
-/** The fields of a send by their long names; clients write one letter for each. */
-const shortNames = {
-  topic: "b",
-  defaultTopic: "c",
-  defaultTopicQueueNums: "d",
-  queueId: "e",
-  sysFlag: "f",
-  bornTimestamp: "g",
-  flag: "h",
-  properties: "i",
-  reconsumeTimes: "j",
-  maxReconsumeTimes: "l",
-  batch: "m",
-} as const;
-type SendFields = { readonly [name in keyof typeof shortNames]: string };
+type SendFields = { readonly [name in keyof typeof shortSendNames]: string };
 
 function fieldsOf({ code, fields }: RemotingCommand): SendFields {
   const isLong = code === requests.sendMessage;
-  const named = Object.entries(shortNames).map(([long, short]) => [
+  const named = Object.entries(shortSendNames).map(([long, short]) => [
     long,
     fields[isLong ? long : short] ?? "",
   ]);
   return Object.fromEntries(named) as SendFields;
 }
+
+const propertiesShape = text(propertiesBytesMax);
+const tooManyDelayed = refuse(answers.notServing, `${delayedMax} messages are delayed already`);
 
 interface Part {
   readonly flag: number;
@@ -65,6 +60,8 @@ interface Part {
 /** Takes messages of producers, and those that consumers send back. */
 export class Sends {
   private readonly context: BrokerContext;
+  /** The number of queues of each topic whose first message is in flight. */
+  private readonly creating = new Map<string, number>();
   private taken = 0;
   readonly rate: Rate;
 
@@ -82,24 +79,21 @@ export class Sends {
     return Math.floor(this.context.clock.wall() / millisecond);
   }
 
+  /** @throws InvalidRequest */
   send(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
     const fields = fieldsOf(request);
-    const { topic: name, properties } = fields;
-    const isBatch = request.code === requests.sendBatch || fields.batch === "true";
-    if (!topicNameRule.test(name) || request.body.length > bodyBytesMax || properties.length > propertiesMax)
-      return reply(
-        refuse(answers.illegalMessage, "the topic's name, the body or the properties are not allowed"),
-      );
+    if (request.body.length > bodyBytesMax)
+      throw new InvalidRequest(`the body has ${request.body.length} bytes; the limit is ${bodyBytesMax}`);
     const queues = this.queuesFor(fields);
     if (typeof queues !== "number") return reply(queues);
     const { topic, isDead } = destinationOf(fields);
-    const parts = isBatch
-      ? partsOf(request.body)
-      : [{ flag: Number(fields.flag) || 0, properties, body: request.body }];
-    if (parts === undefined || parts.length === 0)
-      return reply(refuse(answers.illegalMessage, "the batch is not whole"));
-    const asked = fields.queueId === "" ? -1 : Number(fields.queueId);
-    const queue = asked >= 0 && asked < queues ? asked : this.choose(queues, parts[0]?.properties ?? "");
+    if (!this.context.state.admitsTopic(topic)) return reply(tooManyTopics);
+    const parts =
+      request.code === requests.sendBatch || fields.batch === "true"
+        ? partsOf(request.body)
+        : [{ flag: Number(fields.flag), properties: fields.properties, body: request.body }];
+    const queue = this.queueFor(fields, queues, parts[0]?.properties ?? "");
+    if (typeof queue !== "number") return reply(queue);
     const now = this.now;
     const message = {
       topic,
@@ -109,7 +103,7 @@ export class Sends {
       bornHost: hostOf(connection),
       storedAt: now,
       storeHost: this.context.address,
-      reconsumed: Number(fields.reconsumeTimes) || 0,
+      reconsumed: Number(fields.reconsumeTimes),
     };
     const bodies: Uint8Array[] = [];
     for (const part of parts) {
@@ -118,9 +112,7 @@ export class Sends {
       if (refusal !== undefined) return reply(refusal);
       const due = isDead ? undefined : dueOf(known, now, this.context.delayMsMax);
       if (due !== undefined && !(due > 0))
-        return reply(
-          refuse(answers.illegalMessage, `a message is delayed for at most ${this.context.delayMsMax} ms`),
-        );
+        throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
       bodies.push(
         messageEntry(encodeMessage({ ...message, ...part }), {
           ...noteFor(known),
@@ -129,11 +121,31 @@ export class Sends {
         }),
       );
     }
+    checkEntrySizes(bodies);
     this.taken += parts.length;
-    this.context.log.append(bodies, (refusal, applied) => {
-      if (refusal === undefined) this.rate.add(parts.length);
-      reply(refusal ?? this.sent(message, parts, applied));
-    });
+    const creates = !this.context.state.topics.has(topic) && !this.creating.has(topic);
+    if (creates) this.creating.set(topic, queues);
+    this.context.log.append(
+      bodies,
+      reply.guard((refusal, applied) => {
+        if (creates) this.creating.delete(topic);
+        if (refusal === undefined) this.rate.add(parts.length);
+        reply(refusal ?? this.sent(message, parts, applied));
+      }),
+    );
+  }
+
+  /** The queue that the producer names, or one that the broker picks when it names none. */
+  private queueFor({ topic, queueId }: SendFields, queues: number, properties: string): number | Answer {
+    const asked = queueId === "" ? -1 : Number(queueId);
+    const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
+    if (asked >= 0 && asked < existing) return asked;
+    // Retries have no order, and a consumer that has no route for its retry topic yet names any queue.
+    if (asked < 0 || topic.startsWith("%RETRY%")) return this.choose(queues, properties);
+    return refuse(
+      answers.noTopic,
+      `topic ${topic} has no queue ${asked}; its queues are 0 to ${existing - 1}`,
+    );
   }
 
   /** Why a message that needs more than a place in its queue cannot be taken. */
@@ -141,7 +153,7 @@ export class Sends {
     if ((sysFlag & sysFlags.transaction) !== 0 || properties.get(propertyNames.transaction) === "true")
       return refuse(answers.forbidden, "transactions are not supported: this broker takes no half messages");
     if (this.context.state.delayed.size >= delayedMax && dueOf(properties, this.now) !== undefined)
-      return refuse(answers.notServing, `${delayedMax} messages are delayed already`);
+      return tooManyDelayed;
     return undefined;
   }
 
@@ -155,7 +167,8 @@ export class Sends {
         : refuse(answers.forbidden, `topic ${topic} takes no messages`);
     if (topic.startsWith("%RETRY%")) return 1;
     if (model !== defaultTopic) return refuse(answers.noTopic, `there is no topic ${topic}`);
-    return Math.min(usualQueues, Math.max(1, Number(defaultTopicQueueNums) || usualQueues));
+    const asked = Math.min(usualQueues, Math.max(1, Number(defaultTopicQueueNums) || usualQueues));
+    return this.creating.get(topic) ?? asked;
   }
 
   /** Messages of one group go to one queue. */
@@ -170,7 +183,7 @@ export class Sends {
     applied: readonly Applied[],
   ): Answer {
     const offset = queueOffsetOf(applied[0]?.outcome);
-    if (typeof offset !== "number") return refuse(answers.noTopic, "the topic was deleted meanwhile");
+    if (typeof offset !== "number") return outcomeUnknown("its queue offset is no longer known");
     const { uniqueId } = propertyNames;
     return {
       fields: {
@@ -186,31 +199,38 @@ export class Sends {
 
   /** A consumer could not use a message. */
   sendBack({ fields }: RemotingCommand, reply: Reply): void {
-    const { group = "", offset = "", delayLevel = "0", maxReconsumeTimes } = fields;
-    if (!isGroupName(group)) return reply(refuse(answers.systemError, "the group's name is not allowed"));
+    const { offset = "-1", delayLevel = "0", maxReconsumeTimes } = fields;
+    const group = groupName(fields["group"], "header.group");
     const max = maxReconsumeTimes === undefined ? retriesMax : Number(maxReconsumeTimes);
-    this.context.log.read([Number(offset)], 1, ([bytes]) => {
+    this.context.log.readFor(reply, [Number(offset)], 1, ([bytes]) => {
       if (bytes === undefined) return reply(refuse(answers.systemError, "there is no such message any more"));
       const message = decodeMessage(bytes);
       const level = Number(delayLevel);
       const isDead = level < 0 || message.reconsumed >= max;
       const delay = level > 0 ? delayOfLevel(level) : delayOfRetry(message.reconsumed);
       const topic = isDead ? deadLetterTopicOf(group) : retryTopicOf(group);
-      this.again(
-        { ...message, place: Number(offset) },
-        topic,
-        isDead ? {} : { due: this.now + delay },
-        reply,
-      );
+      if (!isDead && this.context.state.delayed.size >= delayedMax) return reply(tooManyDelayed);
+      const note = isDead ? {} : { due: this.now + delay };
+      const refusal = this.again({ ...message, place: Number(offset) }, topic, note, reply);
+      if (refusal !== undefined) reply(refusal);
     });
   }
 
-  /** Gives up a message that a consumer has: it is acknowledged and becomes a dead letter, in one step. */
-  bury(message: StoredMessage, settles: Receipt, reply: Reply): void {
-    this.again(message, deadLetterTopicOf(settles.group), { settles }, reply);
+  /**
+   * Gives up a message that a consumer has: it is acknowledged and becomes a dead letter, in one step.
+   * @returns why it cannot become one. Then `done` is not called.
+   */
+  bury(message: StoredMessage, settles: Receipt, done: (answer: Answer) => void): Answer | undefined {
+    return this.again(message, deadLetterTopicOf(settles.group), { settles }, done);
   }
 
-  private again(message: StoredMessage, topic: string, note: MessageNote, reply: Reply): void {
+  private again(
+    message: StoredMessage,
+    topic: string,
+    note: MessageNote,
+    done: (answer: Answer) => void,
+  ): Answer | undefined {
+    if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
     const { retryTopic, originId, delayLevel } = propertyNames;
     const properties = new Map(propertiesOf(message.properties));
     if (!properties.has(retryTopic)) properties.set(retryTopic, message.topic);
@@ -226,11 +246,16 @@ export class Sends {
       storeHost: this.context.address,
     };
     const entry = messageEntry(encodeMessage(next), { ...noteFor(properties), queues: 1, ...note });
+    // Only a message of an old master or of an earlier version can be this large.
+    if (entry.length > entryBodyBytesMax)
+      return refuse(answers.illegalMessage, `the message is too large to be copied to ${topic}`);
     this.context.log.append([entry], (refusal, [applied]) => {
-      if (refusal !== undefined) return reply(refusal);
-      const isTaken = typeof queueOffsetOf(applied?.outcome) === "number";
-      reply(isTaken ? {} : refuse(answers.staleReceipt, "the message was given to somebody else meanwhile"));
+      if (refusal !== undefined) return done(refusal);
+      if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));
+      const isTaken = typeof queueOffsetOf(applied.outcome) === "number";
+      done(isTaken ? {} : refuse(answers.staleReceipt, "the message was given to somebody else meanwhile"));
     });
+    return undefined;
   }
 }
 
@@ -244,23 +269,44 @@ function destinationOf({ topic, reconsumeTimes, maxReconsumeTimes }: SendFields)
   return { topic: isDead ? deadLetterTopicOf(topic.slice("%RETRY%".length)) : topic, isDead };
 }
 
-/** The messages of a batch. @returns undefined for one that is not whole. */
-function partsOf(bytes: Uint8Array): readonly Part[] | undefined {
+/** The messages of a batch. @throws InvalidRequest */
+function partsOf(bytes: Uint8Array): readonly Part[] {
   const r = new ByteReader(bytes);
+  const decoder = new TextDecoder();
   const parts: Part[] = [];
   try {
-    while (r.remaining > 0) {
+    do {
+      if (parts.length === batchMessagesMax)
+        throw new InvalidRequest(`a batch has at most ${batchMessagesMax} messages`);
       // Its size, its magic and its checksum.
       r.skip(12);
       const flag = r.u32();
-      const body = r.raw(r.u32()).slice();
-      parts.push({ flag, body, properties: new TextDecoder().decode(r.raw(r.u16())) });
-    }
+      const body = r.raw(r.u32());
+      // Checked after decoding: a byte that is not UTF-8 is stored as three.
+      const properties = propertiesShape(
+        decoder.decode(r.raw(r.u16())),
+        `the properties of message ${parts.length}`,
+      );
+      parts.push({ flag, body, properties });
+    } while (r.remaining > 0);
   } catch (error) {
-    if (!(error instanceof LogError)) throw error;
-    return undefined;
+    throw error instanceof LogError ? new InvalidRequest("the batch is empty or truncated") : error;
   }
   return parts;
+}
+
+/** Before anything is appended, so that a batch is never stored in part and then refused as too large. */
+function checkEntrySizes(entries: readonly Uint8Array[]): void {
+  let total = 0;
+  for (const { length } of entries) {
+    if (length > messageEntryBytesMax)
+      throw new InvalidRequest(
+        `a message takes ${length} bytes with its properties and headers; the limit is ${messageEntryBytesMax}`,
+      );
+    total += length + recordOverheadBytes;
+  }
+  if (total > batchEntryBytesMax)
+    throw new InvalidRequest(`the batch takes ${total} bytes in the log; the limit is ${batchEntryBytesMax}`);
 }
 
 function hostOf({ remote }: WireConnection): Host {

@@ -24,6 +24,10 @@ export interface BrokerServiceOptions {
   readonly wires: WireNetwork;
   /** Longer than that a message cannot be delayed: the log has to keep it. */
   readonly delayMsMax: number;
+  /** Of the delayed messages that are released in one append. Default: 1 MiB. */
+  readonly releaseBytesMax?: number | undefined;
+  /** Logs what an operator has to know and no client is told. */
+  readonly warn: (text: string) => void;
   readonly connectionsMax: number;
   readonly about: () => Fields;
 }

@@ -95,6 +95,7 @@ export class BrokerServer {
       wires: new WireTcp({ turns, tls, contained: logContained(logger) }),
       delayMsMax: Math.min(delayMsMax, keptMs),
       connectionsMax,
+      warn: (text) => logger.warn(text),
       about: () => this.about(),
     });
     if (old !== undefined) this.service.state.forgotten = (place) => old.forget(place);

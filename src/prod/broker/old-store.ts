@@ -7,6 +7,7 @@ import { getU32 } from "../../core/base/bytes.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { BrokerState } from "../../core/broker/broker-state.ts";
 import type { OldLog } from "../../core/broker/group-log.ts";
+import { beginsMessage } from "../../core/broker/message.ts";
 import { oldMessageBytesMax } from "../../core/broker/old-records.ts";
 import type { CommitLogFile } from "./commit-log-files.ts";
 import { CommitLogReader, commitLogFiles, dledgerDirectory } from "./commit-log-files.ts";
@@ -106,7 +107,9 @@ export class OldStore implements OldLog {
     const handle = await this.handle(file);
     const head = new Uint8Array(firstReadBytes);
     const { bytesRead } = await handle.read(head, 0, head.length, place - file.start);
-    const size = bytesRead < 4 ? 0 : getU32(head, 0);
+    // Clients name places too, in message ids.
+    if (!beginsMessage(head, place)) return undefined;
+    const size = getU32(head, 0);
     if (size <= bytesRead) return head.subarray(0, size);
     if (size > Math.min(file.bytes, oldMessageBytesMax)) throw new Error("there is no message");
     const whole = new Uint8Array(size);

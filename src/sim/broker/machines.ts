@@ -5,7 +5,7 @@ import { remotingProtocol } from "../../core/broker/remoting.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import { OwnNetwork } from "../../core/node/own-network.ts";
-import { coreNode } from "../log/core-node.ts";
+import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { Role } from "../service.ts";
 
@@ -41,6 +41,8 @@ export function brokers(names: readonly MachineAddress[], running: Map<string, R
         clock,
         wires: wire,
         delayMsMax: 60_000,
+        releaseBytesMax: simulatedLimits.batchBytesMax,
+        warn: () => undefined,
         connectionsMax,
         about: () => ({}),
       });

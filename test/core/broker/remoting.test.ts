@@ -32,6 +32,8 @@ describe("RocketMQ's remoting protocol", () => {
           return true;
         },
         close: () => undefined,
+        resume: () => undefined,
+        refusal: () => undefined,
       } as unknown as WireConnection;
       const events = service.accept(connection);
       const ask = (code: number, fields = {}, body = noBody) => {

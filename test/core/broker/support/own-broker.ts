@@ -1,5 +1,7 @@
 import type { NodeId } from "#core/base/brand";
 import { nodeId } from "#core/base/brand";
+import { entryBodyBytesMax } from "#core/base/entry";
+import type { FaultCode } from "#core/base/errors";
 import { LogError } from "#core/base/errors";
 import { second } from "#core/base/units";
 import { Broker } from "#core/broker/broker";
@@ -9,10 +11,11 @@ import type { Inherited } from "#core/broker/inheritance";
 import type { StoredMessage } from "#core/broker/message";
 import { decodeMessages, joinProperties } from "#core/broker/message";
 import type { Fields, RemotingCommand } from "#core/broker/remoting";
-import { decodeCommand, encodeCommand, noBody } from "#core/broker/remoting";
+import { noBody } from "#core/broker/remoting";
 import type { Clock } from "#core/io/clock";
 import type { AcceptedEvents, WireConnection } from "#core/io/wire";
 import { FakeClock } from "../../metadata/support/fake-clock.ts";
+import { RemotingPeer } from "./remoting-peer.ts";
 
 const self = nodeId("n0");
 
@@ -25,8 +28,16 @@ export class OwnBroker {
   first = 0;
   private readonly log: Uint8Array[] = [];
   private broker: Broker;
-  private connection: AcceptedEvents;
-  private readonly answers: RemotingCommand[] = [];
+  peer: RemotingPeer;
+  /** Whether a contained exception is expected. */
+  mayThrow = false;
+  /** The results of the next appends. After `outcome-unknown` the entries are stored all the same. */
+  readonly faults: (FaultCode | undefined)[] = [];
+  /** Entries that the disk cannot read. */
+  readonly unreadable: Set<number> = new Set();
+  readonly warnings: string[] = [];
+  /** Entries that were read. */
+  reads = 0;
 
   private readonly old: OldLog | undefined;
 
@@ -36,7 +47,7 @@ export class OwnBroker {
     this.state = new BrokerState(this.old?.end);
     if (inherited !== undefined) this.state.inherit(inherited);
     this.broker = this.run();
-    this.connection = this.connect();
+    this.peer = this.connect();
   }
 
   get rates(): Broker["rates"] {
@@ -60,17 +71,23 @@ export class OwnBroker {
       termAt: () => 1,
       append: ({ bodies }, done) =>
         this.clock.soon(() => {
+          const isTooLarge = bodies.reduce((sum, { length }) => sum + length, 0) > entryBodyBytesMax;
+          const fault = isTooLarge ? "batch-too-large" : this.faults.shift();
+          const error = fault && new LogError(fault, fault);
+          if (error !== undefined && error.retry !== "unknown") return done(error, undefined as never);
           const indexes = bodies.map((body) => log.push(body) - 1);
           const outcomes = indexes.map((index) =>
             state.apply({ index, term: 1, body: log[index] ?? noBody }),
           );
-          done(undefined, { indexes, outcomes });
+          done(error, { indexes, outcomes });
         }),
       get: (index, _, done) =>
         this.clock.soon(() => {
           const body = log[index];
           const { first: firstIndex } = this;
-          if (index >= firstIndex && body !== undefined) done(undefined, { body });
+          this.reads += 1;
+          if (this.unreadable.has(index)) done(new LogError("damaged", "it is corrupt"), undefined as never);
+          else if (index >= firstIndex && body !== undefined) done(undefined, { body });
           else done(new LogError("index-below-start", "it is gone", { firstIndex }), undefined as never);
         }),
     };
@@ -84,31 +101,44 @@ export class OwnBroker {
       state,
       delayMsMax: 3_600_000,
       changed: () => undefined,
+      warn: (text) => void this.warnings.push(text),
       about: () => ({}),
     });
     broker.start();
     return broker;
   }
 
-  private connect(): AcceptedEvents {
-    const answers = this.answers;
-    const connection = {
-      remote: { host: "127.0.0.1", port: 1, isLoopback: true },
-      send: (frame: Uint8Array) => {
-        answers.push(decodeCommand(frame));
-        return true;
-      },
-      close: () => undefined,
-    } as unknown as WireConnection;
-    const events = this.broker.accept(connection);
+  accept(connection: WireConnection): AcceptedEvents {
+    return this.broker.accept(connection);
+  }
+
+  private connect(): RemotingPeer {
+    const peer = new RemotingPeer(
+      (connection) => this.broker.accept(connection),
+      (run) => this.clock.soon(run),
+    );
     this.clock.pass(second);
-    return events;
+    return peer;
   }
 
   /** The client's process ends, and another one connects. */
   reconnect(): void {
-    this.connection.ended();
-    this.connection = this.connect();
+    this.peer.stream.ended();
+    this.peer = this.connect();
+  }
+
+  /** Stores an entry that no request can produce any more. @returns its index. */
+  store(body: Uint8Array): number {
+    const index = this.log.push(body) - 1;
+    this.state.apply({ index, term: 1, body });
+    return index;
+  }
+
+  /** The state that another node reaches by applying the whole log. */
+  replayed(): BrokerState {
+    const state = new BrokerState();
+    for (const [index, body] of this.log.entries()) state.apply({ index, term: 1, body });
+    return state;
   }
 
   /** Another process goes on from a snapshot. */
@@ -118,17 +148,20 @@ export class OwnBroker {
     this.state = new BrokerState(this.old?.end);
     this.state.restore(chunks);
     this.broker = this.run();
-    this.connection = this.connect();
+    this.peer = this.connect();
   }
 
-  ask(code: number, fields: Fields, body: Uint8Array = noBody): RemotingCommand {
-    this.answers.length = 0;
-    this.connection.frame(encodeCommand({ code, opaque: 7, isAnswer: false, isOneWay: false, fields, body }));
+  ask(code: number, fields: unknown, body: Uint8Array = noBody): RemotingCommand {
+    const { peer } = this;
+    const id = peer.post(code, fields, body);
     this.clock.settle();
-    for (let waits = 0; !this.answers.some(({ opaque }) => opaque === 7) && waits < 100; waits++)
-      this.clock.pass(second / 100);
-    const answer = this.answers.find(({ opaque }) => opaque === 7);
+    // A long poll is answered after a minute at the latest.
+    for (let waits = 0; !peer.answers.has(id) && waits < 170; waits++)
+      this.clock.pass(waits < 100 ? second / 100 : second);
+    const answer = peer.answers.get(id);
     if (answer === undefined) throw new Error(`no answer to ${code}`);
+    peer.answers.delete(id);
+    if (peer.contained.length > 0 && !this.mayThrow) throw peer.contained[0];
     return answer;
   }
 

@@ -1,0 +1,42 @@
+import { propertyNames } from "./codes.ts";
+import { propertiesBytesMax } from "./limits.ts";
+import {
+  decodeMessage,
+  encodeMessage,
+  joinProperties,
+  placed,
+  propertiesBytesOf,
+  propertiesOf,
+} from "./message.ts";
+import { bytesOf } from "./shapes.ts";
+
+/** Marks a message that is delivered without some of its properties. Its value is their number. */
+export const omittedProperty = "PROPERTIES_OMITTED";
+const markBytes = omittedProperty.length + 8;
+const ownNames: ReadonlySet<string> = new Set(Object.values(propertyNames));
+
+/**
+ * A message as clients of the remoting protocol can read it. A Java consumer that meets properties above the limit
+ * drops the rest of its pull. Earlier versions stored such messages, and a retry adds properties to a message at the
+ * limit. They are delivered without their longest properties; the stored message stays whole.
+ */
+export function readable(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
+  if (propertiesBytesOf(message) <= propertiesBytesMax) return placed(message, queueOffset, place);
+  const stored = decodeMessage(message);
+  const sized = [...propertiesOf(stored.properties)].map(([name, value]) => ({
+    property: [name, value] as const,
+    bytes: bytesOf(name) + bytesOf(value) + 2,
+    rank: ownNames.has(name) ? 0 : 1,
+  }));
+  // RocketMQ's own properties first, then the shortest.
+  sized.sort((a, b) => a.rank - b.rank || a.bytes - b.bytes);
+  const kept: (readonly [string, string])[] = [];
+  let left = propertiesBytesMax - markBytes;
+  for (const { property, bytes } of sized) {
+    if (bytes > left) continue;
+    left -= bytes;
+    kept.push(property);
+  }
+  const properties = joinProperties([...kept, [omittedProperty, String(sized.length - kept.length)]]);
+  return placed(encodeMessage({ ...stored, properties }), queueOffset, place);
+}

@@ -1,0 +1,209 @@
+import type { Permission } from "../io/wire.ts";
+import { answers, isGroupName, requests, topicNameRule } from "./codes.ts";
+import { expressionBytesMax, nameBytesMax, propertiesBytesMax, queueIdMax, queuesMax } from "./limits.ts";
+import type { Shape } from "./shapes.ts";
+import { decimal, matching, optional, record, text } from "./shapes.ts";
+
+/** What a request needs before its handler sees it. A request without a rule reaches no handler. */
+export interface RequestRule {
+  readonly needs: Permission;
+  /** Of its header fields. A handler checks a body itself, with `jsonBody`. */
+  readonly fields: Shape<unknown>;
+  /** The code that refuses an invalid request. */
+  readonly invalid: number;
+}
+export type RequestRules = ReadonlyMap<number, RequestRule>;
+
+type FieldShapes = { readonly [name: string]: Shape<unknown> };
+const rule = (
+  needs: Permission,
+  fields: FieldShapes = {},
+  invalid: number = answers.systemError,
+): RequestRule => ({
+  needs,
+  fields: record(fields),
+  invalid,
+});
+
+export const name: Shape<string> = text(nameBytesMax);
+export const topicName: Shape<string> = matching(
+  (value) => topicNameRule.test(value),
+  "1 to 127 letters, digits or characters of %|_-",
+);
+export const groupName: Shape<string> = matching(
+  isGroupName,
+  "1 to 120 letters, digits or characters of %|_-",
+);
+/** `QUEUE:OFFSET:ATTEMPT`. */
+export const isReceipt = (value: string): boolean => /^\d{1,5}:\d{1,15}:\d{1,9}$/.test(value);
+export const isAddress = (value: string): boolean =>
+  Number(/^[\w.:%[\]-]{1,255}:(\d{1,5})$/.exec(value)?.[1]) <= 65_535;
+
+const intMax = 2 ** 31 - 1;
+const int = optional(decimal(-intMax - 1, intMax));
+/** Clients pass Long.MAX_VALUE for "no limit". Such a number is compared, never stored. */
+const long = optional(decimal(-(2 ** 63), 2 ** 63));
+const natural = decimal(0, Number.MAX_SAFE_INTEGER);
+const queueId = decimal(0, queueIdMax);
+const expression = optional(text(expressionBytesMax));
+const invisibleTime = decimal(0, 12 * 3_600_000);
+const receipt = {
+  consumerGroup: groupName,
+  topic: name,
+  extraInfo: matching(isReceipt, "a receipt, QUEUE:OFFSET:ATTEMPT"),
+};
+export const receiptFields: Shape<unknown> = record(receipt);
+
+/** The fields of a send by their long names; newer clients write one letter for each. */
+export const shortSendNames = {
+  topic: "b",
+  defaultTopic: "c",
+  defaultTopicQueueNums: "d",
+  queueId: "e",
+  sysFlag: "f",
+  bornTimestamp: "g",
+  flag: "h",
+  properties: "i",
+  reconsumeTimes: "j",
+  maxReconsumeTimes: "l",
+  batch: "m",
+} as const;
+type SendField = keyof typeof shortSendNames;
+
+function sendRule(nameOf: (field: SendField) => string): RequestRule {
+  const orEmpty =
+    (shape: Shape<unknown>): Shape<unknown> =>
+    (value, path) =>
+      optional(shape)(value === "" ? undefined : value, path);
+  const shapes: { readonly [field in SendField]: Shape<unknown> } = {
+    topic: topicName,
+    defaultTopic: optional(name),
+    defaultTopicQueueNums: orEmpty(int),
+    queueId: orEmpty(int),
+    sysFlag: orEmpty(int),
+    bornTimestamp: orEmpty(natural),
+    flag: orEmpty(int),
+    properties: optional(text(propertiesBytesMax)),
+    reconsumeTimes: orEmpty(decimal(0, intMax)),
+    maxReconsumeTimes: orEmpty(int),
+    batch: optional(name),
+  };
+  const named = Object.entries(shapes).map(([field, shape]) => [nameOf(field as SendField), shape]);
+  return rule("append", Object.fromEntries(named), answers.illegalMessage);
+}
+
+const shortSend = sendRule((field) => shortSendNames[field]);
+const pull = rule("read", {
+  topic: name,
+  consumerGroup: optional(name),
+  queueId,
+  queueOffset: decimal(-(2 ** 63), 2 ** 63),
+  sysFlag: int,
+  maxMsgNums: int,
+  maxMsgBytes: int,
+  suspendTimeoutMillis: long,
+  subscription: expression,
+  expressionType: optional(name),
+});
+const ofQueue = { topic: name, queueId: optional(queueId) };
+const ofTopic = rule("read", { topic: name });
+const ofGroup = rule("read", { consumerGroup: optional(name), group: optional(name), topic: optional(name) });
+const queueCount = optional(decimal(1, queuesMax));
+
+/** `read` covers everything that a consumer does, including its offsets, acknowledgements, retries and locks. */
+export const brokerRules: RequestRules = new Map([
+  [requests.sendMessage, sendRule((field) => field)],
+  [requests.sendMessageV2, shortSend],
+  [requests.sendBatch, shortSend],
+  [requests.endTransaction, rule("append")],
+  [requests.pullMessage, pull],
+  [requests.litePullMessage, pull],
+  [
+    requests.popMessage,
+    rule(
+      "read",
+      {
+        consumerGroup: groupName,
+        topic: name,
+        maxMsgNums: int,
+        invisibleTime,
+        pollTime: long,
+        exp: expression,
+        expType: optional(name),
+      },
+      answers.illegalMessage,
+    ),
+  ],
+  [requests.ackMessage, rule("read", receipt, answers.staleReceipt)],
+  [requests.changeInvisibleTime, rule("read", { ...receipt, invisibleTime }, answers.illegalMessage)],
+  [
+    requests.sendMessageBack,
+    rule("read", {
+      group: optional(groupName),
+      offset: optional(natural),
+      delayLevel: int,
+      maxReconsumeTimes: int,
+    }),
+  ],
+  [requests.queryConsumerOffset, rule("read", { consumerGroup: name, topic: name, queueId })],
+  [
+    requests.updateConsumerOffset,
+    rule("read", { consumerGroup: groupName, topic: name, queueId, commitOffset: natural }),
+  ],
+  [requests.heartBeat, rule("read")],
+  [requests.unregisterClient, rule("read")],
+  [requests.lockQueues, rule("read")],
+  [requests.unlockQueues, rule("read")],
+  [requests.getConsumerListByGroup, ofGroup],
+  [requests.getConsumerConnections, ofGroup],
+  [requests.getConsumeStats, ofGroup],
+  [requests.getTopicsOfGroup, ofGroup],
+  [requests.getMaxOffset, rule("read", ofQueue)],
+  [requests.getMinOffset, rule("read", ofQueue)],
+  [requests.searchOffsetByTime, rule("read", { ...ofQueue, timestamp: long })],
+  [requests.getTopicStats, ofTopic],
+  [requests.getTopicConfig, ofTopic],
+  [requests.getGroupsOfTopic, ofTopic],
+  [requests.getAllTopicConfig, rule("read")],
+  [requests.getBrokerRuntimeInfo, rule("read")],
+  [requests.viewMessageById, rule("read", { offset: natural })],
+  [
+    requests.queryMessage,
+    rule("read", {
+      topic: name,
+      key: text(propertiesBytesMax),
+      maxNum: int,
+      beginTimestamp: long,
+      endTimestamp: long,
+    }),
+  ],
+  [
+    requests.createTopic,
+    rule("admin", {
+      topic: topicName,
+      readQueueNums: queueCount,
+      writeQueueNums: queueCount,
+      perm: optional(decimal(0, 7)),
+    }),
+  ],
+  [requests.deleteTopicInBroker, rule("admin", { topic: name })],
+  [requests.createConsumerGroup, rule("admin")],
+]);
+
+export const nameServerRules: RequestRules = new Map([
+  [
+    requests.registerBroker,
+    rule("node", {
+      brokerName: name,
+      brokerAddr: matching(isAddress, "HOST:PORT"),
+      clusterName: name,
+      brokerId: natural,
+    }),
+  ],
+  [requests.unregisterBroker, rule("node", { brokerAddr: text(2 * nameBytesMax) })],
+  [requests.getClusterInfo, rule("read")],
+  [requests.getRouteOfTopic, ofTopic],
+  [requests.getAllTopics, rule("read")],
+  [requests.getTopicsByCluster, rule("read", { cluster: name })],
+  [requests.deleteTopicInNameService, rule("admin")],
+]);

@@ -1,0 +1,99 @@
+/** Checks of outside input. A shape returns the value with its type, or throws `InvalidRequest`. */
+export type Shape<T> = (value: unknown, path: string) => T;
+type Shapes<T> = { readonly [name in keyof T]: Shape<T[name]> };
+
+/** A request that is refused as it stands. Nothing has been changed when this is thrown. */
+export class InvalidRequest extends Error {
+  override readonly name = "InvalidRequest";
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** The length of a text in UTF-8. */
+export const bytesOf = (text: string): number => encoder.encode(text).length;
+
+function refuse(path: string, expected: string): never {
+  throw new InvalidRequest(`${path} must be ${expected}`);
+}
+
+export function text(bytesMax: number): Shape<string> {
+  // A UTF-16 code unit takes one to three bytes.
+  const fits = (value: string): boolean =>
+    value.length * 3 <= bytesMax || (value.length <= bytesMax && bytesOf(value) <= bytesMax);
+  return (value, path) =>
+    typeof value === "string" && fits(value) ? value : refuse(path, `a string of at most ${bytesMax} bytes`);
+}
+
+export const matching =
+  (test: (value: string) => boolean, expected: string): Shape<string> =>
+  (value, path) =>
+    typeof value === "string" && test(value) ? value : refuse(path, expected);
+
+export const integer =
+  (min: number, max: number): Shape<number> =>
+  (value, path) =>
+    typeof value === "number" && Number.isInteger(value) && value >= min && value <= max
+      ? value
+      : refuse(path, `an integer from ${min} to ${max}`);
+
+/** An integer in a string, as header fields have them. */
+export function decimal(min: number, max: number): Shape<number> {
+  const number = integer(min, max);
+  return (value, path) =>
+    number(typeof value === "string" && /^-?\d{1,19}$/.test(value) ? Number(value) : undefined, path);
+}
+
+export const boolean: Shape<boolean> = (value, path) =>
+  typeof value === "boolean" ? value : refuse(path, "true or false");
+
+/** Null counts as absent: Go writes an empty list as null. */
+export const optional =
+  <T>(shape: Shape<T>): Shape<T | undefined> =>
+  (value, path) =>
+    value === undefined || value === null ? undefined : shape(value, path);
+
+export const list =
+  <T>(item: Shape<T>, countMax: number): Shape<readonly T[]> =>
+  (value, path) =>
+    Array.isArray(value) && value.length <= countMax
+      ? value.map((one, at) => item(one, `${path}[${at}]`))
+      : refuse(path, `a list of at most ${countMax} items`);
+
+function membersOf(value: unknown, path: string): { readonly [name: string]: unknown } {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) refuse(path, "an object");
+  return value as { readonly [name: string]: unknown };
+}
+
+/** An object with known members. Other members are dropped. */
+export function record<T>(shapes: Shapes<T>): Shape<T> {
+  const members = Object.entries<Shape<unknown>>(shapes);
+  return (value, path) => {
+    const given = membersOf(value, path);
+    const checked: { [name: string]: unknown } = {};
+    for (const [name, shape] of members) checked[name] = shape(given[name], `${path}.${name}`);
+    return checked as T;
+  };
+}
+
+/** An object whose keys the client chooses. It becomes a Map, in which `constructor` and `__proto__` are ordinary keys. */
+export const table =
+  <T>(key: Shape<string>, item: Shape<T>): Shape<ReadonlyMap<string, T>> =>
+  (value, path) =>
+    new Map(
+      Object.entries(membersOf(value, path)).map(([name, one]) => [
+        key(name, `a key of ${path}`),
+        item(one, `${path}.${name}`),
+      ]),
+    );
+
+/** @throws InvalidRequest */
+export function jsonBody<T>(body: Uint8Array, shape: Shape<T>): T {
+  let value: unknown;
+  try {
+    value = JSON.parse(decoder.decode(body));
+  } catch {
+    refuse("body", "JSON");
+  }
+  return shape(value, "body");
+}

@@ -1,0 +1,235 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { ByteWriter } from "#core/base/bytes";
+import { second } from "#core/base/units";
+import type { BrokerState } from "#core/broker/broker-state";
+import { requests } from "#core/broker/codes";
+import { looseJson } from "#core/broker/loose-json";
+import { decodeMessages, propertiesBytesOf } from "#core/broker/message";
+import { NameService } from "#core/broker/name-service";
+import { brokerRules, nameServerRules } from "#core/broker/request-rules";
+import { mutated, mutatedSequences, mutationsOf } from "./support/mutations.ts";
+import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
+
+interface Request {
+  readonly fields?: unknown;
+  readonly body?: unknown;
+}
+type Sample = readonly [code: number, request: Request];
+
+const bodyOf = ({ body }: Request): Uint8Array => (body instanceof Uint8Array ? body : bytesOfJson(body));
+const singleChanges = ([code, request]: Sample): Sample[] =>
+  mutationsOf(request).map((change) => [code, mutated(request, change)]);
+const nameOf = (code: number): string => Object.entries(requests).find(([, one]) => one === code)?.[0] ?? "";
+
+const properties = "TAGS\u0001a\u0002KEYS\u0001k";
+const send = {
+  b: "t",
+  c: "TBW102",
+  d: "4",
+  e: "0",
+  f: "0",
+  g: "1",
+  h: "0",
+  i: properties,
+  j: "0",
+  l: "16",
+  m: "false",
+};
+const longSend = {
+  ...{
+    topic: "t",
+    defaultTopic: "TBW102",
+    defaultTopicQueueNums: "4",
+    queueId: "0",
+    sysFlag: "0",
+    bornTimestamp: "1",
+  },
+  ...{ flag: "0", properties: "DELAY\u00011", reconsumeTimes: "0", maxReconsumeTimes: "16", batch: "false" },
+};
+const batch = new ByteWriter().raw(new Uint8Array(16)).text("body").ascii(properties).finish();
+const queue = { consumerGroup: "g", topic: "t", queueId: "0" };
+const pull = {
+  ...{ ...queue, queueOffset: "0", maxMsgNums: "2", maxMsgBytes: "1000", sysFlag: "6" },
+  ...{ suspendTimeoutMillis: "10", subscription: "a", expressionType: "TAG" },
+};
+const receipt = { consumerGroup: "g", topic: "t", extraInfo: "0:0:1", invisibleTime: "10" };
+const locks = { consumerGroup: "g", clientId: "c", mqSet: [{ topic: "t", brokerName: "b", queueId: 0 }] };
+const subscriptionDataSet = [{ topic: "t", subString: "a", tagsSet: ["a"], codeSet: [97], subVersion: 1 }];
+const heartbeat = {
+  clientID: "c",
+  consumerDataSet: [{ groupName: "g", messageModel: "CLUSTERING", subscriptionDataSet }],
+};
+const ofGroup = { fields: { consumerGroup: "g", topic: "t" } };
+
+/** Valid requests, in an order in which they all succeed. */
+const brokerSamples: readonly Sample[] = [
+  [requests.sendMessageV2, { fields: send, body: "text" }],
+  [requests.sendMessage, { fields: longSend, body: "text" }],
+  [requests.sendBatch, { fields: send, body: batch }],
+  [requests.heartBeat, { body: heartbeat }],
+  [requests.pullMessage, { fields: pull }],
+  [requests.litePullMessage, { fields: { ...pull, sysFlag: "0" } }],
+  [
+    requests.popMessage,
+    { fields: { ...receipt, maxMsgNums: "2", pollTime: "10", exp: "a", expType: "TAG" } },
+  ],
+  [requests.changeInvisibleTime, { fields: receipt }],
+  [requests.ackMessage, { fields: receipt }],
+  [requests.sendMessageBack, { fields: { ...receipt, extraInfo: "0:1:1" } }],
+  [
+    requests.sendMessageBack,
+    { fields: { group: "g", offset: "1", delayLevel: "1", maxReconsumeTimes: "16" } },
+  ],
+  [requests.updateConsumerOffset, { fields: { ...queue, commitOffset: "1" } }],
+  [requests.queryConsumerOffset, { fields: queue }],
+  [requests.lockQueues, { body: locks }],
+  [requests.unlockQueues, { body: locks }],
+  [requests.getConsumerListByGroup, ofGroup],
+  [requests.getConsumerConnections, ofGroup],
+  [requests.getConsumeStats, ofGroup],
+  [requests.getTopicsOfGroup, ofGroup],
+  [requests.getGroupsOfTopic, ofGroup],
+  [requests.getTopicStats, ofGroup],
+  [requests.getTopicConfig, ofGroup],
+  [requests.getAllTopicConfig, { fields: {} }],
+  [requests.getBrokerRuntimeInfo, { fields: {} }],
+  [requests.getMaxOffset, { fields: queue }],
+  [requests.getMinOffset, { fields: queue }],
+  [requests.searchOffsetByTime, { fields: { ...queue, timestamp: "1" } }],
+  [requests.viewMessageById, { fields: { offset: "1" } }],
+  [
+    requests.queryMessage,
+    {
+      fields: { topic: "t", key: "k", maxNum: "2", beginTimestamp: "0", endTimestamp: "9223372036854775807" },
+    },
+  ],
+  [requests.createConsumerGroup, { body: { consumeEnable: true, retryMaxTimes: 16 } }],
+  [requests.createTopic, { fields: { topic: "t", readQueueNums: "2", writeQueueNums: "2", perm: "6" } }],
+  [requests.unregisterClient, ofGroup],
+  [requests.deleteTopicInBroker, { fields: { topic: "other" } }],
+  [requests.endTransaction, { fields: { topic: "t" } }],
+];
+
+describe("a broker that gets mutated requests", () => {
+  const snapshotOf = (state: BrokerState): string =>
+    Buffer.concat([...{ [Symbol.iterator]: () => state.snapshot() }]).toString("latin1");
+
+  /** `ask` throws without an answer, and when an exception had to be contained. */
+  function survives(samples: readonly Sample[], before: readonly Sample[] = brokerSamples.slice(0, 7)): void {
+    const broker = new OwnBroker();
+    for (const [code, request] of [...before, ...samples, ...brokerSamples]) {
+      const answer = broker.ask(code, request.fields, bodyOf(request));
+      if (code === requests.pullMessage && decodeMessages(answer.body).length === 1)
+        expect(propertiesBytesOf(answer.body)).to.be.below(32_768);
+    }
+    broker.clock.pass(2 * second);
+    const snapshot = snapshotOf(broker.state);
+    expect(snapshot.slice(0, snapshot.indexOf("\0")), "NaN is saved as null").to.not.match(
+      /[:,[]null|\de\+|\d\.\d/,
+    );
+    for (const name of broker.state.topics.keys()) expect(name).to.match(/^[%\w-]{1,127}$/);
+    expect(snapshotOf(broker.replayed())).to.equal(snapshot);
+    broker.restart();
+    expect(snapshotOf(broker.state)).to.equal(snapshot);
+    expect(broker.send("afterwards", "hello").code).to.equal(0);
+    expect(broker.pull("afterwards").map(textOf)).to.deep.equal(["hello"]);
+  }
+
+  it("is given a valid request of every code to begin with", () => {
+    expect([...new Set(brokerSamples.map(([code]) => code))]).to.have.members([...brokerRules.keys()]);
+    const broker = new OwnBroker();
+    for (const [code, request] of brokerSamples)
+      expect(broker.ask(code, request.fields, bodyOf(request)).code, nameOf(code)).to.equal(
+        code === requests.endTransaction ? 16 : 0,
+      );
+  });
+
+  it("answers every change of a single field, and works afterwards", () => {
+    for (const sample of brokerSamples) survives(singleChanges(sample));
+  });
+
+  it("answers random sequences with several changes, and works afterwards", () => {
+    fc.assert(
+      fc.property(mutatedSequences(brokerSamples), (samples) => survives(samples)),
+      { numRuns: 100 },
+    );
+  });
+
+  it("answers batches with any bytes changed or cut off", () => {
+    const changed = fc
+      .tuple(fc.nat(batch.length - 1), fc.nat(255), fc.nat(batch.length))
+      .map(([at, byte, cut]): Sample => {
+        const body = batch.slice();
+        body[at] = byte;
+        return [requests.sendBatch, { fields: send, body: cut % 2 === 0 ? body : body.subarray(0, cut) }];
+      });
+    fc.assert(
+      fc.property(fc.array(changed, { minLength: 20 }), (samples) => survives(samples)),
+      { numRuns: 10 },
+    );
+  });
+
+  it("takes a null list of queues as an empty one, as Go writes it", () => {
+    const { code, body } = new OwnBroker().ask(
+      requests.lockQueues,
+      {},
+      bytesOfJson({ ...locks, mqSet: null }),
+    );
+    expect([code, new TextDecoder().decode(body)]).to.deep.equal([0, '{"lockOKMQSet":[]}']);
+  });
+});
+
+const registration = (brokerName: string, port: number, topic: string): Request => ({
+  fields: { brokerName, brokerAddr: `127.0.0.1:${port}`, clusterName: "c", brokerId: "0" },
+  body: {
+    topicConfigSerializeWrapper: {
+      topicConfigTable: { [topic]: { readQueueNums: 4, writeQueueNums: 4, perm: 6, topicSysFlag: 0 } },
+      dataVersion: { stateVersion: 0 },
+    },
+  },
+});
+const lookups: readonly Sample[] = [
+  [requests.getClusterInfo, { fields: {} }],
+  [requests.getRouteOfTopic, { fields: { topic: "t" } }],
+  [requests.getAllTopics, { fields: {} }],
+  [requests.getTopicsByCluster, { fields: { cluster: "c" } }],
+];
+const nameSamples: readonly Sample[] = [
+  [requests.registerBroker, registration("b", 1, "t")],
+  ...lookups,
+  [requests.deleteTopicInNameService, { fields: { topic: "t" } }],
+  [requests.unregisterBroker, { fields: { brokerAddr: "127.0.0.1:1" } }],
+];
+
+describe("a name server that gets mutated requests", () => {
+  function survives(samples: readonly Sample[]): void {
+    const service = new NameService();
+    const peer = new RemotingPeer((connection) => service.accept(connection));
+    const ask = ([code, request]: Sample) =>
+      peer.answers.get(peer.post(code, request.fields, bodyOf(request)));
+    expect(ask([requests.registerBroker, registration("healthy", 2, "orders")])?.code).to.equal(0);
+    for (const sample of samples)
+      for (const one of [sample, ...lookups]) expect(ask(one), nameOf(one[0])).to.not.equal(undefined);
+    expect(peer.contained).to.deep.equal([]);
+    const json = (sample: Sample) => looseJson(new TextDecoder().decode(ask(sample)?.body));
+    expect(json([requests.getClusterInfo, {}])).to.have.nested.property(
+      "brokerAddrTable.healthy.cluster",
+      "c",
+    );
+    expect(json([requests.getRouteOfTopic, { fields: { topic: "orders" } }])).to.have.nested.property(
+      "queueDatas[0].readQueueNums",
+      4,
+    );
+  }
+
+  it("answers every change of a single field of every request, and works afterwards", () => {
+    expect(nameSamples.map(([code]) => code)).to.have.members([...nameServerRules.keys()]);
+    for (const sample of nameSamples.flatMap(singleChanges)) survives([sample]);
+  });
+
+  it("answers random sequences with several changes, and works afterwards", () => {
+    fc.assert(fc.property(mutatedSequences(nameSamples), survives), { numRuns: 100 });
+  });
+});
