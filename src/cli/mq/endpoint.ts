@@ -1,5 +1,6 @@
 import { GrpcEndpoint } from "../../prod/broker/grpc-endpoint.ts";
 import { loadEndpointSettings } from "../../prod/broker/port-config.ts";
+import { logContained } from "../../prod/wire/contained-log.ts";
 import { runService } from "../run-service.ts";
 import { showUsage } from "../show-usage.ts";
 import { optionsOf, placeOf } from "./service-options.ts";
@@ -12,9 +13,9 @@ export async function endpointCommand(args: readonly string[]): Promise<number> 
   return await runService("mqproxy", (logger) => {
     const settings = loadEndpointSettings(options.get("c"));
     const { host, port, tls, nameServers } = placeOf(options, settings, logger);
-    const endpoint = new GrpcEndpoint(options.get("n")?.split(";") ?? nameServers, tls);
+    const endpoint = new GrpcEndpoint(options.get("n")?.split(";") ?? nameServers, tls, logContained(logger));
     return {
-      start: () => endpoint.start(host, port),
+      start: async () => void (await endpoint.start(host, port)),
       stop: () => endpoint.stop(),
       serves: () => `serves RocketMQ's newer clients on port ${port}`,
     };

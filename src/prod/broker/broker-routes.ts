@@ -2,6 +2,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
 import { answers, requests } from "../../core/broker/codes.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
+import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 import { RemotingClient } from "./remoting-client.ts";
 
@@ -26,6 +27,10 @@ export const called =
   (name: string | undefined) =>
   (routes: readonly TopicRoute[]): TopicRoute | undefined =>
     routes.find((one) => !name || one.name === name);
+
+/** Whether an answer is true whatever an earlier attempt did. Messages that a lost pop took come again anyway. */
+const isFinal = (request: number, answer: number): boolean =>
+  answer === answers.success || request === requests.popMessage;
 
 const keptMs = 5_000;
 const retryMs = 50;
@@ -54,7 +59,7 @@ export class BrokerRoutes {
     let fault: unknown;
     for (const service of this.services) {
       try {
-        const { code, body } = await this.client.ask(
+        const { code, body, remark } = await this.client.ask(
           service,
           requests.getRouteOfTopic,
           { topic },
@@ -62,6 +67,7 @@ export class BrokerRoutes {
           connectMs,
         );
         if (code === answers.noTopic) return [];
+        if (code !== answers.success) throw new LogError("unavailable", remark ?? `it answered ${code}`);
         const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteAnswer;
         const routes = queueDatas.map(({ brokerName: name, readQueueNums: queues }) => ({
           name,
@@ -88,6 +94,7 @@ export class BrokerRoutes {
   /**
    * Asks the leader of a topic's group; while there is none, the next one, until the time is over.
    * @param choose one of the groups that have the topic, each time anew.
+   * @throws LogError unavailable when nothing has happened, outcome-unknown when the request may have taken effect.
    */
   async askLeader(
     topic: string,
@@ -97,6 +104,8 @@ export class BrokerRoutes {
   ): Promise<RemotingCommand> {
     const until = performance.now() + msMax;
     let why = `no group of brokers has the topic ${topic}`;
+    /** Why an attempt may have taken effect. No later refusal proves that it has not. */
+    let uncertain: string | undefined;
     for (let isFresh = false; performance.now() < until && !this.isClosed; isFresh = true) {
       const routes = await this.routes(topic, isFresh);
       const leader = choose(routes)?.leader;
@@ -104,16 +113,22 @@ export class BrokerRoutes {
         try {
           const { code, fields, body } = request;
           const answer = await this.client.ask(leader, code, fields, body, answerMsMax);
-          if (answer.code !== answers.notServing) return answer;
           why = answer.remark ?? why;
+          if (isOutcomeUnknown(answer)) uncertain = `${leader} could not confirm it`;
+          else if (answer.code !== answers.notServing) {
+            if (uncertain === undefined || isFinal(request.code, answer.code)) return answer;
+            break;
+          }
         } catch (error) {
           if (!(error instanceof LogError)) throw error;
           why = error.message;
+          if (error.retry === "unknown") uncertain = why;
         }
       } else if (routes.length > 0) why = "the group has no leader now";
       await pause(retryMs);
     }
-    throw new LogError("unavailable", why);
+    if (uncertain === undefined) throw new LogError("unavailable", why);
+    throw new LogError("outcome-unknown", `the request may or may not have taken effect: ${uncertain}`);
   }
 
   close(): Promise<void> {

@@ -1,26 +1,32 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
-import type {
-  Metadata,
-  ServerDuplexStream,
-  ServerUnaryCall,
-  ServerWritableStream,
-  sendUnaryData,
-} from "@grpc/grpc-js";
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { LogError } from "../../core/base/errors.ts";
+import { bodyBytesMax } from "../../core/broker/limits.ts";
 import { joinAddress } from "../base/address.ts";
 import type { ServerTls } from "../config/config.ts";
 import { hostsOf } from "../grpc/grpc-door.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { loadService } from "../grpc/service-definition.ts";
+import type { Contained } from "../wire/contained-log.ts";
+import { logContained } from "../wire/contained-log.ts";
 import { BrokerRoutes } from "./broker-routes.ts";
+import type { Handler } from "./grpc-calls.ts";
+import { clientOf, GrpcCalls } from "./grpc-calls.ts";
 import type { Named } from "./grpc-forms.ts";
-import { bodyBytesMax, codes, faultOf, noTransactions, ok, refusal } from "./grpc-forms.ts";
-import type { AckRequest, ReceiveRequest, SettleRequest } from "./grpc-messages.ts";
+import { codes, noTransactions, ok, refusal } from "./grpc-forms.ts";
 import { GrpcMessages } from "./grpc-messages.ts";
-import type { ClientMessage } from "./message-form.ts";
+import {
+  ackRequest,
+  anyRequest,
+  receiveRequest,
+  routeRequest,
+  sendRequest,
+  settleRequest,
+} from "./grpc-requests.ts";
+import { GrpcSends } from "./grpc-sends.ts";
 import { messageTypes, timeOf } from "./message-form.ts";
 import { renewalsLookMs } from "./renewals.ts";
 
@@ -38,83 +44,40 @@ interface Telling {
   readonly settings?: Settings | null;
 }
 
-const clientOf = (metadata: Metadata): string => String(metadata.get("x-mq-client-id")[0] ?? "");
-
 /** Java clients start slowly, and one that is cut off while it does so fails for good. */
 const options = { ...serverOptions, "grpc.keepalive_time_ms": 30_000, "grpc.keepalive_timeout_ms": 20_000 };
 const farEndS = 1_000_000;
 const readWrite = 4;
 const acceptMessageTypes = [messageTypes.normal, messageTypes.ordered, messageTypes.delayed];
 
-/** Runs what a call asks for; whatever fails is a status of the answer. */
-function unary<Request>(
-  run: (request: Request) => Promise<object>,
-): (call: ServerUnaryCall<Request, object>, done: sendUnaryData<object>) => void {
-  return ({ request }, done) => {
-    run(request).then(
-      (answer) => done(null, answer),
-      (error: Error) => done(null, { status: faultOf(error) }),
-    );
-  };
-}
-
 /** What RocketMQ's newer clients connect to. It keeps nothing, and outlives every broker. */
 export class GrpcEndpoint {
   private readonly server = new Server(options);
   private readonly routes: BrokerRoutes;
   private readonly messages: GrpcMessages;
+  private readonly sends: GrpcSends;
+  private readonly calls: GrpcCalls;
   private readonly tls: ServerTls | undefined;
   private readonly sockets = new Set<Socket>();
   private looks: NodeJS.Timeout | undefined;
 
   /** @param tls for its clients, and as a client of brokers and name services. */
-  constructor(nameServices: readonly string[], tls?: ServerTls) {
+  constructor(nameServices: readonly string[], tls?: ServerTls, contained: Contained = logContained()) {
+    this.calls = new GrpcCalls(tls, contained);
     this.tls = tls;
     this.routes = new BrokerRoutes(nameServices, tls);
     this.messages = new GrpcMessages(this.routes);
+    this.sends = new GrpcSends(this.routes);
   }
 
-  /** @throws LogError unavailable when the port is taken. */
-  async start(host: string, port: number): Promise<void> {
+  /** @returns the port in use. @throws LogError unavailable when the port is taken. */
+  async start(host: string, port: number): Promise<number> {
     const file = fileURLToPath(new URL("../proto/rocketmq.proto", import.meta.url));
     const options = { longs: Number, defaults: true, oneofs: true };
     const service = loadService(file, "apache.rocketmq.v2.MessagingService", options);
-    const { messages } = this;
-    const answered = async (): Promise<object> => ({ status: ok });
-    this.server.addService(service, {
-      QueryRoute: unary((request: { topic: Named; endpoints: Endpoints }) => this.route(request)),
-      QueryAssignment: unary((request: { topic: Named; endpoints: Endpoints }) => this.assignment(request)),
-      SendMessage: unary((request: { messages: readonly ClientMessage[] }) => messages.send(request)),
-      AckMessage: unary((request: AckRequest) => messages.acknowledge(request)),
-      ChangeInvisibleDuration: unary((request: SettleRequest) => messages.extend(request)),
-      ForwardMessageToDeadLetterQueue: unary((request: SettleRequest) => messages.giveUp(request)),
-      EndTransaction: unary(async () => ({ status: noTransactions })),
-      Heartbeat: unary(answered),
-      NotifyClientTermination: (call: ServerUnaryCall<object, object>, done: sendUnaryData<object>) => {
-        messages.renewals.ended(clientOf(call.metadata));
-        done(null, { status: ok });
-      },
-      ReceiveMessage: (call: ServerWritableStream<ReceiveRequest, object>) => {
-        messages.receive(call.request, clientOf(call.metadata)).then(
-          (parts) => {
-            for (const part of parts) call.write(part);
-            call.end();
-          },
-          (error: Error) => {
-            call.write({ status: faultOf(error) });
-            call.end();
-          },
-        );
-      },
-      Telemetry: (call: ServerDuplexStream<Telling, object>) => {
-        const client = clientOf(call.metadata);
-        messages.renewals.came(client);
-        call.once("close", () => messages.renewals.left(client, performance.now()));
-        telemetry(call);
-      },
-    });
-    this.looks = setInterval(() => messages.renewals.look(performance.now()), renewalsLookMs);
-    await this.listen(host, port);
+    this.server.addService(service, this.handlers() as UntypedServiceImplementation);
+    const bound = await this.listen(host, port);
+    this.looks = setInterval(() => this.messages.renewals.look(performance.now()), renewalsLookMs);
     for (const one of hostsOf(this.server)) {
       one.prependListener("stream", (_, headers) => forgetFarEnd(headers));
       one.on("connection", (socket: Socket) => {
@@ -122,12 +85,43 @@ export class GrpcEndpoint {
         socket.once("close", () => this.sockets.delete(socket));
       });
     }
+    return bound;
   }
 
-  private listen(host: string, port: number): Promise<void> {
-    return new Promise<void>((resolve, reject) => {
-      this.server.bindAsync(joinAddress(host, port), credentialsOf(this.tls), (error) => {
-        if (error === null) return resolve();
+  /** A method that is not listed here is not served. `read` covers everything that a consumer does. */
+  private handlers(): { readonly [method: string]: Handler } {
+    const { messages, sends, calls } = this;
+    const { renewals } = messages;
+    const read = (shape = anyRequest) => ({ needs: "read", shape }) as const;
+    return {
+      QueryRoute: calls.unary(read(routeRequest), this.route.bind(this)),
+      QueryAssignment: calls.unary(read(routeRequest), this.assignment.bind(this)),
+      SendMessage: calls.unary({ needs: "append", shape: sendRequest }, sends.send.bind(sends)),
+      EndTransaction: calls.unary({ needs: "append", shape: anyRequest }, async () => ({
+        status: noTransactions,
+      })),
+      ReceiveMessage: calls.streaming(read(receiveRequest), messages.receive.bind(messages)),
+      AckMessage: calls.unary(read(ackRequest), messages.acknowledge.bind(messages)),
+      ChangeInvisibleDuration: calls.unary(read(settleRequest), messages.extend.bind(messages)),
+      ForwardMessageToDeadLetterQueue: calls.unary(read(settleRequest), messages.giveUp.bind(messages)),
+      Heartbeat: calls.unary(read(), async () => ({ status: ok })),
+      NotifyClientTermination: calls.unary(read(), async (_, client) => {
+        renewals.ended(client);
+        return { status: ok };
+      }),
+      Telemetry: calls.duplex<Telling>("read", (call) => {
+        const client = clientOf(call);
+        renewals.came(client);
+        call.once("close", () => renewals.left(client, performance.now()));
+        return ({ settings }) => (settings ? { status: ok, settings: completed(settings) } : undefined);
+      }),
+    };
+  }
+
+  private listen(host: string, port: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.server.bindAsync(joinAddress(host, port), credentialsOf(this.tls), (error, bound) => {
+        if (error === null) return resolve(bound);
         reject(
           new LogError("unavailable", `cannot listen on port ${port}: ${error.message}`, { cause: error }),
         );
@@ -187,31 +181,26 @@ function forgetFarEnd(headers: IncomingHttpHeaders): void {
 }
 
 /** Clients tell their settings and wait for them to come back, completed. */
-function telemetry(call: ServerDuplexStream<Telling, object>): void {
-  call.on("data", ({ settings }: Telling) => {
-    if (!settings) return;
-    const completed = settings.publishing
-      ? {
-          backoffPolicy: {
-            maxAttempts: 3,
-            exponentialBackoff: { initial: timeOf(10), max: timeOf(1_000), multiplier: 2 },
-          },
-          publishing: { ...settings.publishing, maxBodySize: bodyBytesMax, validateMessageType: true },
-        }
-      : {
-          backoffPolicy: {
-            maxAttempts: 17,
-            customizedBackoff: { next: [1, 5, 10, 30, 60].map((s) => timeOf(s * 1_000)) },
-          },
-          subscription: {
-            ...settings.subscription,
-            fifo: false,
-            receiveBatchSize: 32,
-            longPollingTimeout: timeOf(20_000),
-          },
-        };
-    call.write({ status: ok, settings: { ...settings, ...completed, metric: { on: false } } });
-  });
-  call.on("end", () => call.end());
-  call.on("error", () => call.destroy());
+function completed(settings: Settings): object {
+  const added = settings.publishing
+    ? {
+        backoffPolicy: {
+          maxAttempts: 3,
+          exponentialBackoff: { initial: timeOf(10), max: timeOf(1_000), multiplier: 2 },
+        },
+        publishing: { ...settings.publishing, maxBodySize: bodyBytesMax, validateMessageType: true },
+      }
+    : {
+        backoffPolicy: {
+          maxAttempts: 17,
+          customizedBackoff: { next: [1, 5, 10, 30, 60].map((s) => timeOf(s * 1_000)) },
+        },
+        subscription: {
+          ...settings.subscription,
+          fifo: false,
+          receiveBatchSize: 32,
+          longPollingTimeout: timeOf(20_000),
+        },
+      };
+  return { ...settings, ...added, metric: { on: false } };
 }

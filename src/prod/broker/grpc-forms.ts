@@ -1,4 +1,6 @@
-import { LogError } from "../../core/base/errors.ts";
+import type { LogError } from "../../core/base/errors.ts";
+import { answers } from "../../core/broker/codes.ts";
+import type { RemotingCommand } from "../../core/broker/remoting.ts";
 
 /** What the gRPC calls of RocketMQ's newer clients share. */
 export interface Named {
@@ -8,20 +10,58 @@ export type Status = { readonly code: number; readonly message: string };
 
 export const codes = {
   ok: 20_000,
+  multipleResults: 30_000,
   badRequest: 40_000,
   staleReceipt: 40_013,
+  forbidden: 40_300,
   noMessage: 40_401,
   noTopic: 40_402,
   tooLarge: 41_301,
+  propertiesTooLarge: 43_101,
+  /** Nothing has happened. */
   unavailable: 50_001,
+  /** PROXY_TIMEOUT: the request may or may not have taken effect. */
+  outcomeUnknown: 50_400,
   unsupported: 50_500,
 } as const;
 export const ok: Status = { code: codes.ok, message: "OK" };
 export const refusal = (code: number, message: string): Status => ({ code, message });
 export const noTransactions: Status = refusal(codes.unsupported, "transactions are not supported");
-export const bodyBytesMax: number = 4 * 1_024 * 1_024;
 
-export function faultOf(error: Error): Status {
-  if (!(error instanceof LogError)) throw error;
-  return refusal(codes.unavailable, error.message);
+/** How long a send, or a receipt, looks for a leader: clients wait for 3 s by default. */
+export const patience = { msMax: 2_800, answerMsMax: 2_800 } as const;
+/** Requests to brokers that one call has in flight. */
+const lanesMax = 256;
+
+export function faultOf({ code, retry, message }: LogError): Status {
+  if (code === "not-authorised") return refusal(codes.forbidden, message);
+  return refusal(retry === "unknown" ? codes.outcomeUnknown : codes.unavailable, message);
+}
+
+/** Why a broker refused. */
+export function statusOf({ code, remark }: RemotingCommand): Status {
+  const message = remark ?? `the broker answered ${code}`;
+  if (code === answers.noTopic) return refusal(codes.noTopic, message);
+  if (code === answers.staleReceipt) return refusal(codes.staleReceipt, message);
+  if (code === answers.forbidden) return refusal(codes.forbidden, message);
+  return refusal(codes.badRequest, message);
+}
+
+/** The status of a call with several entries. It never reports a failure for an entry that succeeded. */
+export function overall(entries: readonly { readonly status: Status }[]): Status {
+  const first = entries[0]?.status ?? ok;
+  const isUniform = entries.every(({ status }) => status.code === first.code);
+  return isUniform ? first : refusal(codes.multipleResults, "the entries have different results");
+}
+
+/** Runs the items of a call, a bounded number at a time. Once no broker answers, the rest are not started. */
+export async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<Status>): Promise<void> {
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    while (next < items.length) {
+      const { code } = await run(items[next++] as T);
+      if (code === codes.unavailable || code === codes.outcomeUnknown) next = items.length;
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(lanesMax, items.length) }, lane));
 }

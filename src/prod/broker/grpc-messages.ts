@@ -1,21 +1,14 @@
-import { gunzipSync } from "node:zlib";
+import { LogError } from "../../core/base/errors.ts";
 import { answers, requests } from "../../core/broker/codes.ts";
-import { decodeMessages, hashOf } from "../../core/broker/message.ts";
+import { decodeMessages } from "../../core/broker/message.ts";
 import type { RemotingCommand } from "../../core/broker/remoting.ts";
-import type { BrokerRoutes, TopicRoute } from "./broker-routes.ts";
+import { isReceipt } from "../../core/broker/request-rules.ts";
+import type { BrokerRoutes } from "./broker-routes.ts";
 import { called } from "./broker-routes.ts";
 import type { Named, Status } from "./grpc-forms.ts";
-import { bodyBytesMax, codes, noTransactions, ok, refusal } from "./grpc-forms.ts";
-import type { ClientMessage, Time } from "./message-form.ts";
-import {
-  deliveredMessage,
-  encodings,
-  messageTypes,
-  msOf,
-  receiptHandleOf,
-  storedProperties,
-  timeOf,
-} from "./message-form.ts";
+import { codes, faultOf, inLanes, ok, patience, refusal, statusOf } from "./grpc-forms.ts";
+import type { Time } from "./message-form.ts";
+import { deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-form.ts";
 import { heldMs, Renewals } from "./renewals.ts";
 
 export interface ReceiveRequest {
@@ -44,82 +37,20 @@ export interface AckRequest {
   readonly entries: readonly { readonly messageId: string; readonly receiptHandle: string }[];
 }
 
-/** How long a send, or a receipt, looks for a leader: clients wait for 3 s by default. */
-const patienceMs = 2_800;
 const pollMsMax = 30_000;
 const byTag = 1;
 
-/** Why a broker refused. */
-function statusOf({ code, remark }: RemotingCommand): Status {
-  const message = remark ?? `the broker answered ${code}`;
-  if (code === answers.noTopic) return refusal(codes.noTopic, message);
-  if (code === answers.staleReceipt) return refusal(codes.staleReceipt, message);
-  return refusal(codes.badRequest, message);
-}
-
-/** Messages of gRPC clients, on their way to and from the leaders of broker groups. */
+/** Messages for gRPC consumers, and what the consumers report of them. */
 export class GrpcMessages {
   readonly renewals: Renewals = new Renewals();
   private readonly routes: BrokerRoutes;
-  private sends = 0;
 
   constructor(routes: BrokerRoutes) {
     this.routes = routes;
   }
 
-  async send({ messages }: { readonly messages: readonly ClientMessage[] }): Promise<object> {
-    const entries = await Promise.all(messages.map((message) => this.sendOne(message)));
-    const failed = entries.find(({ status }) => status.code !== codes.ok);
-    return { status: failed?.status ?? ok, entries };
-  }
-
-  private async sendOne(message: ClientMessage): Promise<{ readonly status: Status }> {
-    const { topic, systemProperties } = message;
-    const { messageType, messageId, bornTimestamp } = systemProperties;
-    if (messageType === messageTypes.transaction) return { status: noTransactions };
-    if (messageType > messageTypes.transaction)
-      return { status: refusal(codes.unsupported, "only normal, ordered and delayed messages are taken") };
-    const body = plainBody(message);
-    if (body === undefined || body.length > bodyBytesMax)
-      return { status: refusal(codes.tooLarge, `a message has at most ${bodyBytesMax} bytes`) };
-    const properties = storedProperties(message);
-    if (properties === undefined)
-      return {
-        status: refusal(codes.badRequest, "properties may not have the characters U+0001 and U+0002"),
-      };
-    const fields = {
-      a: "grpc",
-      b: topic.name,
-      e: "-1",
-      f: "0",
-      g: String(msOf(bornTimestamp)),
-      h: "0",
-      i: properties,
-    };
-    const routes = await this.routes.routes(topic.name);
-    if (routes.length === 0)
-      return { status: refusal(codes.noTopic, `no broker has the topic ${topic.name}`) };
-    const answer = await this.routes.askLeader(
-      topic.name,
-      (some) => this.choose(some, systemProperties.messageGroup),
-      { code: requests.sendMessageV2, fields, body },
-      { msMax: patienceMs, answerMsMax: patienceMs },
-    );
-    if (answer.code !== answers.success) return { status: statusOf(answer) };
-    const offset = Number(answer.fields["queueOffset"]);
-    return { status: ok, messageId, transactionId: messageId, offset } as { readonly status: Status };
-  }
-
-  /** Messages of one message group go to one group of brokers, others to each in turn that has a leader. */
-  private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
-    if (messageGroup) return routes[hashOf(messageGroup) % routes.length];
-    const led = routes.filter(({ leader }) => leader !== undefined);
-    this.sends += 1;
-    return led[this.sends % led.length];
-  }
-
   /** @param client as it calls itself. */
-  async receive(request: ReceiveRequest, client: string): Promise<readonly object[]> {
+  async receive(request: ReceiveRequest, client: string): Promise<Iterable<object>> {
     const { group, messageQueue, batchSize, longPollingTimeout, filterExpression } = request;
     const { topic, broker } = messageQueue;
     const isRenewed = request.autoRenew === true;
@@ -142,18 +73,31 @@ export class GrpcMessages {
           exp: expression,
         },
       },
-      { msMax: patienceMs, answerMsMax: pollMs + patienceMs },
+      { ...patience, answerMsMax: pollMs + patience.answerMsMax },
     );
     if (answer.code === answers.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== answers.success) return [{ status: statusOf(answer) }];
+    return this.parts(answer, request, { client, invisibleMs });
+  }
+
+  /** One message at a time, for a body may grow when it is decompressed. */
+  private *parts(
+    answer: RemotingCommand,
+    { group, messageQueue: { topic, broker }, autoRenew }: ReceiveRequest,
+    { client, invisibleMs }: { readonly client: string; readonly invisibleMs: number },
+  ): Generator<object> {
     const receipts = (answer.fields["receipts"] ?? "").split(" ");
-    const messages = decodeMessages(answer.body).map((message, at) => {
+    yield { status: ok };
+    for (const [at, stored] of decodeMessages(answer.body).entries()) {
       const delivery = { receipt: receipts[at] ?? "", group: broker?.name ?? "", invisibleMs };
-      if (isRenewed) this.hold({ group, topic, receiptHandle: receiptHandleOf(delivery) }, client);
-      return { message: deliveredMessage(message, delivery) };
-    });
-    return [{ status: ok }, ...messages, { deliveryTimestamp: timeOf(Date.now()) }];
+      const message = deliveredMessage(stored, delivery);
+      // Too large for a gRPC message: it must not fail its neighbours. It becomes a dead letter after its last attempt.
+      if (message === undefined) continue;
+      if (autoRenew === true) this.hold({ group, topic, receiptHandle: receiptHandleOf(delivery) }, client);
+      yield { message };
+    }
+    yield { deliveryTimestamp: timeOf(Date.now()) };
   }
 
   private hold(delivery: SettleRequest, client: string): void {
@@ -173,24 +117,42 @@ export class GrpcMessages {
   private async tell(code: number, request: SettleRequest): Promise<Status> {
     const { group, topic, receiptHandle, invisibleDuration } = request;
     const [name, extraInfo = ""] = receiptHandle.split(" ");
+    if (!isReceipt(extraInfo))
+      return refusal(codes.staleReceipt, "the receipt handle was not issued by this endpoint");
     const fields = {
       consumerGroup: group.name,
       topic: topic.name,
       extraInfo,
       invisibleTime: String(msOf(invisibleDuration)),
     };
-    const patience = { msMax: patienceMs, answerMsMax: patienceMs };
     const answer = await this.routes.askLeader(topic.name, called(name), { code, fields }, patience);
     return answer.code === answers.success ? ok : statusOf(answer);
   }
 
   async acknowledge({ group, topic, entries: asked }: AckRequest): Promise<object> {
-    const entries = await Promise.all(
-      asked.map(async ({ messageId, receiptHandle }) => {
-        const status = await this.settle(requests.ackMessage, { group, topic, receiptHandle });
-        return { messageId, receiptHandle, status };
-      }),
+    const skipped = refusal(
+      codes.unavailable,
+      "not acknowledged, because no broker answered for an earlier entry",
     );
+    const entries = asked.map(({ messageId, receiptHandle }) => ({
+      messageId,
+      receiptHandle,
+      status: skipped,
+    }));
+    await inLanes(entries, async (entry) => {
+      try {
+        entry.status = await this.settle(requests.ackMessage, {
+          group,
+          topic,
+          receiptHandle: entry.receiptHandle,
+        });
+      } catch (error) {
+        if (!(error instanceof LogError)) throw error;
+        entry.status = faultOf(error);
+      }
+      return entry.status;
+    });
+    // Clients look at this status alone, so any failure must show in it.
     return { status: entries.find(({ status }) => status.code !== codes.ok)?.status ?? ok, entries };
   }
 
@@ -206,13 +168,3 @@ export class GrpcMessages {
 
 const receiptKey = ({ group, topic, receiptHandle }: SettleRequest): string =>
   `${group.name} ${topic.name} ${receiptHandle}`;
-
-/** @returns undefined for one that is too large, or cannot be read. */
-function plainBody({ body, systemProperties }: ClientMessage): Uint8Array | undefined {
-  if (systemProperties.bodyEncoding !== encodings.gzip) return body;
-  try {
-    return gunzipSync(body, { maxOutputLength: bodyBytesMax });
-  } catch {
-    return undefined;
-  }
-}

@@ -59,16 +59,27 @@ export function storedProperties({ userProperties, systemProperties }: ClientMes
   return joinProperties(entries);
 }
 
-/** What the body was before a client of the remoting protocol compressed it. LZ4 and Zstandard stay as they are. */
-export function plainBody({ sysFlag, body }: StoredMessage): Uint8Array {
+/** A delivered message, with its properties, has to fit into one gRPC message of 8 MiB. */
+const deliveredBytesMax = 7.5 * 1_024 * 1_024;
+
+/**
+ * What the body was before a client of the remoting protocol compressed it. LZ4 and Zstandard stay as they are.
+ * @returns undefined for one above `bytesMax`.
+ */
+function bodyUpTo({ sysFlag, body }: StoredMessage, bytesMax: number): Uint8Array | undefined {
   const kind = (sysFlag & sysFlags.compression) >>> 8;
-  if ((sysFlag & sysFlags.compressed) === 0 || (kind !== 0 && kind !== 3)) return body;
+  if ((sysFlag & sysFlags.compressed) === 0 || (kind !== 0 && kind !== 3))
+    return body.length > bytesMax ? undefined : body;
   try {
-    return inflateSync(body, { maxOutputLength: 64 * 1_024 * 1_024 });
-  } catch {
-    return body;
+    return inflateSync(body, { maxOutputLength: bytesMax });
+  } catch (error) {
+    return error instanceof RangeError ? undefined : body;
   }
 }
+
+/** For tools: a body that is too large to decompress stays as it is. */
+export const plainBody = (message: StoredMessage): Uint8Array =>
+  bodyUpTo(message, 64 * 1_024 * 1_024) ?? message.body;
 
 /** One message on its way to a consumer. */
 export interface FormedDelivery {
@@ -81,11 +92,13 @@ export interface FormedDelivery {
 
 export const receiptHandleOf = ({ group, receipt }: FormedDelivery): string => `${group} ${receipt}`;
 
-export function deliveredMessage(message: StoredMessage, delivery: FormedDelivery): object {
+/** @returns undefined for a message that is too large for gRPC. */
+export function deliveredMessage(message: StoredMessage, delivery: FormedDelivery): object | undefined {
   const { receipt, group, invisibleMs } = delivery;
   const properties = propertiesOf(message.properties);
   const { uniqueId, tag, keys, messageGroup, deliverAtMs } = propertyNames;
-  const body = plainBody(message);
+  const body = bodyUpTo(message, deliveredBytesMax);
+  if (body === undefined) return undefined;
   const deliverAt = properties.get(deliverAtMs);
   const order = properties.get(messageGroup);
   const { normal, ordered, delayed } = messageTypes;

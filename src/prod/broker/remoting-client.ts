@@ -1,3 +1,4 @@
+import type { FaultCode } from "../../core/base/errors.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../core/broker/remoting.ts";
@@ -8,7 +9,9 @@ import { WireTcp } from "../wire/wire-tcp.ts";
 
 interface Link {
   readonly ready: Promise<DialledWire>;
-  readonly waiting: Map<number, (answer: RemotingCommand | Error) => void>;
+  readonly waiting: Map<number, (answer: RemotingCommand | LogError) => void>;
+  /** Requests for which the connection has no buffer space yet, in order, by their ids. */
+  readonly unsent: Map<number, Uint8Array>;
 }
 
 const answerMsMax = 5_000;
@@ -24,7 +27,7 @@ export class RemotingClient {
     this.wires = new WireTcp({ turns: new Turns(), tls });
   }
 
-  /** @throws LogError unavailable, when nobody answers. */
+  /** @throws LogError unavailable, when nobody answers. Its `retry` is `unknown` once the request has left. */
   async ask(
     address: string,
     code: number,
@@ -32,49 +35,60 @@ export class RemotingClient {
     body: Uint8Array = noBody,
     msMax: number = answerMsMax,
   ): Promise<RemotingCommand> {
+    // Request ids have 32 bits, and 0 is that of a broker's notices.
+    this.requests = (this.requests % 0x7fff_ffff) + 1;
+    const opaque = this.requests;
+    // Before the first await: the caller may reuse its buffer.
+    const frame = encodeCommand({ code, opaque, isAnswer: false, isOneWay: false, fields, body });
     const link = this.links.get(address) ?? this.dial(address);
     const connection = await link.ready;
-    this.requests += 1;
-    const opaque = this.requests;
     return await new Promise((resolve, reject) => {
+      const fail = (fault: FaultCode, why: string): void =>
+        reject(new LogError(fault, why, { retry: link.unsent.delete(opaque) ? "later" : "unknown" }));
       const late = setTimeout(() => {
         link.waiting.delete(opaque);
         // The other end may be gone without a word. What else is under way on this connection may still be answered.
         this.forget(address, link);
         if (link.waiting.size === 0) connection.close();
-        reject(new LogError("unavailable", `${address} has not answered within ${msMax} ms`));
+        fail("unavailable", `${address} has not answered within ${msMax} ms`);
       }, msMax);
       link.waiting.set(opaque, (answer) => {
         clearTimeout(late);
-        if (answer instanceof Error) reject(answer);
+        if (answer instanceof LogError) fail(answer.code, answer.message);
         else resolve(answer);
       });
-      connection.send(encodeCommand({ code, opaque, isAnswer: false, isOneWay: false, fields, body }));
+      link.unsent.set(opaque, frame);
+      flush(link, connection);
     });
   }
 
   private dial(address: string): Link {
     const waiting: Link["waiting"] = new Map();
     const ready = new Promise<DialledWire>((resolve, reject) => {
+      const lost = (why: string): void => {
+        this.forget(address, link);
+        const error = new LogError("unavailable", `${address} does not answer: ${why}`);
+        reject(error);
+        for (const tell of waiting.values()) tell(error);
+      };
       const connection = this.wires.connect(address, remotingProtocol, {
         opened: () => resolve(connection),
         frame: (frame) => {
-          const answer = decodeCommand(frame);
+          const answer = commandOf(frame);
+          if (answer === undefined) {
+            connection.close();
+            return lost("it does not speak RocketMQ's remoting protocol");
+          }
           const told = waiting.get(answer.opaque);
           waiting.delete(answer.opaque);
           told?.(answer);
           if (waiting.size === 0 && this.links.get(address) !== link) connection.close();
         },
-        drained: () => undefined,
-        closed: (reason) => {
-          this.forget(address, link);
-          const error = new LogError("unavailable", `${address} does not answer: ${reason}`);
-          reject(error);
-          for (const tell of waiting.values()) tell(error);
-        },
+        drained: () => flush(link, connection),
+        closed: lost,
       });
     });
-    const link = { ready, waiting };
+    const link: Link = { ready, waiting, unsent: new Map() };
     this.links.set(address, link);
     return link;
   }
@@ -90,5 +104,21 @@ export class RemotingClient {
       waiting.clear();
       (await ready.catch(() => undefined))?.close();
     }
+  }
+}
+
+function flush({ unsent }: Link, connection: DialledWire): void {
+  for (const [opaque, frame] of unsent) {
+    if (!connection.send(frame)) return;
+    unsent.delete(opaque);
+  }
+}
+
+function commandOf(frame: Uint8Array): RemotingCommand | undefined {
+  try {
+    return decodeCommand(frame);
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    return undefined;
   }
 }

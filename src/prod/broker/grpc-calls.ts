@@ -1,0 +1,129 @@
+import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from "@grpc/grpc-js";
+import { LogError } from "../../core/base/errors.ts";
+import type { Shape } from "../../core/broker/shapes.ts";
+import { InvalidRequest } from "../../core/broker/shapes.ts";
+import type { Permission } from "../../core/io/wire.ts";
+import { isFatal } from "../../core/wire/containment.ts";
+import type { ServerTls } from "../config/config.ts";
+import { clientRefusal } from "../tls/gatekeeper.ts";
+import { identityOf } from "../tls/tls-identity.ts";
+import type { Contained } from "../wire/contained-log.ts";
+import type { Status } from "./grpc-forms.ts";
+import { codes, faultOf, refusal } from "./grpc-forms.ts";
+
+type Call = Pick<ServerUnaryCall<unknown, object>, "metadata" | "getAuthContext" | "getPath" | "getPeer">;
+export type Handler = (call: never, done: never) => void;
+
+export interface CallRule {
+  readonly needs: Permission;
+  readonly shape: Shape<unknown>;
+}
+
+export const clientOf = ({ metadata }: Call): string => String(metadata.get("x-mq-client-id")[0] ?? "");
+
+/** Makes the handlers of the endpoint. Each checks the caller's role and the request first, and answers any failure with a status. */
+export class GrpcCalls {
+  private readonly tls: ServerTls | undefined;
+  private readonly contained: Contained;
+
+  constructor(tls: ServerTls | undefined, contained: Contained) {
+    this.tls = tls;
+    this.contained = contained;
+  }
+
+  unary<Request>(rule: CallRule, run: (request: Request, client: string) => Promise<object>): Handler {
+    return (call: ServerUnaryCall<Request, object>, done: sendUnaryData<object>) => {
+      const answer = async (): Promise<object> => {
+        this.admit(call, rule, call.request);
+        return await run(call.request, clientOf(call));
+      };
+      answer().then(
+        (response) => done(null, response),
+        (error) => done(null, { status: this.statusOf(error, call) }),
+      );
+    };
+  }
+
+  /** @param run gives the parts of the answer. Each is produced only when the client has taken those before it. */
+  streaming<Request>(
+    rule: CallRule,
+    run: (request: Request, client: string) => Promise<Iterable<object>>,
+  ): Handler {
+    return async (call: ServerWritableStream<Request, object>) => {
+      try {
+        this.admit(call, rule, call.request);
+        for (const part of await run(call.request, clientOf(call))) {
+          if (call.destroyed) return;
+          await written(call, part);
+        }
+      } catch (error) {
+        call.write({ status: this.statusOf(error, call) });
+      }
+      call.end();
+    };
+  }
+
+  /** @param open is called once the client is admitted. It gives the function that answers each of its commands. */
+  duplex<Request>(
+    needs: Permission,
+    open: (call: ServerDuplexStream<Request, object>) => (command: Request) => object | undefined,
+  ): Handler {
+    return (call: ServerDuplexStream<Request, object>) => {
+      const attempt = (run: () => void): void => {
+        try {
+          run();
+        } catch (error) {
+          call.removeAllListeners("data");
+          call.write({ status: this.statusOf(error, call) });
+          call.end();
+        }
+      };
+      call.on("error", () => call.destroy());
+      attempt(() => {
+        this.admit(call, { needs, shape: () => undefined }, undefined);
+        const answer = open(call);
+        call.on("data", (command: Request) =>
+          attempt(() => {
+            const response = answer(command);
+            // A client that does not read is not read from.
+            if (response !== undefined && !call.write(response)) call.pause();
+          }),
+        );
+        call.on("drain", () => call.resume());
+        call.on("end", () => call.end());
+      });
+    };
+  }
+
+  private admit(call: Call, { needs, shape }: CallRule, request: unknown): void {
+    if (this.tls !== undefined) {
+      // Present only for a certificate that the handshake has verified.
+      const subject = call.getAuthContext().sslPeerCertificate?.subject;
+      const why = clientRefusal(subject && identityOf(subject), this.tls.clientAuth, needs);
+      if (why !== undefined) throw new LogError("not-authorised", why);
+    }
+    shape(request, "request");
+  }
+
+  private statusOf(error: unknown, call: Call): Status {
+    if (isFatal(error)) throw error;
+    if (error instanceof InvalidRequest) return refusal(codes.badRequest, error.message);
+    if (error instanceof LogError) return faultOf(error);
+    this.contained(error, `${call.getPath()}, client ${call.getPeer()}`);
+    return refusal(
+      codes.outcomeUnknown,
+      "the request may or may not have taken effect: an internal error occurred",
+    );
+  }
+}
+
+function written(call: ServerWritableStream<unknown, object>, part: object): Promise<void> {
+  return new Promise((resolve) => {
+    const go = (): void => {
+      call.off("close", go);
+      resolve();
+    };
+    call.once("close", go);
+    call.write(part, go);
+  });
+}

@@ -1,0 +1,51 @@
+import { expressionBytesMax, nameBytesMax } from "../../core/broker/limits.ts";
+import { groupName, name, topicName } from "../../core/broker/request-rules.ts";
+import type { Shape } from "../../core/broker/shapes.ts";
+import { InvalidRequest, integer, list, optional, record, text } from "../../core/broker/shapes.ts";
+
+/**
+ * What the requests of gRPC clients must hold. Protobuf settles the types of fields, but any nested message may be
+ * absent, and nothing limits a size. Calls share their connections to brokers, so an oversized one must end here.
+ */
+
+/** Messages of one send, and receipts of one acknowledgement. */
+const itemsMax = 16_000;
+/** Every queue of a route repeats the client's endpoints. */
+const endpointsBytesMax = 4_096;
+
+const int = integer(-(2 ** 31), 2 ** 31 - 1);
+const anything: Shape<unknown> = (value) => value;
+const time = optional(record({ seconds: integer(0, 2 ** 37), nanos: integer(0, 999_999_999) }));
+const topic = record({ resourceNamespace: name, name: topicName });
+const group = record({ name: groupName });
+const receiptHandle = text(2 * nameBytesMax);
+const addressesShape = optional(
+  record({ scheme: int, addresses: list(record({ host: name, port: int }), 256) }),
+);
+const endpoints: Shape<unknown> = (value, path) => {
+  const checked = addressesShape(value, path);
+  if (JSON.stringify(checked ?? "").length <= endpointsBytesMax) return checked;
+  throw new InvalidRequest(`${path} must take at most ${endpointsBytesMax} bytes`);
+};
+
+export const anyRequest: Shape<unknown> = anything;
+export const routeRequest: Shape<unknown> = record({ topic, endpoints });
+export const sendRequest: Shape<unknown> = record({
+  messages: list(
+    record({ topic, systemProperties: record({ bornTimestamp: time, deliveryTimestamp: time }) }),
+    itemsMax,
+  ),
+});
+export const receiveRequest: Shape<unknown> = record({
+  group,
+  messageQueue: record({ topic, broker: optional(record({ name })) }),
+  filterExpression: optional(record({ expression: text(expressionBytesMax) })),
+  invisibleDuration: time,
+  longPollingTimeout: time,
+});
+export const ackRequest: Shape<unknown> = record({
+  group,
+  topic,
+  entries: list(record({ messageId: anything, receiptHandle }), itemsMax),
+});
+export const settleRequest: Shape<unknown> = record({ group, topic, receiptHandle, invisibleDuration: time });

@@ -1,0 +1,157 @@
+import { gunzipSync } from "node:zlib";
+import { LogError } from "../../core/base/errors.ts";
+import { mebibyte } from "../../core/base/units.ts";
+import { answers, requests } from "../../core/broker/codes.ts";
+import { bodyBytesMax, propertiesBytesMax } from "../../core/broker/limits.ts";
+import { hashOf } from "../../core/broker/message.ts";
+import { bytesOf } from "../../core/broker/shapes.ts";
+import type { BrokerRoutes, TopicRoute } from "./broker-routes.ts";
+import type { Status } from "./grpc-forms.ts";
+import {
+  codes,
+  faultOf,
+  inLanes,
+  noTransactions,
+  ok,
+  overall,
+  patience,
+  refusal,
+  statusOf,
+} from "./grpc-forms.ts";
+import type { ClientMessage } from "./message-form.ts";
+import { encodings, messageTypes, msOf, storedProperties } from "./message-form.ts";
+
+/** The bodies of one request, after decompression. */
+const requestBytesMax = 16 * mebibyte;
+
+interface Prepared {
+  readonly message: ClientMessage;
+  readonly body: Uint8Array;
+  readonly properties: string;
+}
+
+interface Sent {
+  readonly status: Status;
+  readonly messageId?: string;
+  readonly transactionId?: string;
+  readonly offset?: number;
+}
+
+/** Messages of gRPC producers, on their way to the leaders of broker groups. */
+export class GrpcSends {
+  private readonly routes: BrokerRoutes;
+  private sends = 0;
+
+  constructor(routes: BrokerRoutes) {
+    this.routes = routes;
+  }
+
+  /** Each message has a status of its own. If one is invalid, none is sent. */
+  async send({ messages }: { readonly messages: readonly ClientMessage[] }): Promise<object> {
+    const prepared: Prepared[] = [];
+    let bytes = 0;
+    for (const message of messages) {
+      const one = prepare(message, requestBytesMax - bytes);
+      if ("code" in one) return { status: one, entries: messages.map(() => ({ status: one })) };
+      bytes += one.body.length;
+      prepared.push(one);
+    }
+    // The messages of a message group are sent one at a time: a retry of one must not fall behind the next.
+    const sequences = new Map<string | number, Prepared[]>();
+    for (const [at, one] of prepared.entries()) {
+      const key = one.message.systemProperties.messageGroup || at;
+      const sequence = sequences.get(key) ?? [];
+      sequences.set(key, sequence);
+      sequence.push(one);
+    }
+    const results = new Map<Prepared, Sent>();
+    await inLanes([...sequences.values()], async (sequence) => {
+      for (const one of sequence) {
+        const sent = await this.sendOne(one);
+        results.set(one, sent);
+        if (sent.status.code !== codes.ok) return sent.status;
+      }
+      return ok;
+    });
+    const skipped = {
+      status: refusal(codes.unavailable, "not sent, because an earlier message of the request failed"),
+    };
+    const entries = prepared.map((one) => results.get(one) ?? skipped);
+    return { status: overall(entries), entries };
+  }
+
+  private async sendOne({ message, body, properties }: Prepared): Promise<Sent> {
+    const { name: topic } = message.topic;
+    const { messageId, bornTimestamp, messageGroup } = message.systemProperties;
+    const fields = {
+      a: "grpc",
+      b: topic,
+      e: "-1",
+      f: "0",
+      g: String(msOf(bornTimestamp)),
+      h: "0",
+      i: properties,
+    };
+    try {
+      const routes = await this.routes.routes(topic);
+      if (routes.length === 0) return { status: refusal(codes.noTopic, `no broker has the topic ${topic}`) };
+      const answer = await this.routes.askLeader(
+        topic,
+        (some) => this.choose(some, messageGroup),
+        { code: requests.sendMessageV2, fields, body },
+        patience,
+      );
+      if (answer.code !== answers.success) return { status: statusOf(answer) };
+      return {
+        status: ok,
+        messageId,
+        transactionId: messageId,
+        offset: Number(answer.fields["queueOffset"]),
+      };
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      return { status: faultOf(error) };
+    }
+  }
+
+  /** Messages of one message group go to one group of brokers, others to each in turn that has a leader. */
+  private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
+    if (messageGroup) return routes[hashOf(messageGroup) % routes.length];
+    const led = routes.filter(({ leader }) => leader !== undefined);
+    this.sends += 1;
+    return led[this.sends % led.length];
+  }
+}
+
+/** @returns the message as a broker takes it, or why it is refused. */
+function prepare(message: ClientMessage, bytesLeft: number): Prepared | Status {
+  const { messageType } = message.systemProperties;
+  if (messageType === messageTypes.transaction) return noTransactions;
+  if (messageType > messageTypes.transaction)
+    return refusal(codes.unsupported, "only normal, ordered and delayed messages are taken");
+  const body = plainBody(message);
+  if (body === "corrupt") return refusal(codes.badRequest, "the body is marked as gzip, but is not");
+  if (body === "too-large" || body.length > Math.min(bodyBytesMax, bytesLeft))
+    return refusal(
+      codes.tooLarge,
+      `a message has at most ${bodyBytesMax} bytes, and a request ${requestBytesMax}`,
+    );
+  const properties = storedProperties(message);
+  if (properties === undefined)
+    return refusal(codes.badRequest, "properties may not have the characters U+0001 and U+0002");
+  if (bytesOf(properties) > propertiesBytesMax)
+    return refusal(
+      codes.propertiesTooLarge,
+      `the properties, tag, keys and message group have at most ${propertiesBytesMax} bytes together`,
+    );
+  return { message, body, properties };
+}
+
+function plainBody({ body, systemProperties }: ClientMessage): Uint8Array | "too-large" | "corrupt" {
+  if (systemProperties.bodyEncoding !== encodings.gzip) return body;
+  try {
+    return gunzipSync(body, { maxOutputLength: bodyBytesMax });
+  } catch (error) {
+    return error instanceof RangeError ? "too-large" : "corrupt";
+  }
+}

@@ -1,0 +1,140 @@
+import * as path from "node:path";
+import type { ChannelCredentials } from "@grpc/grpc-js";
+import { Client, credentials } from "@grpc/grpc-js";
+import { requests } from "#core/broker/codes";
+import { NameService } from "#core/broker/name-service";
+import { remotingProtocol } from "#core/broker/remoting";
+import type { Listener } from "#core/io/network";
+import type { WireNetwork, WireProtocol } from "#core/io/wire";
+import { Turns } from "#prod/base/turn";
+import { GrpcEndpoint } from "#prod/broker/grpc-endpoint";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { loadService } from "#prod/grpc/service-definition";
+import type { WireTls } from "#prod/wire/wire-tcp";
+import { WireTcp } from "#prod/wire/wire-tcp";
+import { OwnBroker } from "../../../core/broker/support/own-broker.ts";
+import { bytesOfJson } from "../../../core/broker/support/remoting-peer.ts";
+import { projectRoot } from "../../../support/sources.ts";
+
+export const messagingService = loadService(
+  path.join(projectRoot, "src/prod/proto/rocketmq.proto"),
+  "apache.rocketmq.v2.MessagingService",
+  { longs: Number, defaults: true, oneofs: true },
+);
+
+/** A name server, a broker with the topics `t` and `other`, and a gRPC endpoint in this process, on free ports. */
+export class OwnCluster {
+  readonly broker: OwnBroker = new OwnBroker();
+  readonly contained: unknown[] = [];
+  readonly addresses = { names: "", broker: "", endpoint: "" };
+  private readonly ends: (() => unknown)[] = [];
+  private readonly tls: WireTls | undefined;
+  private client: Client | undefined;
+
+  constructor(tls?: WireTls) {
+    this.tls = tls;
+  }
+
+  async start(): Promise<this> {
+    const { broker, addresses, tls } = this;
+    const names = new NameService();
+    addresses.names = await this.listen(remotingProtocol, (connection) => names.accept(connection));
+    addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
+    // Long polls pass quickly.
+    const ticks = setInterval(() => broker.clock.pass(200_000), 1);
+    const registrar = new RemotingClient(tls);
+    const endpoint = new GrpcEndpoint([addresses.names], tls, (error) => void this.contained.push(error));
+    this.ends.push(
+      () => clearInterval(ticks),
+      () => registrar.close(),
+      () => endpoint.stop(),
+    );
+    const topic = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
+    for (const name of ["t", "other"]) broker.ask(requests.createTopic, { topic: name, ...topic });
+    await registrar.ask(
+      addresses.names,
+      requests.registerBroker,
+      { brokerName: "g", brokerAddr: addresses.broker, clusterName: "c", brokerId: "0" },
+      bytesOfJson({ topicConfigSerializeWrapper: { topicConfigTable: { t: topic, other: topic } } }),
+    );
+    addresses.endpoint = `127.0.0.1:${await endpoint.start("127.0.0.1", 0)}`;
+    return this;
+  }
+
+  listen(protocol: WireProtocol, accept: Parameters<WireNetwork["listen"]>[1]): Promise<string> {
+    const wires = new WireTcp({
+      turns: new Turns(),
+      tls: this.tls,
+      contained: (error) => void this.contained.push(error),
+    });
+    return new Promise((resolve, reject) => {
+      const listener: Listener = wires.listen(
+        { address: "127.0.0.1:0", protocol, connectionsMax: 100 },
+        accept,
+        (error, at) => (error === undefined ? resolve(at) : reject(error)),
+      );
+      this.ends.push(() => listener.close());
+    });
+  }
+
+  /** Later calls use this connection. */
+  connect(secured: ChannelCredentials = credentials.createInsecure(), options: object = {}): void {
+    const client = new Client(this.addresses.endpoint, secured, {
+      "grpc.max_receive_message_length": -1,
+      "grpc.enable_http_proxy": 0,
+      ...options,
+    });
+    this.client = client;
+    this.ends.push(() => client.close());
+  }
+
+  /** Calls a method of any kind with one request. @returns all its responses. */
+  async call(method: string, request: object | Buffer) {
+    const { path: route, requestSerialize, responseDeserialize } = messagingService[method];
+    const bytes = Buffer.isBuffer(request) ? request : requestSerialize(request);
+    const stream = this.client.makeBidiStreamRequest(route, (given) => given, responseDeserialize);
+    stream.end(bytes);
+    return await stream.toArray();
+  }
+
+  async stop(): Promise<void> {
+    for (const end of this.ends.reverse()) await end();
+  }
+}
+
+export const messageOf = (body: string | Uint8Array, systemProperties: object = {}, topic = "t") => ({
+  topic: { name: topic },
+  userProperties: { colour: "red" },
+  systemProperties: { messageId: "id", messageType: 1, bodyEncoding: 1, ...systemProperties },
+  body: Buffer.from(body),
+});
+
+export const receiveOf = (topic: string, group = "g") => ({
+  group: { name: group },
+  messageQueue: { topic: { name: topic }, broker: { name: "g" } },
+  filterExpression: { type: 1, expression: "*" },
+  batchSize: 32,
+  invisibleDuration: { seconds: 40_000, nanos: 0 },
+  longPollingTimeout: { seconds: 0, nanos: 0 },
+  autoRenew: false,
+});
+
+const resources = { group: { name: "g" }, topic: { name: "t" } };
+const endpoints = { scheme: 1, addresses: [{ host: "127.0.0.1", port: 8_081 }] };
+const time = { seconds: 1, nanos: 0 };
+const system = { tag: "a", keys: ["k"], messageGroup: "m", bornTimestamp: time, deliveryTimestamp: time };
+
+/** A valid request of every method. */
+export const validCalls: readonly (readonly [method: string, request: object])[] = Object.entries({
+  QueryRoute: { topic: { resourceNamespace: "", name: "t" }, endpoints },
+  QueryAssignment: { ...resources, endpoints },
+  Heartbeat: { group: resources.group, clientType: 1 },
+  SendMessage: { messages: [messageOf("text", system)] },
+  ReceiveMessage: receiveOf("t"),
+  ChangeInvisibleDuration: { ...resources, receiptHandle: "g 0:0:1", invisibleDuration: time },
+  AckMessage: { ...resources, entries: [{ messageId: "id", receiptHandle: "g 0:0:1" }] },
+  ForwardMessageToDeadLetterQueue: { ...resources, receiptHandle: "g 0:1:1" },
+  Telemetry: { settings: { clientType: 1, publishing: { topics: [resources.topic] } } },
+  NotifyClientTermination: { group: resources.group },
+  EndTransaction: { topic: resources.topic },
+});

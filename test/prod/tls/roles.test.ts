@@ -1,0 +1,139 @@
+import { credentials } from "@grpc/grpc-js";
+import { expect } from "chai";
+import { ByteWriter, getU32 } from "#core/base/bytes";
+import { requests } from "#core/broker/codes";
+import { errors, operations, zookeeperProtocol } from "#core/metadata/codes";
+import { connectRequest } from "#core/metadata/records";
+import { Turns } from "#prod/base/turn";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { WireTcp } from "#prod/wire/wire-tcp";
+import { OwnLog, serverOn } from "../../core/metadata/support/own-log.ts";
+import { OwnCluster, validCalls } from "../broker/support/own-cluster.ts";
+import type { Holder } from "../support/authority.ts";
+import { Authority } from "../support/authority.ts";
+
+const authority = new Authority();
+const node = authority.node("n0", { hosts: ["127.0.0.1", "localhost"] });
+const holders = {
+  read: authority.client("read"),
+  append: authority.client("append"),
+  admin: authority.client("admin"),
+  node,
+};
+const tlsOf = (holder?: Holder, clientAuth = true) => ({ material: authority.material(holder), clientAuth });
+
+const sends = ["sendMessage", "sendMessageV2", "sendBatch", "endTransaction"];
+const administration = [
+  "createTopic",
+  "deleteTopicInBroker",
+  "createConsumerGroup",
+  "deleteTopicInNameService",
+];
+const registration = ["registerBroker", "unregisterBroker"];
+
+describe("the roles of certificates", () => {
+  let cluster: OwnCluster;
+  const start = async (clientAuth: boolean): Promise<void> => {
+    cluster = await new OwnCluster(tlsOf(node, clientAuth)).start();
+  };
+  afterEach(() => cluster.stop());
+
+  /** The requests of the remoting protocol that the broker or the name server denies. */
+  async function denied(holder?: Holder): Promise<string[]> {
+    const client = new RemotingClient(tlsOf(holder));
+    const names: string[] = [];
+    try {
+      for (const [name, code] of Object.entries(requests))
+        for (const address of [cluster.addresses.broker, cluster.addresses.names]) {
+          const answer = await client.ask(address, code);
+          if (answer.code === 16 && /role|certificate/.test(answer.remark ?? "")) names.push(name);
+        }
+      return names;
+    } finally {
+      await client.close();
+    }
+  }
+
+  it("decide what a client may ask of a broker and a name server", async () => {
+    await start(true);
+    expect(await denied(holders.read)).to.have.members([...sends, ...administration, ...registration]);
+    expect(await denied(holders.append)).to.have.members([...administration, ...registration]);
+    expect(await denied(holders.node)).to.have.members(administration);
+    expect(await denied(holders.admin)).to.deep.equal([]);
+    for (const stranger of [undefined, authority.client("sales")])
+      expect(await denied(stranger).catch(({ code }) => code), "the connection is closed").to.equal(
+        "unavailable",
+      );
+  });
+
+  it("count where clients need no certificate too, and one without may append and read", async () => {
+    await start(false);
+    expect(await denied()).to.have.members([...administration, ...registration]);
+    expect(await denied(new Authority().client("admin"))).to.have.members([
+      ...administration,
+      ...registration,
+    ]);
+    expect(await denied(holders.admin)).to.deep.equal([]);
+  });
+
+  it("decide what a client may call at the gRPC endpoint", async () => {
+    await start(true);
+    const forbidden = async ({ key, certificate }: Holder): Promise<string[]> => {
+      const [ca, own, shown] = [authority.certificate, key, certificate].map((pem) => Buffer.from(pem));
+      cluster.connect(credentials.createSsl(ca, own, shown), {
+        "grpc.ssl_target_name_override": "localhost",
+      });
+      const methods: string[] = [];
+      for (const [method, request] of validCalls)
+        if ((await cluster.call(method, request))[0].status.code === 40_300) methods.push(method);
+      return methods;
+    };
+    expect(await forbidden(holders.read)).to.deep.equal(["SendMessage", "EndTransaction"]);
+    expect(await forbidden(authority.client("sales"))).to.have.length(validCalls.length);
+    expect(cluster.broker.pull("t")).to.deep.equal([]);
+    expect(await forbidden(holders.append)).to.deep.equal([]);
+    expect(cluster.broker.pull("t")).to.have.length(1);
+  });
+
+  it("decide what a client may ask of a metadata server", async () => {
+    await start(true);
+    const { clock } = cluster.broker;
+    const { server } = serverOn(new OwnLog(clock), clock, { tick: 3_600_000_000 });
+    const address = await cluster.listen(zookeeperProtocol, (connection) => server.accept(connection));
+    const hello = new ByteWriter();
+    connectRequest.put(hello, {
+      protocolVersion: 0,
+      lastZxidSeen: 0n,
+      timeOut: 1e9,
+      sessionId: 0n,
+      passwd: new Uint8Array(16),
+    });
+    const request = (type: number) => new ByteWriter().u32(1).u32(type).text("/a");
+    const frames = [
+      hello.finish(),
+      // No data, one ACL that allows everything, no flags.
+      request(operations.create).u32(0).u32(1).u32(31).text("world").text("anyone").u32(0).finish(),
+      request(operations.exists).u8(0).finish(),
+      request(9_999).finish(),
+    ];
+    const results = (holder: Holder): Promise<number[]> =>
+      new Promise((resolve) => {
+        const answers: number[] = [];
+        const wire = new WireTcp({ turns: new Turns(), tls: tlsOf(holder) }).connect(
+          address,
+          zookeeperProtocol,
+          {
+            opened: () => undefined,
+            drained: () => undefined,
+            frame: (frame) => void (answers.push(getU32(frame, 12) | 0) === frames.length && wire.end()),
+            closed: () => resolve(answers.slice(1)),
+          },
+        );
+        for (const frame of frames) wire.send(frame);
+      });
+    expect(await results(holders.read)).to.deep.equal([errors.noAuth, errors.noNode, errors.noAuth]);
+    expect(await results(holders.append)).to.deep.equal([errors.ok, errors.ok, errors.noAuth]);
+    expect(await results(holders.admin)).to.deep.equal([errors.nodeExists, errors.ok, errors.unimplemented]);
+    server.stop();
+  });
+});
