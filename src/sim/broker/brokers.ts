@@ -7,9 +7,11 @@ import { answers, defaultTopic, requests } from "../../core/broker/codes.ts";
 import { decodeMessages, joinProperties, placeOf } from "../../core/broker/message.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { BrokerClient } from "./client.ts";
+import { sendLargeDelays } from "./large-delays.ts";
 import type { RunningBroker } from "./machines.ts";
 import { brokerPort, brokers as brokerRole, nameServices, servicePort } from "./machines.ts";
 import { Marker } from "./marker.ts";
+import { askInvalid } from "./odd-requests.ts";
 import { PositionTruth } from "./position-truth.ts";
 import type { Made, Standing } from "./truth.ts";
 import { MessageTruth } from "./truth.ts";
@@ -20,6 +22,8 @@ const queues = 4;
 const clientsUsual = 3;
 const thinks: Micros = 400 * millisecond;
 const marks: Micros = 20 * millisecond;
+/** Between large or invalid requests, at most. */
+const oddities: Micros = 5 * second;
 const invisibleMs = 2_000;
 const pollMs = 500;
 const works: Micros = 600 * millisecond;
@@ -77,6 +81,12 @@ class BrokerGroups implements SimService {
       marks,
     );
     this.repeat((client) => this.look(client));
+    this.repeat(sendLargeDelays, () => this.isOver, oddities);
+    this.repeat(
+      (client) => askInvalid(this.world, client, { topic, turn: this.draw(1_000) }),
+      () => this.isOver,
+      oddities,
+    );
   }
 
   /** Runs a client's turn again and again. A leader that is gone, or slow, is no fault of a client. */
@@ -130,6 +140,7 @@ class BrokerGroups implements SimService {
         return this.truth.sent(body, delay > 0 ? { place } : at);
       } catch (error) {
         if (!(error instanceof LogError)) throw error;
+        if (error.code === "not-leader") this.truth.refused(body);
         yield* client.pause();
       }
     }

@@ -6,6 +6,7 @@ import { millisecond, second } from "../../core/base/units.ts";
 import { answers, requests } from "../../core/broker/codes.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../core/broker/remoting.ts";
+import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { DialledWire } from "../../core/io/wire.ts";
 import type { ClientHost, MachineAddress } from "../scenario.ts";
@@ -39,14 +40,15 @@ export class BrokerClient {
     yield* wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
   }
 
-  /** Asks the leader, once. @throws LogError when there is none, when it refuses to serve, or without an answer in time. */
+  /** Asks the leader, once. @throws LogError when there is none, without a certain answer in time, or (`not-leader`) when it refuses to serve. */
   *ask(code: number, fields: Fields, body: Uint8Array = noBody): Task<RemotingCommand> {
     this.leader ??= yield* this.findLeader();
     const { leader } = this;
     try {
       const answer = yield* wait<RemotingCommand>((done) => this.call(leader, { code, fields, body }, done));
+      if (isOutcomeUnknown(answer)) throw new LogError("outcome-unknown", answer.remark ?? "");
       if (answer.code !== answers.notServing) return answer;
-      throw new LogError("unavailable", answer.remark ?? "it does not lead");
+      throw new LogError("not-leader", answer.remark ?? "it does not lead");
     } catch (error) {
       this.leader = undefined;
       throw error;

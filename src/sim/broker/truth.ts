@@ -70,6 +70,22 @@ export class MessageTruth {
     this.sendsOf.set(body, (this.sendsOf.get(body) ?? 0) + 1);
   }
 
+  /** A producer was told that this send stored nothing. */
+  refused(body: string): void {
+    this.sendsOf.set(body, (this.sendsOf.get(body) ?? 0) - 1);
+    this.checkCopies(body);
+  }
+
+  private checkCopies(body: string): void {
+    const [copies, sends] = [this.copies.get(body) ?? 0, this.sendsOf.get(body) ?? 0];
+    if (copies > sends)
+      this.fail(
+        "stored-once-for-each-send",
+        `${body} was sent ${sends} times without a refusal, and is stored ${copies} times`,
+        "A message is stored once for each send at most, and not for a send that was refused.",
+      );
+  }
+
   /** A producer was told that its message is stored. */
   sent(body: string, at: Standing): void {
     if ("queue" in at) this.stands(at, body);
@@ -140,15 +156,8 @@ export class MessageTruth {
         "The messages of a queue have every offset, one after the other.",
       );
     this.stands({ queue, offset }, body);
-    const copies = (this.copies.get(body) ?? 0) + 1;
-    this.copies.set(body, copies);
-    const sends = this.sendsOf.get(body) ?? 0;
-    if (copies > sends)
-      this.fail(
-        "stored-once-for-each-send",
-        `${body} was sent ${sends} times, and is stored ${copies} times`,
-        "A message is stored again only when its producer sends it again.",
-      );
+    this.copies.set(body, (this.copies.get(body) ?? 0) + 1);
+    this.checkCopies(body);
   }
 
   /** A reader was sent back from where it stands. */
