@@ -111,6 +111,8 @@ describe("what a leader proposes about the members", () => {
     const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [Member["node"], Member["node"], Member["node"]];
     const added = changedMembers(view, { kind: "add", node: n3, address: "h3:1" });
     expect(added.at(-1)).to.deep.equal({ node: n3, address: "h3:1", directory: "" });
+    for (const address of ["constructor", "h3:0", "h3:65536", ":1", "h 3:1", "h3\r\n:1"])
+      expect(() => changedMembers(view, { kind: "add", node: n3, address })).to.throw("is not host:port");
     const moved = changedMembers(view, { kind: "add", node: n1, address: "h9:1" });
     expect(moved[1]).to.deep.equal({ node: n1, address: "h9:1", directory: "old 0" });
     expect(() => changedMembers(view, { kind: "add", node: n3, address: "h1:1" })).to.throw(
