@@ -63,6 +63,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   provenAt: Micros = 0;
   /** When the leader was told that it does not hear from the client. */
   silenceToldAt: Micros = 0;
+  /** When it took its session over from another connection; 0 if it opened the session. */
+  resumedAt: Micros = 0;
   attachment: Attachment | undefined;
   readonly socket: WireConnection;
   received = 0;

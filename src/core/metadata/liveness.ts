@@ -128,10 +128,12 @@ export class Liveness {
   }
 
   /** A connection of this server has ended, and its session goes on without one. */
-  left({ attachment, heardAt }: ClientConnection): void {
+  left(connection: ClientConnection): void {
+    const { attachment } = connection;
     if (attachment === undefined) return;
-    if (this.leading) this.heardOf.set(attachment.session, { at: heardAt, isLast: true, movedAt: 0 });
-    else this.gone.set(attachment.session, heardAt);
+    const heard = heardOn(connection);
+    if (this.leading) this.heardOf.set(attachment.session, heard);
+    else if (heard.isLast) this.gone.set(attachment.session, heard.at);
   }
 
   ended(session: bigint): void {
@@ -144,7 +146,7 @@ export class Liveness {
     const silent: bigint[] = [];
     for (const { id, timeoutMs } of state.sessions.values()) {
       const own = connections.get(id);
-      const heard = own === undefined ? this.heardOf.get(id) : { at: own.heardAt, isLast: true };
+      const heard = own === undefined ? this.heardOf.get(id) : heardOn(own);
       const untold = heard?.isLast === true ? 0 : this.untoldMax(timeoutMs);
       if (heard !== undefined && this.now < heard.at + timeoutMs * millisecond + untold) continue;
       if (silent.push(id) >= entryItemsMax) break;
@@ -206,6 +208,7 @@ export class Liveness {
       const { attachment, heardAt, toldAt, silenceToldAt } = connection;
       if (attachment === undefined || heardAt > toldAt || silenceToldAt >= heardAt) continue;
       if (this.now - heardAt < (attachment.timeoutMs * millisecond) / 2) continue;
+      if (!heardOn(connection).isLast) continue;
       if (silent.length >= entryItemsMax) break;
       connection.silenceToldAt = this.now;
       // From here on the leader waits no longer than it must. Who speaks again is answered once it knows.
@@ -214,4 +217,12 @@ export class Liveness {
     }
     return silent;
   }
+}
+
+/**
+ * A connect entry can reach the log long after the client gave that connection up and was answered on another one. So
+ * until a resumed connection hears from the client, its silence says nothing about the client.
+ */
+function heardOn({ heardAt, resumedAt }: ClientConnection): Heard {
+  return { at: Math.max(heardAt, resumedAt), isLast: heardAt >= resumedAt, movedAt: resumedAt };
 }

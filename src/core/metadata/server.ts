@@ -315,6 +315,7 @@ export class MetadataServer implements StateListener {
     const { session, password, timeoutMs } = entry;
     const attachment: Attachment = { session, password, timeoutMs, index };
     this.attached.set(session, connection);
+    if (outcome === "resumed") connection.resumedAt = this.now;
     connection.attached(attachment);
   }
 

@@ -137,6 +137,26 @@ describe("the life of sessions", () => {
     expect(pair.sessions).to.equal(1);
   });
 
+  for (const isClosed of [false, true])
+    it(`a late resume of a connection that the client gave up${isClosed ? " and closed" : ""} does not shorten the session`, () => {
+      const pair = new Pair(2 * second);
+      const client = pair.client("second");
+      const session = client.session();
+      pair.log.cutOff = true;
+      const abandoned = pair.client("first", session);
+      pair.clock.pass(1_500 * millisecond);
+      client.ping();
+      expect(client.reply().err).to.equal(0);
+      pair.log.cutOff = false;
+      pair.clock.settle();
+      if (isClosed) abandoned.reset();
+      // The response to the ping lets the client count on a whole timeout.
+      pair.clock.pass(session.timeOut * millisecond);
+      expect(pair.sessions).to.equal(1);
+      pair.clock.pass(8 * second);
+      expect(pair.sessions).to.equal(0);
+    });
+
   it("a server that the log does not hear answers nobody, so that nobody counts on a session that is over", () => {
     const pair = new Pair();
     const client = pair.client("second");
