@@ -5,8 +5,8 @@ import { queueIdMax } from "./limits.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Answer } from "./remoting-server.ts";
 import { RemotingConnection, refuse } from "./remoting-server.ts";
-import { nameServerRules } from "./request-rules.ts";
-import { integer, jsonBody, matching, optional, record, table } from "./shapes.ts";
+import { nameServerRules, name as nameShape } from "./request-rules.ts";
+import { integer, jsonBody, optional, record, validEntries } from "./shapes.ts";
 
 const brokersMax = 10_000;
 /** The registrations of all leaders together, as they were sent. */
@@ -20,11 +20,10 @@ const topicShape = record({
   perm: bits,
   topicSysFlag: optional(bits),
 });
-/** Any name: earlier versions created topics with names that are invalid, and their brokers must still register. */
-const anyName = matching(() => true, "a string");
 const registrationShape = record({
   topicConfigSerializeWrapper: record({
-    topicConfigTable: table(anyName, topicShape),
+    // Earlier versions created some invalid topics. They must not cost their broker all its routes.
+    topicConfigTable: validEntries(nameShape, topicShape),
     dataVersion: optional(record({ stateVersion: optional(integer(0, Number.MAX_SAFE_INTEGER)) })),
   }),
 });

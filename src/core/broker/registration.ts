@@ -80,8 +80,9 @@ export class Registration {
         topicName,
         {
           topicName,
-          readQueueNums: readQueues,
-          writeQueueNums: writeQueues,
+          // Earlier versions let a first send ask for 1.5 queues.
+          readQueueNums: Math.floor(readQueues),
+          writeQueueNums: Math.floor(writeQueues),
           perm: permission,
           topicSysFlag: 0,
         },

@@ -76,16 +76,25 @@ export function record<T>(shapes: Shapes<T>): Shape<T> {
   };
 }
 
-/** An object whose keys the client chooses. It becomes a Map, in which `constructor` and `__proto__` are ordinary keys. */
-export const table =
-  <T>(key: Shape<string>, item: Shape<T>): Shape<ReadonlyMap<string, T>> =>
-  (value, path) =>
-    new Map(
-      Object.entries(membersOf(value, path)).map(([name, one]) => [
-        key(name, `a key of ${path}`),
-        item(one, `${path}.${name}`),
-      ]),
-    );
+/**
+ * An object whose keys the client chooses, without the entries that are invalid. It becomes a Map, in which
+ * `constructor` and `__proto__` are ordinary keys.
+ */
+export const validEntries =
+  <T>(key: Shape<string>, item: Shape<T>, invalidMax = 1_000): Shape<ReadonlyMap<string, T>> =>
+  (value, path) => {
+    const valid = new Map<string, T>();
+    let invalid = 0;
+    for (const [name, one] of Object.entries(membersOf(value, path))) {
+      try {
+        valid.set(key(name, path), item(one, path));
+      } catch (error) {
+        invalid += 1;
+        if (!(error instanceof InvalidRequest) || invalid > invalidMax) throw error;
+      }
+    }
+    return valid;
+  };
 
 /** @throws InvalidRequest */
 export function jsonBody<T>(body: Uint8Array, shape: Shape<T>): T {

@@ -229,6 +229,17 @@ describe("a name server that gets mutated requests", () => {
     for (const sample of nameSamples.flatMap(singleChanges)) survives([sample]);
   });
 
+  it("routes the valid topics of a broker that also has an invalid one", () => {
+    const service = new NameService();
+    const peer = new RemotingPeer((connection) => service.accept(connection));
+    const valid = { readQueueNums: 4, writeQueueNums: 4, perm: 6 };
+    const topicConfigTable = { odd: { ...valid, readQueueNums: 1.5 }, valid };
+    const body = bytesOfJson({ topicConfigSerializeWrapper: { topicConfigTable } });
+    peer.post(requests.registerBroker, registration("b", 1, "t").fields, body);
+    const route = (topic: string) => peer.answers.get(peer.post(requests.getRouteOfTopic, { topic }))?.code;
+    expect([route("valid"), route("odd")]).to.deep.equal([0, 17]);
+  });
+
   it("answers random sequences with several changes, and works afterwards", () => {
     fc.assert(fc.property(mutatedSequences(nameSamples), survives), { numRuns: 100 });
   });
