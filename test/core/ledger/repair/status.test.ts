@@ -67,6 +67,18 @@ describe("the status of a bookie", () => {
     cluster.until(() => cluster.isAllWell);
   });
 
+  it("is not ready while its disk is full, but is when an operator made it read-only", () => {
+    const cluster = new NodeCluster(3);
+    const [bookie] = cluster.bookies;
+    const writer = cluster.create();
+    bookie.disk.fill(0);
+    for (let n = 0; n < 100 && !bookie.node.bookie.readOnly; n++)
+      cluster.append(writer, new Uint8Array(10_000));
+    expect(bookie.node.notReady).to.deep.equal(["the disk is full, so the bookie is read-only"]);
+    const readOnly = cluster.addBookie({ readOnly: true });
+    cluster.until(() => readOnly.isReady);
+  });
+
   it("is ready after an ordinary restart without checking its ledgers again", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(30);
