@@ -20,7 +20,7 @@ const passedMax = 64;
  * began, however long the writing takes. Nothing is copied at once; a value that is replaced before the snapshot has come
  * to it is put aside for it.
  *
- * Replace values, never change them in place.
+ * Replace values, or call `beforeEdit` before changing one in place.
  */
 export class SnapshotMap<V> {
   private readonly cells = new OrderedCells<V>();
@@ -44,6 +44,12 @@ export class SnapshotMap<V> {
     if (cell === undefined) return this.cells.add(key, value, this.last);
     this.putAside(cell);
     cell.value = value;
+  }
+
+  /** Puts a copy of the value aside if a snapshot in progress still needs it. */
+  beforeEdit(key: string, copy: (value: V) => V): void {
+    const cell = this.snapshotting === undefined ? undefined : this.cells.get(key);
+    if (cell !== undefined) this.putAside(cell, copy);
   }
 
   /** @returns whether there was such a key. */
@@ -92,11 +98,11 @@ export class SnapshotMap<V> {
     return iterator;
   }
 
-  private putAside(cell: Cell<V>): void {
+  private putAside(cell: Cell<V>, copy?: (value: V) => V): void {
     const snapshot = this.snapshotting;
     if (snapshot === undefined || cell.passed === snapshot.number) return;
     cell.passed = snapshot.number;
-    snapshot.aside.push([cell.key, cell.value]);
+    snapshot.aside.push([cell.key, copy === undefined ? cell.value : copy(cell.value)]);
   }
 
   private nextOf(snapshot: Snapshot<V>): [string, V] | undefined {

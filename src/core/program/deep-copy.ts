@@ -1,4 +1,4 @@
-type Fields = { [key: string]: unknown };
+type Fields = { [key: string | symbol]: unknown };
 
 /**
  * Copies plain objects and arrays at any depth, and also Map, Set and Uint8Array. Cycles and shared references
@@ -40,10 +40,11 @@ function fill(copy: object, original: object, copyOf: (member: unknown) => unkno
     for (const [key, item] of original as Map<unknown, unknown>) copy.set(copyOf(key), copyOf(item));
   else if (copy instanceof Set) for (const item of original as Set<unknown>) copy.add(copyOf(item));
   else if (!(copy instanceof Uint8Array))
-    for (const key of Object.keys(original)) define(copy as Fields, key, copyOf((original as Fields)[key]));
+    for (const key of [...Object.keys(original), ...Object.getOwnPropertySymbols(original)])
+      define(copy as Fields, key, copyOf((original as Fields)[key]));
 }
 
-function define(fields: Fields, key: string, value: unknown): void {
+function define(fields: Fields, key: string | symbol, value: unknown): void {
   // JSON.parse creates a field of this name, and assigning to it would replace the prototype.
   if (key === "__proto__")
     Object.defineProperty(fields, key, { value, writable: true, enumerable: true, configurable: true });

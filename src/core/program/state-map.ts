@@ -11,8 +11,8 @@ interface Kept<V> {
  * Part of a program's state: a map that comes back after a restart, and is the same on every node. Its keys are walked in the
  * order in which they were added. Values are what JSON can say.
  *
- * Stored objects are never handed out. A command works on copies, which replace the stored values when it succeeds, so
- * neither a refusal nor a snapshot in progress sees its edits. Outside a command every read returns a new copy.
+ * A command gets the stored objects, and may edit them: copies would change what existing programs compute from their logs. A
+ * snapshot in progress keeps the value from before the command. Outside a command every read returns a new copy.
  */
 export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   private readonly map = new SnapshotMap<Kept<V>>();
@@ -20,8 +20,6 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   private added = 0;
   /** Reverts the changes of the running command, last one first; undefined outside a command. */
   private undo: (() => void)[] | undefined;
-  /** Keys whose present value the running command can reach. */
-  private readonly lent = new Set<string>();
 
   constructor(name: string) {
     this.name = name;
@@ -41,10 +39,10 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   }
 
   private lend(key: string, stored: V): V {
-    if (typeof stored !== "object" || stored === null || this.lent.has(key)) return stored;
-    const copy = deepCopy(stored);
-    if (this.undo !== undefined) this.set(key, copy);
-    return copy;
+    if (typeof stored !== "object" || stored === null) return stored;
+    if (this.undo === undefined) return deepCopy(stored);
+    this.map.beforeEdit(key, deepCopy);
+    return stored;
   }
 
   set(key: string, value: V): this {
@@ -54,7 +52,6 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
       else this.replace(key, before.value);
     });
     this.put(key, { order: before?.order ?? this.added, value });
-    if (typeof value === "object") this.lent.add(key);
     return this;
   }
 
@@ -77,12 +74,10 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
     this.undo = [];
   }
 
-  /** For `Program`: the command has ended. Objects that it still holds are no longer part of the state. */
+  /** For `Program`: the command has ended. */
   end(outcome: "commit" | "roll-back"): void {
     if (outcome === "roll-back") for (const revert of this.undo?.reverse() ?? []) revert();
-    else for (const key of this.lent) this.replace(key, deepCopy(this.map.get(key)?.value as V));
     this.undo = undefined;
-    if (this.lent.size > 0) this.lent.clear();
   }
 
   /** Changes the value of a key that exists, and keeps its position. */

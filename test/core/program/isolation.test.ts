@@ -58,15 +58,13 @@ describe("the state of a program", () => {
     expect(bank.account("a")).to.deep.equal(untouched);
   });
 
-  it("does not change through objects that a command kept", () => {
+  it("keeps the identity of objects between commands, on which the logs of earlier releases may depend", () => {
     const bank = bankOf("a");
-    const kept: Account[] = [{ balance: 100, history: [] }];
+    bank.run(() => bank.accounts.set("alias", bank.account("a")));
     bank.run(() => {
-      bank.accounts.set("b", kept[0] as Account);
-      kept.push(bank.account("a"));
+      if (bank.account("a") === bank.account("alias")) bank.account("a").balance = 1;
     });
-    for (const account of kept) account.history.push(1);
-    expect([...bank.accounts.values()]).to.deep.equal([untouched, untouched]);
+    expect(bank.account("alias").balance).to.equal(1);
   });
 
   it("keeps what a command edits in place, with or without a set", () => {
@@ -86,20 +84,24 @@ describe("the state of a program", () => {
     ]);
   });
 
-  it("loses the in-place edits of a refused command", () => {
+  it("loses what a refused command has set", () => {
     const bank = bankOf("a");
     bank.run(() => {
-      bank.account("a").balance -= 500;
+      bank.accounts.set("a", { ...bank.account("a"), balance: -400 });
       throw new Refusal("overdrawn");
     });
     expect(bank.account("a")).to.deep.equal(untouched);
   });
 
   it("hides in-place edits from a snapshot that began before them", () => {
-    const bank = bankOf("a");
+    const bank = bankOf("a", "b");
     const snapshot = bank.snapshot();
     bank.run(() => bank.account("a").history.push(1));
-    expect(restored(snapshot).account("a")).to.deep.equal(untouched);
+    bank.run(() => {
+      for (const account of bank.accounts.values()) account.history.push(2);
+    });
+    expect([...restored(snapshot).accounts.values()]).to.deep.equal([untouched, untouched]);
+    expect(bank.account("a").history).to.deep.equal([1, 2]);
   });
 
   it("has the key order of its snapshot after a refused set and delete", () => {
@@ -140,6 +142,7 @@ describe("deepCopy", () => {
     copy.set.add(2);
     copy.bytes[0] = 2;
     expect([original.map.get("k"), original.set.size, original.bytes[0]]).to.deep.equal([[1], 1, 1]);
+    expect([...deepCopy({ [Symbol.iterator]: () => [1].values() })]).to.deep.equal([1]);
     expect(deepCopy(JSON.parse(`${"[".repeat(50_000)}${"]".repeat(50_000)}`))).to.have.length(1);
   });
 });
