@@ -108,6 +108,16 @@ describe("e2e: the library and the service", function () {
     expect(new TextDecoder().decode(entry.data)).to.equal("as it was");
   });
 
+  it("starts a tail where its options said at the call, whatever becomes of them", async () => {
+    const client = cluster.client();
+    const options = { from: (await client.append("first")).index, follow: false };
+    const tail = client.tail(options);
+    options.from = (await client.append("second")).index;
+    const texts: string[] = [];
+    for await (const { data } of tail) texts.push(Buffer.from(data).toString());
+    expect(texts).to.deep.equal(["first", "second"]);
+  });
+
   it("ends calls at their deadline and at an abort, with codes that say what became of them", async () => {
     const early = AbortSignal.abort("why not");
     const cancelled = await faultOf(client.append("x", { signal: early }));

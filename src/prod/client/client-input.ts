@@ -190,3 +190,8 @@ function shown(value: unknown): string {
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 80 ? `${text.slice(0, 80)}...` : text;
 }
+
+/** A copy for a generator, which reads its options when the caller may have reused the object. It checks them itself. */
+export function ownOptions<T>(options: T): T {
+  return typeof options === "object" && options !== null ? { ...options } : options;
+}

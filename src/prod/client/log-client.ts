@@ -34,6 +34,7 @@ import {
   checkedTls,
   checkKeys,
   EntryCopies,
+  ownOptions,
 } from "./client-input.ts";
 import type {
   Appended,
@@ -135,8 +136,9 @@ export class LogClient {
    */
   appendAll(
     entries: EntrySource<Uint8Array | string>,
-    options: CallOptions = {},
+    given: CallOptions = {},
   ): AsyncGenerator<Appended, void, undefined> {
+    const options = ownOptions(given);
     return appendAll(checkedSource(entries), () => ({
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),
@@ -285,7 +287,7 @@ export class LogClient {
    */
   tail(options: TailOptions = {}): AsyncGenerator<LogEntry, void, undefined> {
     const end = new AbortController();
-    return endingAtOnce(this.entriesUntil(end.signal, options), () => {
+    return endingAtOnce(this.entriesUntil(end.signal, ownOptions(options)), () => {
       this.begin();
       end.abort();
     });
