@@ -12,11 +12,11 @@ import { killLeader } from "./kill-leader.ts";
 import { ledger } from "./ledger.ts";
 import { ledgerDiskFull } from "./ledger-disk-full.ts";
 import { ledgerFailover } from "./ledger-failover.ts";
-import { ledgerLongOutage } from "./ledger-long-outage.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
+import { ledgerOutage } from "./ledger-outage.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
-import { ledgerWrongMetadata } from "./ledger-wrong-metadata.ts";
+import { ledgerRestore } from "./ledger-restore.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
@@ -57,8 +57,8 @@ export const scenarios: readonly Scenario[] = [
   ledgerDiskFull,
   ledgerPartition,
   ledgerLostDisk,
-  ledgerLongOutage,
-  ledgerWrongMetadata,
+  ledgerOutage,
+  ledgerRestore,
   streamFailover,
   retention,
   checkpoint,

@@ -4,8 +4,8 @@ import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /** Bookies reach metadata that is empty, another cluster's or an old backup. They must delete nothing, also across restarts. */
-export const ledgerWrongMetadata: Scenario = ledgerScenario({
-  name: "ledger-wrong-metadata",
+export const ledgerRestore: Scenario = ledgerScenario({
+  name: "ledger-restore",
   summary: "bookies reach empty, foreign or restored metadata for a while",
   roles: { bookie: [3, 4], writer: 3, reader: 1 },
   createService: ledgersWithWrongMetadata,
