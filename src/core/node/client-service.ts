@@ -38,6 +38,9 @@ import type { TailRequest } from "./reads.ts";
 /** Answers with what `make` builds, or with the fault. */
 type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
 
+/** Requests that add entries of a client to the log, or delete entries. */
+const writes: ReadonlySet<ClientRequest["type"]> = new Set(["append", "open-session", "trim"] as const);
+
 /** For a request whose handler threw. It may have taken effect before that. */
 export function internalError(): LogError {
   return new LogError("outcome-unknown", "the node failed to handle the request; its log has the cause");
@@ -223,6 +226,8 @@ export class ClientConnection implements ConnectionEvents {
         () => finish(error === undefined ? make(value) : this.fault(group, requestId, error)),
         failed,
       );
+    const why = writes.has(request.type) ? group.groupConfig.whyClientsCannotWrite : undefined;
+    if (why !== undefined) return finish(this.fault(group, requestId, new LogError("malformed-frame", why)));
     contain(this, () => this.dispatch(group, request, reply), failed);
   }
 

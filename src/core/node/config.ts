@@ -35,6 +35,8 @@ export interface GroupConfig {
   readonly keeping?: Keeping;
   /** The program that lives on this group: a fresh one for each node. The plain log has none. */
   readonly application?: Application;
+  /** Set when only the nodes' own processes may write the log: why the frame protocol refuses appends, sessions and trims. */
+  readonly whyClientsCannotWrite?: string;
 }
 
 /** Every limit and time of a node, by name. */

@@ -38,7 +38,7 @@ export class Group implements LinkGroup {
   readonly commitLogLimits: CommitLogLimits;
   private readonly self: NodeId;
   private readonly config: NodeConfig;
-  private readonly groupConfig: GroupConfig;
+  readonly groupConfig: GroupConfig;
   private readonly ports: NodePorts;
   private readonly links: () => PeerLinks;
   private readonly health: Health;

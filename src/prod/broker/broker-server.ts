@@ -30,6 +30,10 @@ const hourMs = 3_600_000;
 /** Within the store's directory, beside what the original keeps there. */
 const directory = "quorumlog";
 const groupDirectory = "log";
+/** A foreign entry could stop every broker or delete a topic, and a trim would delete messages before they expire. */
+const whyClientsCannotWrite =
+  "this log belongs to a broker group, so log clients cannot append to it or trim it. " +
+  "Send messages with a RocketMQ client, and set fileReservedTime to delete them sooner";
 /** The original's tools expect them. */
 const withoutMeaning = {
   sendThreadPoolQueueSize: "0",
@@ -103,7 +107,17 @@ export class BrokerServer {
     // A message that is delayed for as long as messages are kept has to be there for a while longer.
     const keeping = { ageMax: (keptMs + hourMs) * millisecond };
     const application = this.service.state;
-    const groups = [{ group, peers, directory: groupDirectory, forceBootstrap: false, keeping, application }];
+    const groups = [
+      {
+        group,
+        peers,
+        directory: groupDirectory,
+        forceBootstrap: false,
+        keeping,
+        application,
+        whyClientsCannotWrite,
+      },
+    ];
     const others = (): readonly PeerAddress[] => nodesOf(this.node).filter(({ node }) => node !== self);
     const tcp = new TcpNetwork({ turns, ...peersOnly(tls, () => nodesOf(this.node)) });
     const listen = peers.find(({ node }) => node === self)?.address ?? "";
