@@ -7,7 +7,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { bodyBytesMax } from "../../core/broker/limits.ts";
 import { joinAddress } from "../base/address.ts";
 import type { ServerTls } from "../config/config.ts";
-import { hostsOf } from "../grpc/grpc-door.ts";
+import { hostsOf, limitUnsentBytes } from "../grpc/grpc-door.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { loadService } from "../grpc/service-definition.ts";
 import type { Contained } from "../wire/contained-log.ts";
@@ -77,6 +77,7 @@ export class GrpcEndpoint {
     const service = loadService(file, "apache.rocketmq.v2.MessagingService", options);
     this.server.addService(service, this.handlers() as UntypedServiceImplementation);
     const bound = await this.listen(host, port);
+    limitUnsentBytes(this.server);
     this.looks = setInterval(() => this.messages.renewals.look(performance.now()), renewalsLookMs);
     for (const one of hostsOf(this.server)) {
       one.prependListener("stream", (_, headers) => forgetFarEnd(headers));

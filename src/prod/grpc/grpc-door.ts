@@ -6,7 +6,7 @@ import { assert } from "../../core/base/assert.ts";
 import { actionOfMethod } from "../tls/gatekeeper.ts";
 import { addressOf } from "../tls/tls-door.ts";
 import type { Entrance } from "../wire/entrance.ts";
-import { sessionSettings, windowBytes } from "./grpc-options.ts";
+import { sessionSettings, unsentBytesMax, windowBytes } from "./grpc-options.ts";
 import type { IncomingCall, IncomingCalls } from "./incoming-calls.ts";
 import type { LogConnection } from "./log-connection.ts";
 
@@ -58,10 +58,14 @@ class Guest {
   }
 
   unsentBytes(): number {
-    let bytes = 0;
-    for (const { writableLength } of this.streams) bytes += writableLength;
-    return bytes;
+    return unsentBytesOf(this.streams);
   }
+}
+
+function unsentBytesOf(streams: Iterable<Stream>): number {
+  let bytes = 0;
+  for (const { writableLength } of streams) bytes += writableLength;
+  return bytes;
 }
 
 /**
@@ -110,13 +114,7 @@ export class GrpcDoor {
   /** Stands before a server that has been given all its services and its injector. */
   attach(server: Server): void {
     for (const host of hostsOf(server)) {
-      const behind = host.listeners("stream") as StreamListener[];
-      host.removeAllListeners("stream");
-      host.on("stream", (stream: Stream, headers: Headers, flags: number) =>
-        this.meet(stream, headers, () => {
-          for (const listener of behind) listener.call(host, stream, headers, flags);
-        }),
-      );
+      intercept(host, (stream, headers, pass) => this.meet(stream, headers, pass));
       host.updateSettings(sessionSettings);
       host.on("session", (session) => this.welcome(session));
     }
@@ -215,6 +213,12 @@ const compressed: Refusal = {
   trailers: { "grpc-accept-encoding": "identity" },
 };
 
+const unread: Refusal = {
+  code: status.RESOURCE_EXHAUSTED,
+  text: `this connection has more than ${unsentBytesMax} bytes of unread responses; read or cancel its other calls`,
+  trailers: { "quorumlog-code": "pending-full", "quorumlog-retry": "later" },
+};
+
 /** Answers a call before anything of it is read; what it sends is thrown away. */
 function refuse(stream: Stream, { code, text, trailers }: Refusal, leaves: boolean): void {
   const { session } = stream;
@@ -261,6 +265,33 @@ interface HostEvents {
   prependListener(event: "stream", listener: StreamListener): void;
 }
 type Host = HostEvents & Pick<http2.Http2Server, "listeners" | "removeAllListeners" | "updateSettings">;
+
+/** Shows each new stream to `meet` first. The host's other listeners get it only if `meet` calls `pass`. */
+function intercept(host: Host, meet: (stream: Stream, headers: Headers, pass: () => void) => void): void {
+  const behind = host.listeners("stream") as StreamListener[];
+  host.removeAllListeners("stream");
+  host.on("stream", (stream: Stream, headers: Headers, flags: number) =>
+    meet(stream, headers, () => {
+      for (const listener of behind) listener.call(host, stream, headers, flags);
+    }),
+  );
+}
+
+/** Refuses the new calls of a connection while its open calls have more than `unsentBytesMax` to send. */
+export function limitUnsentBytes(server: Server): void {
+  const open = new WeakMap<http2.Http2Session, Set<Stream>>();
+  for (const host of hostsOf(server))
+    intercept(host, (stream, _, pass) => {
+      const { session } = stream;
+      // Responding to a stream that is already reset would throw.
+      if (stream.destroyed || stream.closed || session === undefined) return void stream.destroy();
+      const streams = open.get(session) ?? new Set();
+      if (unsentBytesOf(streams) > unsentBytesMax) return refuse(stream, unread, false);
+      open.set(session, streams.add(stream));
+      stream.once("close", () => streams.delete(stream));
+      pass();
+    });
+}
 
 /** Lets connections and calls have more on their way than the 64 KiB that are usual. */
 export function widenWindows(server: Server): void {

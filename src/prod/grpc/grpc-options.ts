@@ -15,6 +15,13 @@ const headerBytesMax = 16 * 1_024;
 /** Whole gRPC message; one batch never exceeds the larger of a frame and a batch. */
 const messageBytesMax = frameBytesMax + messageOverheadBytes;
 
+/** A connection with more unsent response bytes than this has its new calls refused. Paced reads stay below it. */
+export const unsentBytesMax: number = 64 * 1_024 * 1_024;
+
+/**
+ * Use with `limitUnsentBytes`. Do not set `grpc-node.max_session_memory`: Node never subtracts the unsent bytes of a cancelled
+ * stream from that count, so a connection would end up refusing every call.
+ */
 export const serverOptions: ChannelOptions = {
   "grpc.max_receive_message_length": messageBytesMax,
   "grpc.max_send_message_length": messageBytesMax,
@@ -24,8 +31,6 @@ export const serverOptions: ChannelOptions = {
   "grpc.enable_channelz": 0,
   "grpc.max_concurrent_streams": streamsMax,
   "grpc.max_connection_idle_ms": 60_000,
-  // MiB of headers and of answers that are not sent yet: it refuses calls beyond, and what pacing lets through stays below.
-  "grpc-node.max_session_memory": 64,
 };
 
 /** What grpc-js has no option for. */

@@ -14,7 +14,7 @@ import type { IncomingBudget } from "../wire/frame-socket.ts";
 import type { Duplex } from "../wire/frame-stream.ts";
 import { bufferLimits, FrameStream } from "../wire/frame-stream.ts";
 import type { GrpcClients } from "./grpc-door.ts";
-import { GrpcDoor } from "./grpc-door.ts";
+import { GrpcDoor, limitUnsentBytes } from "./grpc-door.ts";
 import { serverOptions } from "./grpc-options.ts";
 import { IncomingCalls } from "./incoming-calls.ts";
 import type { Frames } from "./proto.ts";
@@ -73,6 +73,7 @@ export class GrpcPort {
     // Encryption ends at the entrance: gRPC is given what comes out of it.
     this.injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     this.door.attach(this.server);
+    limitUnsentBytes(this.server);
   }
 
   /** A connection that opens with the HTTP/2 preface. */

@@ -3,7 +3,7 @@ import type { Server } from "@grpc/grpc-js";
 import { ServerCredentials } from "@grpc/grpc-js";
 import { joinAddress } from "../base/address.ts";
 import type { ServerTls } from "../config/config.ts";
-import { widenWindows } from "../grpc/grpc-door.ts";
+import { limitUnsentBytes, widenWindows } from "../grpc/grpc-door.ts";
 import type { HttpAddress } from "../server/http.ts";
 import { Gatekeeper } from "../tls/gatekeeper.ts";
 import { TlsDoor } from "../tls/tls-door.ts";
@@ -25,6 +25,7 @@ export class ProxyPort {
     // gRPC is given what comes out of the encryption.
     const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
     widenWindows(grpc);
+    limitUnsentBytes(grpc);
     const secured = (socket: net.Socket): void => injector.injectConnection(socket);
     if (tls !== undefined) {
       this.door = new TlsDoor(tls.material, { secured, failed });
