@@ -47,12 +47,13 @@ export class GrpcCalls {
   /** @param run gives the parts of the answer. Each is produced only when the client has taken those before it. */
   streaming<Request>(
     rule: CallRule,
-    run: (request: Request, client: string) => Promise<Iterable<object>>,
+    run: (request: Request, client: string, language: string) => Promise<Iterable<object>>,
   ): Handler {
     return async (call: ServerWritableStream<Request, object>) => {
       try {
         this.admit(call, rule, call.request);
-        for (const part of await run(call.request, clientOf(call))) {
+        const language = String(call.metadata.get("x-mq-language")[0] ?? "");
+        for (const part of await run(call.request, clientOf(call), language)) {
           if (call.destroyed) return;
           await written(call, part);
         }

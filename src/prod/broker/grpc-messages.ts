@@ -7,8 +7,8 @@ import type { BrokerRoutes } from "./broker-routes.ts";
 import { called } from "./broker-routes.ts";
 import type { Named, Status } from "./grpc-forms.ts";
 import { codes, faultOf, inLanes, ok, patience, refusal, statusOf } from "./grpc-forms.ts";
-import type { Time } from "./message-form.ts";
-import { deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-form.ts";
+import type { BodyLimits, Time } from "./message-form.ts";
+import { bodyLimitsOf, deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-form.ts";
 import { heldMs, Renewals } from "./renewals.ts";
 
 export interface ReceiveRequest {
@@ -37,6 +37,12 @@ export interface AckRequest {
   readonly entries: readonly { readonly messageId: string; readonly receiptHandle: string }[];
 }
 
+interface Receiver {
+  readonly client: string;
+  readonly invisibleMs: number;
+  readonly limits: BodyLimits;
+}
+
 const pollMsMax = 30_000;
 const byTag = 1;
 
@@ -50,7 +56,7 @@ export class GrpcMessages {
   }
 
   /** @param client as it calls itself. */
-  async receive(request: ReceiveRequest, client: string): Promise<Iterable<object>> {
+  async receive(request: ReceiveRequest, client: string, language: string): Promise<Iterable<object>> {
     const { group, messageQueue, batchSize, longPollingTimeout, filterExpression } = request;
     const { topic, broker } = messageQueue;
     const isRenewed = request.autoRenew === true;
@@ -78,23 +84,27 @@ export class GrpcMessages {
     if (answer.code === answers.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== answers.success) return [{ status: statusOf(answer) }];
-    return this.parts(answer, request, { client, invisibleMs });
+    return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language) });
   }
 
   /** One message at a time, for a body may grow when it is decompressed. */
   private *parts(
     answer: RemotingCommand,
     { group, messageQueue: { topic, broker }, autoRenew }: ReceiveRequest,
-    { client, invisibleMs }: { readonly client: string; readonly invisibleMs: number },
+    { client, invisibleMs, limits }: Receiver,
   ): Generator<object> {
     const receipts = (answer.fields["receipts"] ?? "").split(" ");
     yield { status: ok };
     for (const [at, stored] of decodeMessages(answer.body).entries()) {
       const delivery = { receipt: receipts[at] ?? "", group: broker?.name ?? "", invisibleMs };
-      const message = deliveredMessage(stored, delivery);
-      // Too large for a gRPC message: it must not fail its neighbours. It becomes a dead letter after its last attempt.
-      if (message === undefined) continue;
-      if (autoRenew === true) this.hold({ group, topic, receiptHandle: receiptHandleOf(delivery) }, client);
+      const message = deliveredMessage(stored, delivery, limits);
+      const receipt = { group, topic, receiptHandle: receiptHandleOf(delivery) };
+      if (message === undefined) {
+        // No later attempt could deliver it, and it would hold back its queue. If this fails, the next attempt tries again.
+        this.giveUp(receipt).catch(() => undefined);
+        continue;
+      }
+      if (autoRenew === true) this.hold(receipt, client);
       yield { message };
     }
     yield { deliveryTimestamp: timeOf(Date.now()) };

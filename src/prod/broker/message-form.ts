@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
-import { inflateSync } from "node:zlib";
+import type { Zlib } from "node:zlib";
+import { crc32, inflateSync } from "node:zlib";
+import { mebibyte } from "../../core/base/units.ts";
 import { propertyNames, sysFlags } from "../../core/broker/codes.ts";
 import type { StoredMessage } from "../../core/broker/message.ts";
 import { joinProperties, propertiesOf } from "../../core/broker/message.ts";
@@ -59,27 +61,79 @@ export function storedProperties({ userProperties, systemProperties }: ClientMes
   return joinProperties(entries);
 }
 
+const gzipHeader = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255);
+
+/** The largest bodies that a gRPC client can receive. */
+export interface BodyLimits {
+  /** As it is sent. */
+  readonly sentBytesMax: number;
+  /** A compressed body is sent as gzip if it decompresses to more than this. */
+  readonly gzipAbove: number;
+  readonly plainBytesMax: number;
+}
+
 /** A delivered message, with its properties, has to fit into one gRPC message of 8 MiB. */
-const deliveredBytesMax = 7.5 * 1_024 * 1_024;
+const deliveredBytesMax = 7.5 * mebibyte;
+
+/**
+ * `rocketmq-client-nodejs` fails a whole receive on a gRPC message above 4 MiB, and decodes gzip. Other clients get no gzip,
+ * because some (older Java clients) read that encoding as zlib.
+ * @param language the header `x-mq-language`. The Node.js client sends `HTTP`.
+ */
+export function bodyLimitsOf(language: string): BodyLimits {
+  return language === "HTTP" || language === "NODE_JS"
+    ? { sentBytesMax: 4 * mebibyte, gzipAbove: 3.5 * mebibyte, plainBytesMax: 32 * mebibyte }
+    : { sentBytesMax: deliveredBytesMax, gzipAbove: deliveredBytesMax, plainBytesMax: deliveredBytesMax };
+}
 
 /**
  * What the body was before a client of the remoting protocol compressed it. LZ4 and Zstandard stay as they are.
- * @returns undefined for one above `bytesMax`.
+ * @returns undefined for one above `bytesMax`. `zlib` is the stream that was decompressed, without any bytes after it.
  */
-function bodyUpTo({ sysFlag, body }: StoredMessage, bytesMax: number): Uint8Array | undefined {
+function bodyUpTo(
+  { sysFlag, body }: StoredMessage,
+  bytesMax: number,
+): { readonly plain: Uint8Array; readonly zlib?: Uint8Array } | undefined {
   const kind = (sysFlag & sysFlags.compression) >>> 8;
   if ((sysFlag & sysFlags.compressed) === 0 || (kind !== 0 && kind !== 3))
-    return body.length > bytesMax ? undefined : body;
+    return body.length > bytesMax ? undefined : { plain: body };
   try {
-    return inflateSync(body, { maxOutputLength: bytesMax });
+    // Node's type declarations do not know the result of `info`.
+    const { buffer, engine } = inflateSync(body, { maxOutputLength: bytesMax, info: true }) as unknown as {
+      buffer: Uint8Array;
+      engine: Zlib;
+    };
+    return { plain: buffer, zlib: body.subarray(0, engine.bytesWritten) };
   } catch (error) {
-    return error instanceof RangeError ? undefined : body;
+    return error instanceof RangeError ? undefined : { plain: body };
   }
 }
 
 /** For tools: a body that is too large to decompress stays as it is. */
 export const plainBody = (message: StoredMessage): Uint8Array =>
-  bodyUpTo(message, 64 * 1_024 * 1_024) ?? message.body;
+  bodyUpTo(message, 64 * mebibyte)?.plain ?? message.body;
+
+/** zlib (RFC 1950) and gzip (RFC 1952) wrap the same deflate stream, so nothing is compressed again. */
+function gzipOf(zlib: Uint8Array, plain: Uint8Array): Uint8Array {
+  const trailer = Buffer.alloc(8);
+  trailer.writeUInt32LE(crc32(plain), 0);
+  trailer.writeUInt32LE(plain.length, 4);
+  return Buffer.concat([gzipHeader, zlib.subarray(2, -4), trailer]);
+}
+
+/** @returns undefined for a body that the client cannot receive. */
+function sentBody(
+  message: StoredMessage,
+  limits: BodyLimits,
+): { readonly body: Uint8Array; readonly bodyEncoding: number } | undefined {
+  const { plain, zlib } = bodyUpTo(message, limits.plainBytesMax) ?? {};
+  if (plain === undefined) return undefined;
+  const sent =
+    zlib !== undefined && plain.length > limits.gzipAbove
+      ? { body: gzipOf(zlib, plain), bodyEncoding: encodings.gzip }
+      : { body: plain, bodyEncoding: encodings.plain };
+  return sent.body.length > limits.sentBytesMax ? undefined : sent;
+}
 
 /** One message on its way to a consumer. */
 export interface FormedDelivery {
@@ -92,12 +146,16 @@ export interface FormedDelivery {
 
 export const receiptHandleOf = ({ group, receipt }: FormedDelivery): string => `${group} ${receipt}`;
 
-/** @returns undefined for a message that is too large for gRPC. */
-export function deliveredMessage(message: StoredMessage, delivery: FormedDelivery): object | undefined {
+/** @returns undefined for a message that is too large for the client. */
+export function deliveredMessage(
+  message: StoredMessage,
+  delivery: FormedDelivery,
+  limits: BodyLimits,
+): object | undefined {
   const { receipt, group, invisibleMs } = delivery;
   const properties = propertiesOf(message.properties);
   const { uniqueId, tag, keys, messageGroup, deliverAtMs } = propertyNames;
-  const body = bodyUpTo(message, deliveredBytesMax);
+  const { body, bodyEncoding } = sentBody(message, limits) ?? {};
   if (body === undefined) return undefined;
   const deliverAt = properties.get(deliverAtMs);
   const order = properties.get(messageGroup);
@@ -110,7 +168,7 @@ export function deliveredMessage(message: StoredMessage, delivery: FormedDeliver
       keys: (properties.get(keys) ?? "").split(" ").filter((key) => key !== ""),
       messageId: properties.get(uniqueId) ?? `${group}-${message.place}`,
       bodyDigest: { type: md5, checksum: createHash("md5").update(body).digest("hex").toUpperCase() },
-      bodyEncoding: encodings.plain,
+      bodyEncoding,
       messageType: deliverAt !== undefined ? delayed : order !== undefined ? ordered : normal,
       messageGroup: order,
       ...(deliverAt === undefined ? {} : { deliveryTimestamp: timeOf(Number(deliverAt)) }),

@@ -1,4 +1,6 @@
-import { deflateSync } from "node:zlib";
+import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { deflateSync, gunzipSync } from "node:zlib";
 import { expect } from "chai";
 import fc from "fast-check";
 import { mebibyte } from "#core/base/units";
@@ -97,6 +99,38 @@ describe("RocketMQ's gRPC endpoint", function () {
     );
     cluster.broker.send("t", "after");
     expect(await received("t")).to.deep.equal(["before", "after"]);
+  });
+
+  const sendCompressed = (body: Uint8Array, properties = "") =>
+    cluster.broker.ask(requests.sendMessageV2, { b: "t", e: "0", f: "1", i: properties }, deflateSync(body));
+
+  it("keeps a large body compressed for the Node.js client, which receives at most 4 MiB", async () => {
+    const large = Buffer.alloc(6 * mebibyte, "abc");
+    sendCompressed(large);
+    sendCompressed(Buffer.from("small"));
+    const messagesFor = async (language: string) =>
+      (await cluster.call("ReceiveMessage", receiveOf("t", language), { "x-mq-language": language })).flatMap(
+        ({ message }) => message ?? [],
+      );
+    const [plain] = await messagesFor("JAVA");
+    expect(large.equals(plain.body)).to.equal(true);
+    cluster.connect(undefined, { "grpc.max_receive_message_length": 4 * mebibyte });
+    const [{ body, systemProperties }, small] = await messagesFor("HTTP");
+    expect([systemProperties.bodyEncoding, `${small.body}`]).to.deep.equal([2, "small"]);
+    expect(large.equals(gunzipSync(body))).to.equal(true);
+    expect(systemProperties.bodyDigest.checksum).to.equal(
+      createHash("md5").update(body).digest("hex").toUpperCase(),
+    );
+  });
+
+  it("makes a dead letter of an undeliverable message at once, so that its queue moves on", async () => {
+    sendCompressed(Buffer.alloc(9 * mebibyte), "__SHARDINGKEY\u0001k");
+    cluster.broker.send("t", "same group", { __SHARDINGKEY: "k" });
+    cluster.broker.send("t", "no group");
+    expect(await received("t")).to.deep.equal([]);
+    for (let n = 0; n < 500 && cluster.broker.state.queue("%DLQ%g", 0).end === 0; n++) await sleep(10);
+    expect(await received("t")).to.deep.equal(["same group", "no group"]);
+    expect(cluster.broker.pull("%DLQ%g")).to.have.length(1);
   });
 
   it("has a client of brokers that keeps large requests in order, and no caller's buffer", async () => {

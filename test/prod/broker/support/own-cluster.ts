@@ -1,6 +1,6 @@
 import * as path from "node:path";
 import type { ChannelCredentials } from "@grpc/grpc-js";
-import { Client, credentials } from "@grpc/grpc-js";
+import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { requests } from "#core/broker/codes";
 import { NameService } from "#core/broker/name-service";
 import { remotingProtocol } from "#core/broker/remoting";
@@ -89,10 +89,15 @@ export class OwnCluster {
   }
 
   /** Calls a method of any kind with one request. @returns all its responses. */
-  async call(method: string, request: object | Buffer) {
+  async call(method: string, request: object | Buffer, headers: Record<string, string> = {}) {
     const { path: route, requestSerialize, responseDeserialize } = messagingService[method];
     const bytes = Buffer.isBuffer(request) ? request : requestSerialize(request);
-    const stream = this.client.makeBidiStreamRequest(route, (given) => given, responseDeserialize);
+    const stream = this.client.makeBidiStreamRequest(
+      route,
+      (given) => given,
+      responseDeserialize,
+      Metadata.fromHttp2Headers(headers),
+    );
     stream.end(bytes);
     return await stream.toArray();
   }
