@@ -3,7 +3,7 @@ export const popMessagesMax = 32;
 
 /**
  * How many messages the next pop of a consumer group may take. Queues do not know the sizes of their messages, so a pop
- * can take more than its answer holds. The surplus is returned, but has used up one of its attempts. To keep that rare,
+ * can take more than its answer holds. The surplus goes to the next pop, which costs log entries. To keep that rare,
  * the next pop takes only as many as fitted, and the number doubles while everything fits.
  */
 export class PopSizes {

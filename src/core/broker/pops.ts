@@ -14,6 +14,7 @@ import { filterOf, fits } from "./filter.ts";
 import { answerBytesMax } from "./limits.ts";
 import { decodeMessage, placed } from "./message.ts";
 import { PopSizes } from "./pop-sizes.ts";
+import { PopSurplus } from "./pop-surplus.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
 import { outcomeUnknown } from "./remoting-server.ts";
@@ -47,6 +48,7 @@ export class Pops {
   private readonly sends: Sends;
   private readonly waiting = new Set<Waiting>();
   private readonly sizes = new PopSizes();
+  private readonly surplus = new PopSurplus();
   private looks: Timer | undefined;
   private isOpen = false;
 
@@ -116,9 +118,15 @@ export class Pops {
     const { now } = this;
     const { state, log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = one;
+    const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
+    // Before any take, which would count another attempt for these.
+    const surplus = this.surplus.claim(group, topic, countMax);
+    if (surplus.length > 0) {
+      this.serveSurplus(one, surplus);
+      return true;
+    }
     if (!state.deliveries.hasSome(group, topic, now, state.queuesOf(topic))) return false;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
-    const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
     const take = { group, topic, countMax, now, invisibleMs, ...tags };
     log.append(
       [takeEntry(take)],
@@ -131,14 +139,36 @@ export class Pops {
     return true;
   }
 
+  /** Extends the receipts of an earlier take for this consumer, and delivers those that are still valid. */
+  private serveSurplus(one: Waiting, surplus: readonly Delivery[]): void {
+    const { group, topic, reply } = one;
+    const until = this.now + one.invisibleMs;
+    this.context.log.append(
+      surplus.map(({ queue, offset, attempt }) =>
+        receiptEntry({ group, topic, queue, offset, attempt, until }),
+      ),
+      reply.guard((refusal, applied) => {
+        if (refusal === undefined)
+          return this.read(
+            one,
+            surplus.filter((_, at) => applied[at]?.outcome?.[0] === 1),
+          );
+        if (this.isOpen) this.surplus.add(group, topic, surplus);
+        reply(refusal);
+      }),
+    );
+  }
+
   private read(one: Waiting, taken: readonly Delivery[]): void {
     const { state, log } = this.context;
     const { group, topic } = one;
     const places = taken.map(({ queue, offset }) => state.queue(topic, queue).at(offset)?.place ?? -1);
     log.readFor(one.reply, places, answerBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
-      // What the answer cannot hold is available to the next pop at once.
-      for (const { queue, offset, attempt } of taken.slice(messages.length))
+      // What the answer cannot hold is available to the next pop at once, under a new leader too.
+      const surplus = taken.slice(messages.length);
+      if (this.isOpen) this.surplus.add(group, topic, surplus);
+      for (const { queue, offset, attempt } of surplus)
         this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
       const given: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       for (const [at, delivery] of taken.entries()) {
@@ -220,6 +250,7 @@ export class Pops {
   /** Sends all that wait to the new leader. */
   close(): void {
     this.isOpen = false;
+    this.surplus.clear();
     this.looks?.cancel();
     this.looks = undefined;
     for (const { reply } of this.waiting) reply(doesNotLead);

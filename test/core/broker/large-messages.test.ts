@@ -166,7 +166,28 @@ describe("a broker and large messages", () => {
     for (let pops = 0; pops < 5; pops++)
       receipts.push(...(broker.ask(requests.popMessage, take).fields["receipts"]?.split(" ") ?? []));
     expect(receipts.map((one) => Number(one.split(":")[1]))).to.deep.equal([...Array(32).keys()]);
-    expect(Math.max(...receipts.map((one) => Number(one.split(":")[2])))).to.be.at.most(3);
+    expect(receipts.filter((one) => !one.endsWith(":1"))).to.deep.equal([]);
+  });
+
+  it("gives each message to one of several concurrent pops, as its first attempt", () => {
+    const broker = large(40, 3_000_000);
+    const receipts: string[] = [];
+    for (let round = 0; round < 8; round++) {
+      const ids = [1, 2, 3].map(() => broker.peer.post(requests.popMessage, take));
+      broker.clock.pass(second);
+      for (const id of ids)
+        receipts.push(...(broker.peer.answers.get(id)?.fields["receipts"]?.split(" ") ?? []));
+      broker.peer.answers.clear();
+    }
+    expect(receipts).to.have.members(Array.from({ length: 40 }, (_, offset) => `0:${offset}:1`));
+    expect(broker.replayed().deliveries.save()).to.deep.equal(broker.state.deliveries.save());
+  });
+
+  it("offers what did not fit into an answer at once after a restart", () => {
+    const broker = large(3, 3_000_000);
+    expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal("0:0:1 0:1:1");
+    broker.restart();
+    expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal("0:2:2");
   });
 
   it("bounds a query by bytes, and reads little more than a pull returns", () => {
