@@ -25,6 +25,8 @@ export interface GatekeeperOptions {
   /** Whether a client must show a certificate; a node must, whatever this says. */
   readonly clientAuth: boolean;
   readonly authorise: Authorise;
+  /** Explains a refusal by `authorise` where no client role would help. */
+  readonly whyRefused?: (who: string) => string;
 }
 
 /** Decides who may do what on a port that speaks TLS. Its answers are reasons to refuse; undefined lets in. */
@@ -57,7 +59,7 @@ export class Gatekeeper {
       return undefined;
     if (this.options.authorise(identity, action)) return undefined;
     const who = identity === undefined ? "a client without a certificate" : describe(identity);
-    return `${who} has not the role ${action}`;
+    return this.options.whyRefused?.(who) ?? `${who} has not the role ${action}`;
   }
 }
 

@@ -19,6 +19,8 @@ export function peersOnly(
     forNodes: true,
     clientAuth: true,
     authorise: (identity) => identity?.roles.includes("node") === true,
+    whyRefused: (who) =>
+      `this peer port accepts only a node's certificate, not that of ${who}. Pass a node's with --tls-cert and --tls-key`,
   });
   return {
     dial: { context: contextOf(material), nodeAt: nodesAt(peers) },

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { deflateSync, gunzipSync } from "node:zlib";
+import { deflateSync, gunzipSync, gzipSync } from "node:zlib";
 import { expect } from "chai";
 import fc from "fast-check";
 import { mebibyte } from "#core/base/units";
@@ -99,6 +99,16 @@ describe("RocketMQ's gRPC endpoint", function () {
     );
     cluster.broker.send("t", "after");
     expect(await received("t")).to.deep.equal(["before", "after"]);
+  });
+
+  it("accepts a request of 8 MiB as sent, and of 16 MiB after decompression", async () => {
+    const body = Buffer.alloc(3.5 * mebibyte);
+    const [plain, compressed] = [messageOf(body), messageOf(gzipSync(body), { bodyEncoding: 2 })];
+    const refused = await send(plain, plain, plain).catch((error) => error);
+    expect(refused.message).to.contain("RESOURCE_EXHAUSTED");
+    expect((await send(...Array(5).fill(compressed))).status.code).to.equal(41_301);
+    expect(cluster.broker.state.queue("t", 0).end).to.equal(0);
+    expect((await send(plain, plain, compressed, compressed)).status.code).to.equal(ok);
   });
 
   const sendCompressed = (body: Uint8Array, properties = "") =>

@@ -6,6 +6,7 @@ import { errors, operations, zookeeperProtocol } from "#core/metadata/codes";
 import { connectRequest } from "#core/metadata/records";
 import { Turns } from "#prod/base/turn";
 import { RemotingClient } from "#prod/broker/remoting-client";
+import { peersOnly } from "#prod/tls/peers-only";
 import { WireTcp } from "#prod/wire/wire-tcp";
 import { OwnLog, serverOn } from "../../core/metadata/support/own-log.ts";
 import { OwnCluster, validCalls } from "../broker/support/own-cluster.ts";
@@ -135,5 +136,15 @@ describe("the roles of certificates", () => {
     expect(await results(holders.append)).to.deep.equal([errors.ok, errors.ok, errors.noAuth]);
     expect(await results(holders.admin)).to.deep.equal([errors.nodeExists, errors.ok, errors.unimplemented]);
     server.stop();
+  });
+});
+
+describe("the peer port of a broker or metadata server", () => {
+  it("asks for a node's certificate when it refuses a client", () => {
+    const { gatekeeper } = peersOnly(tlsOf(node), () => []).listen;
+    expect(gatekeeper.refusal({ identity: { name: "admin", roles: ["admin"] } }, "read")).to.match(
+      /only a node's certificate.*"admin" \(admin\).*--tls-cert/,
+    );
+    expect(gatekeeper.refusal({ identity: { name: "n0", roles: ["node"] } }, "admin")).to.equal(undefined);
   });
 });
