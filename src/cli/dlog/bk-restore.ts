@@ -2,10 +2,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
-import { bookieIds } from "../../core/ledger/metadata/registration.ts";
-import type { OrphanPolicy, RestoreReport } from "../../core/ledger/metadata/restore.ts";
+import type { Census, OrphanPolicy, RestoreReport } from "../../core/ledger/metadata/restore.ts";
 import { RestoreRecords } from "../../core/ledger/metadata/restore.ts";
-import { called, restoreCookie, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { restoreCookie, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { UsageError } from "../usage-error.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
 import { ledgerIdText } from "./bk-command.ts";
@@ -13,12 +12,11 @@ import { confirm } from "./confirm.ts";
 import type { DashArguments } from "./dash-options.ts";
 import { complain } from "./reported.ts";
 
-type Reports = ReadonlyMap<BookieId, RestoreReport>;
-
 const pollMs = 250;
-const noticeMs = 10_000;
-/** How long the bookies may take to apply a decision. Each looks up all of its ledgers once more. */
-const applyMsMax = 600_000;
+const noticeMs = 3_000;
+/** Each bookie looks up all of its ledgers for its report, and again for the decision. */
+const waitMsMax = 600_000;
+const forcedMsMax = 30_000;
 const shownIdsMax = 20;
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -57,45 +55,78 @@ export const restoreCommands: { readonly [name: string]: BkCommand } = {
   },
 };
 
+/** Polls the bookies' states, and prints progress. */
+class Poll {
+  private readonly records: RestoreRecords;
+  private readonly versions = new Map<BookieId, number>();
+  private readonly begun = performance.now();
+  private noticedAt = this.begun;
+
+  constructor(records: RestoreRecords) {
+    this.records = records;
+  }
+
+  /** @param force gives up on undecided bookies after a while, as on one that was downgraded. */
+  async decided(force: boolean): Promise<Census> {
+    for (;;) {
+      const census = await settled(this.records.census(this.versions));
+      if (census.undecided.length === 0 || (force && performance.now() - this.begun > forcedMsMax))
+        return census;
+      await this.pause(census.undecided, "to check the metadata");
+    }
+  }
+
+  /** @throws LogError unavailable. */
+  async pause(bookies: readonly BookieId[], what: string): Promise<void> {
+    const text = `waiting for ${bookies.join(", ")} ${what}`;
+    if (performance.now() - this.begun > waitMsMax)
+      throw new LogError("unavailable", `gave up ${text}; see their logs`);
+    if (performance.now() - this.noticedAt > noticeMs) {
+      this.noticedAt = performance.now();
+      complain(`Still ${text}.`);
+    }
+    await pause(pollMs);
+  }
+}
+
 async function acceptrestore(
   metadata: Metadata,
   shell: BkShell,
   { options }: DashArguments,
   policy: OrphanPolicy | undefined,
 ): Promise<boolean> {
-  const { ledgersRoot } = shell.settings;
-  const records = new RestoreRecords(metadata, ledgersRoot);
-  const reports = await settled(records.reports());
+  const records = new RestoreRecords(metadata, shell.settings.ledgersRoot);
+  const force = options.has("f");
+  const poll = new Poll(records);
+  const { reports, down } = await poll.decided(force);
   for (const [bookie, report] of reports) say(describe(bookie, report, shell, options.has("json")));
+  if (down.length > 0)
+    complain(`These bookies are not registered, so their state is unknown: ${down.join(", ")}`);
+  if (policy !== undefined && down.length > 0 && !force) {
+    complain("Nothing was changed. Wait until they run, or add -f if they are gone for good.");
+    return false;
+  }
   if (reports.size === 0) {
-    complain("No bookie is waiting for a restore to be accepted.");
+    complain("No registered bookie is waiting for a restore to be accepted.");
     await reviewKept(records, policy);
     return true;
   }
-  const down = await bookiesDown(metadata, ledgersRoot, reports);
-  if (down.length > 0) complain(`These bookies are down, and may hold higher ledger ids: ${down.join(", ")}`);
-  if (policy === undefined) {
-    complain("Nothing was changed. To resume, run this command with -orphans keep or -orphans delete.");
-    return true;
-  }
-  if (down.length > 0 && !options.has("f")) {
-    complain("Nothing was changed. Start them first, or add -f if they are gone for good.");
-    return false;
-  }
-  return await apply(records, reports, policy, options.has("f"));
+  if (policy !== undefined) return await apply(records, poll, policy, force);
+  complain("Nothing was changed. To resume, run this command with -orphans keep or -orphans delete.");
+  return true;
 }
 
 /** Answers reports until there are none: other bookies may detect the restore meanwhile. */
 async function apply(
   records: RestoreRecords,
-  first: Reports,
+  poll: Poll,
   policy: OrphanPolicy,
   force: boolean,
 ): Promise<boolean> {
   const answered = new Map<BookieId, string>();
-  const begun = performance.now();
-  let noticedAt = begun;
-  for (let reports = first; reports.size > 0; reports = await settled(records.reports())) {
+  for (;;) {
+    const { reports } = await poll.decided(force);
+    if (reports.size === 0) break;
     const fresh = new Map([...reports].filter(([bookie, { token }]) => answered.get(bookie) !== token));
     if (!force && [...fresh.values()].some(({ reused }) => reused.length > 0)) {
       complain(
@@ -107,20 +138,14 @@ async function apply(
     if (fresh.size > 0)
       complain(`New ledger ids will be above ${await settled(records.accept(fresh, policy))}.`);
     for (const [bookie, { token }] of fresh) answered.set(bookie, token);
-    const waiting = [...reports.keys()].join(", ");
-    if (performance.now() - begun > applyMsMax)
-      throw new LogError("unavailable", `these bookies have not resumed; see their logs: ${waiting}`);
-    if (performance.now() - noticedAt > noticeMs) {
-      noticedAt = performance.now();
-      complain(`Waiting for ${waiting}`);
-    }
-    await pause(pollMs);
+    await poll.pause([...reports.keys()], "to resume");
   }
-  const fate =
+  complain(`The restore was accepted for ${[...answered.keys()].join(", ")}.`);
+  complain(
     policy === "keep"
-      ? "kept until this command is run with -orphans delete"
-      : "deleted by garbage collection";
-  complain(`The restore was accepted for ${[...answered.keys()].join(", ")}. Orphans are ${fate}.`);
+      ? "Orphans stay on their present disks until you run this command with -orphans delete. Repair does not copy them."
+      : "Garbage collection will delete the orphans.",
+  );
   return true;
 }
 
@@ -130,17 +155,10 @@ async function reviewKept(records: RestoreRecords, policy: OrphanPolicy | undefi
   const bookies = [...keepers.keys()].join(", ");
   if (policy !== "delete")
     return complain(
-      `These bookies keep the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
+      `These bookies were told to keep the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
     );
   for (const [bookie, decision] of keepers) await settled(records.release(bookie, decision));
   complain(`Garbage collection will delete the orphans of the earlier restore on ${bookies}.`);
-}
-
-async function bookiesDown(metadata: Metadata, root: string, reports: Reports): Promise<readonly BookieId[]> {
-  const { writable, readOnly } = await settled(bookieIds(metadata, root));
-  const up = new Set([...writable, ...readOnly, ...reports.keys()]);
-  const known = await called<readonly string[]>((done) => metadata.children(`${root}/cookies`, done));
-  return known.filter((bookie) => !up.has(bookie));
 }
 
 function describe(bookie: BookieId, report: RestoreReport, { idFormat }: BkShell, asJson: boolean): string {

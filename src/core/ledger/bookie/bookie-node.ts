@@ -118,6 +118,10 @@ export class BookieNode {
 
   /** Why the bookie deletes nothing and restricts writes, and what to do about it. */
   get metadataProblem(): string | undefined {
+    return this.reportedProblem;
+  }
+
+  private describeVerdict(): string | undefined {
     const verdict = this.guard?.verdict;
     if (verdict === undefined || verdict.state === "verified") return undefined;
     if (verdict.state === "foreign") return `Refusing writes and deleting nothing: ${verdict.reason}`;
@@ -242,7 +246,7 @@ export class BookieNode {
 
   private metadataChecked(): void {
     this.registrar.update();
-    const problem = this.metadataProblem;
+    const problem = this.describeVerdict();
     if (problem === this.reportedProblem) return;
     this.reportedProblem = problem;
     // Repair acts on what the metadata says.

@@ -4,6 +4,7 @@ import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import { identityName } from "../../storage/identity.ts";
 import { readInstanceId } from "../metadata/cluster.ts";
 import type { Cookie } from "../metadata/cookie.ts";
 import { decodeCookie, encodeCookie } from "../metadata/cookie.ts";
@@ -64,7 +65,7 @@ export function* checkIdentity(
     const missing = hasJournal
       ? `ledger directory ${identity.ledgerDirectory}`
       : `journal directory ${identity.journalDirectory}`;
-    const text = `the ${missing} of bookie ${id} is empty, but its other directory is in use. Mount the volume, or correct the setting`;
+    const text = `the ${missing} of bookie ${id} is empty or lacks its file "${hasJournal ? ledgerFiles.cookie : identityName}", but its other directory is in use. Mount the volume, or correct the setting`;
     throw new LogError("wrong-directory", `${text}. ${replaceDiskRemedy}`);
   }
   const instanceId = cookie.instanceId ?? "";

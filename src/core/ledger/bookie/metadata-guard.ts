@@ -65,6 +65,8 @@ export class MetadataGuard {
   private surveyed: Survey | undefined;
   private reported: { readonly token: string; readonly connection: number; readonly at: Micros } | undefined;
   private highestLedgerId = -1n;
+  /** The journal record that created the newest ledger. */
+  private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
   private timer: Timer | undefined;
   private dueAt: Micros = Number.POSITIVE_INFINITY;
@@ -110,9 +112,15 @@ export class MetadataGuard {
     return this.file.kept.ids;
   }
 
-  /** The first check. @throws LogError wrong-cluster if the metadata is foreign. */
+  /** The first check. @throws LogError wrong-cluster if the metadata is foreign; damaged if the journal is an old copy. */
   *start(): Task<void> {
     yield* this.file.open();
+    const { lastIndex } = this.options.store.journal;
+    const { journalIndex = -1 } = this.file.mark ?? {};
+    if (lastIndex < journalIndex) {
+      const text = `the journal is an old copy: it ends at record ${lastIndex}, but record ${journalIndex} was synced`;
+      throw new LogError("damaged", text, { retry: "never" });
+    }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
@@ -124,6 +132,7 @@ export class MetadataGuard {
   /** The bookie has begun to store a ledger. */
   ledgerAdded(id: bigint): void {
     this.noteId(id);
+    this.newestLedgerIndex = this.options.store.journal.lastIndex;
     if (this.isVerified) this.schedule(this.begunAt + busyInterval - this.options.clock.monotonic());
   }
 
@@ -157,7 +166,8 @@ export class MetadataGuard {
       // After any other error the state of the cookie is unknown.
       if (error !== undefined && !isFull(error)) this.checkedOn = -1;
       const isConfirmed = error === undefined && this.isVerified;
-      this.schedule(isConfirmed ? idleInterval : retryInterval);
+      const isBehind = (this.file.mark?.journalIndex ?? -1) < this.newestLedgerIndex;
+      this.schedule(isConfirmed && !isBehind ? idleInterval : retryInterval);
       for (const done of confirmations) done(undefined, isConfirmed);
     });
   }
@@ -214,7 +224,8 @@ export class MetadataGuard {
 
   private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
     const { layout } = this.options.ledgers;
-    return { zxid: modifiedIn, version, writtenAt: modifiedAt, highestLedgerId, layout };
+    const journalIndex = this.options.store.journal.durable;
+    return { zxid: modifiedIn, version, writtenAt: modifiedAt, highestLedgerId, layout, journalIndex };
   }
 
   /** Reports to the operator, and applies the decision once there is one. */
@@ -227,6 +238,7 @@ export class MetadataGuard {
     const isReported = reported?.connection === connection;
     if (isReported && decision?.token !== reported.token && clock.monotonic() < reported.at + surveyInterval)
       return;
+    if (!isReported) yield* this.records.announce(id);
     // All znodes of a copy are new, so their dates prove nothing.
     const found = yield* survey(this.options, stat.createdIn === this.born ? mark : undefined, () => {
       this.checkRunning();

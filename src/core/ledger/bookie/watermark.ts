@@ -25,6 +25,8 @@ export interface Watermark {
   /** The highest ledger id that the bookie had stored by then; -1 for none. */
   readonly highestLedgerId: bigint;
   readonly layout: string;
+  /** The journal was synced up to this record, so a shorter one is an old copy. */
+  readonly journalIndex: number;
 }
 
 /** Ledgers without metadata that an operator chose to keep after a restore. */
@@ -107,11 +109,21 @@ function isSealed(bytes: Uint8Array): boolean {
   return bytes.length > 4 && getU32(bytes, bytes.length - 4) === crc32c(bytes, 0, bytes.length - 4);
 }
 
-function encodeMark({ zxid, version, writtenAt, highestLedgerId, layout }: Watermark): Uint8Array {
+function encodeMark({
+  zxid,
+  version,
+  writtenAt,
+  highestLedgerId,
+  layout,
+  journalIndex,
+}: Watermark): Uint8Array {
   const w = new ByteWriter().u32(magic).u32(formatVersion);
   putId(w, zxid);
   putId(w, highestLedgerId);
-  w.u32(version).u64(writtenAt).bytes(new TextEncoder().encode(layout));
+  w.u32(version)
+    .u64(writtenAt)
+    .u64(journalIndex + 1)
+    .bytes(new TextEncoder().encode(layout));
   const head = new Uint8Array(headBytes);
   head.set(w.finish());
   return sealed(head);
@@ -121,12 +133,13 @@ function decodeMark(r: ByteReader): Watermark {
   if (r.u32() !== magic || r.u32() !== formatVersion)
     throw new LogError("wrong-version", `the file "${ledgerFiles.watermark}" was written by a later version`);
   const [zxid, highestLedgerId] = [getId(r), getId(r)];
-  const [version, writtenAt] = [r.u32(), r.u64()];
+  const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
   return {
     zxid,
     highestLedgerId,
     version,
     writtenAt,
+    journalIndex,
     layout: new TextDecoder().decode(r.bytes(textBytesMax)),
   };
 }

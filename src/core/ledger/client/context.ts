@@ -31,6 +31,9 @@ export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
   const { message, code } = error as MetadataFault;
   switch (code as string) {
     case "no-node":
+      // Before a new ledger has an id, only znodes of the cluster itself are read.
+      if (ledgerId < 0n)
+        return new LedgerFault("bad-metadata", `the metadata has no BookKeeper cluster (${message})`, error);
       return new LedgerFault("no-such-ledger", `there is no ledger ${ledgerId}`, error);
     case "node-exists":
       return new LedgerFault("ledger-exists", `there is a ledger ${ledgerId} already`, error);

@@ -5,6 +5,7 @@ import type { Metadata, NodeKind, Znode, ZnodeStat } from "../../io/metadata.ts"
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { advanceLedgerIds, createBelow } from "./ledger-ids.ts";
 import type { BookieId } from "./ledger-metadata.ts";
+import { bookieIds } from "./registration.ts";
 
 /** Apache BookKeeper does not look for ledgers below `underreplication`. */
 const reportsPath = "underreplication/restore-reports";
@@ -18,7 +19,7 @@ export const reportedIdsMax = 1_000;
 
 /** What a bookie publishes, in an ephemeral znode, while it waits for an operator to accept restored metadata. */
 export interface RestoreReport {
-  /** Identifies this restore, so that an earlier decision does not apply to it. */
+  /** Identifies this restore, so that an earlier decision does not apply to it. Empty while the report is only announced. */
   readonly token: string;
   readonly highestLedgerId: bigint;
   /** Ledgers that the bookie holds and the metadata does not know. */
@@ -36,6 +37,13 @@ export interface RestoreDecision {
   readonly orphans: OrphanPolicy;
 }
 
+export interface Census {
+  readonly reports: ReadonlyMap<BookieId, RestoreReport>;
+  /** Registered, but they have neither reported nor verified the metadata yet. */
+  readonly undecided: readonly BookieId[];
+  readonly down: readonly BookieId[];
+}
+
 type Fields = { readonly [name: string]: unknown };
 
 /** The znodes through which bookies and an operator agree on what follows a restore of the metadata. */
@@ -48,10 +56,14 @@ export class RestoreRecords {
     this.root = root;
   }
 
-  /** Replaces an earlier report, which may belong to the session of a killed process. */
-  *publish(bookie: BookieId, report: RestoreReport): Task<void> {
+  /** Says that a report will follow. It replaces an earlier one, which may belong to the session of a killed process. */
+  *announce(bookie: BookieId): Task<void> {
     yield* this.withdraw(bookie);
-    yield* this.write(`${reportsPath}/${bookie}`, report, "ephemeral");
+    yield* this.publish(bookie, { token: "", highestLedgerId: -1n, orphanCount: 0, orphans: [], reused: [] });
+  }
+
+  publish(bookie: BookieId, report: RestoreReport): Task<void> {
+    return this.write(`${reportsPath}/${bookie}`, report, "ephemeral");
   }
 
   *withdraw(bookie: BookieId): Task<void> {
@@ -73,6 +85,29 @@ export class RestoreRecords {
       if (report !== undefined) reports.set(bookie, report);
     }
     return reports;
+  }
+
+  /**
+   * Where each bookie stands. One that has verified the metadata writes its cookie within seconds.
+   * @param versions of the cookies when the caller first asked; filled in by the first call.
+   */
+  *census(versions: Map<BookieId, number>): Task<Census> {
+    const all = yield* this.reports();
+    const reports = new Map([...all].filter(([, { token }]) => token !== ""));
+    const undecided = [...all.keys()].filter((bookie) => !reports.has(bookie));
+    const { writable, readOnly } = yield* bookieIds(this.metadata, this.root);
+    const down: BookieId[] = [];
+    for (const bookie of yield* this.children("cookies")) {
+      const path = `${this.root}/cookies/${bookie}`;
+      const stat = yield* wait<ZnodeStat | undefined>((done) => this.metadata.exists(path, done));
+      if (stat === undefined) continue;
+      if (!versions.has(bookie)) versions.set(bookie, stat.version);
+      if (all.has(bookie)) continue;
+      if (!writable.includes(bookie) && !readOnly.includes(bookie)) down.push(bookie);
+      // Apache's bookies and earlier releases write a cookie at most once.
+      else if (stat.version > 1 && stat.version === versions.get(bookie)) undecided.push(bookie);
+    }
+    return { reports, undecided, down };
   }
 
   decisionFor(bookie: BookieId): Task<RestoreDecision | undefined> {

@@ -3,193 +3,12 @@ import fc from "fast-check";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { recreateCookie } from "#core/ledger/bookie/identity";
-import { readWholeFile, removeFile } from "#core/ledger/bookie/small-file";
-import { Ledgers } from "#core/ledger/client/ledgers";
+import { readWholeFile, removeFile, replaceFile } from "#core/ledger/bookie/small-file";
 import { advanceLedgerIds, newLedgerId } from "#core/ledger/metadata/ledger-ids";
 import { bookieIds } from "#core/ledger/metadata/registration";
-import { RestoreRecords } from "#core/ledger/metadata/restore";
-import { SimEnsemble } from "#sim/metadata/ensemble";
-import { SimMetadata } from "#sim/metadata/sim-metadata";
 import { SimDisk } from "#sim/world/disk";
-import type { BookieHost } from "../support/node-cluster.ts";
-import { NodeCluster, password, root } from "../support/node-cluster.ts";
-
-const collectInterval = 4 * second;
-const rounds = 4 * collectInterval;
-const text = (value: string): Uint8Array => new TextEncoder().encode(value);
-
-/** Three bookies whose metadata can be exchanged. */
-class Cluster extends NodeCluster {
-  private clients = 0;
-
-  constructor() {
-    super(3, { collectInterval });
-  }
-
-  /** Clients reach `ensemble` from now on. */
-  connectClient(ensemble: SimEnsemble): void {
-    const { world } = this;
-    const machine = this.machine(`client${++this.clients}`);
-    const clock = world.clock(machine);
-    const metadata = new SimMetadata(ensemble, machine, clock);
-    const ports = { clock, metadata, random: world.randomPort(machine), network: world.wirePort(machine) };
-    Object.assign(this, { ensemble, session: metadata, client: new Ledgers(ports, { root }) });
-  }
-
-  switchTo(ensemble: SimEnsemble): void {
-    this.connectClient(ensemble);
-    for (const bookie of this.bookies) if (bookie.machine.up) bookie.metadata.moveTo(ensemble);
-  }
-
-  /** @returns the backup, and a ledger from before it and one from after it. */
-  backUp() {
-    const before = this.write("before");
-    const backup = this.ensemble.copy();
-    const after = this.write("after");
-    return { backup, before, after, original: this.ensemble };
-  }
-
-  write(payload: string): bigint {
-    const writer = this.create({ ackQuorumSize: 3 });
-    this.append(writer, text(payload));
-    this.call((done) => writer.close(done));
-    this.pass(second);
-    return writer.ledgerId;
-  }
-
-  read(ledgerId: bigint): string {
-    const reader = this.call((done) => this.client.open(ledgerId, { password, recover: true }, done));
-    return new TextDecoder().decode(this.call((done) => reader.read(0, done)).payload);
-  }
-
-  restartAll(): void {
-    for (const bookie of this.bookies) bookie.kill();
-    for (const bookie of this.bookies) bookie.start();
-    this.until(() => this.bookies.every(({ isServing }) => isServing));
-  }
-
-  holders(ledgerId: bigint): number {
-    return this.bookies.filter(({ node }) => node.entries?.ledgers.has(ledgerId)).length;
-  }
-
-  get problems(): string[] {
-    return this.bookies.map(({ node }) => node.metadataProblem ?? "");
-  }
-
-  get records(): RestoreRecords {
-    return new RestoreRecords(this.session, root);
-  }
-
-  accept(orphans: "keep" | "delete"): void {
-    this.run(this.records.accept(this.run(this.records.reports()), orphans));
-    this.until(() => this.isAllWell);
-    this.pass(second);
-  }
-
-  remove(path: string): void {
-    this.call((done) => this.session.remove(path, -1, done));
-  }
-
-  /** @returns the error of the start. */
-  refusal(bookie: BookieHost): string {
-    try {
-      bookie.start();
-      this.until(() => bookie.isServing);
-      return "started";
-    } catch (error) {
-      bookie.kill();
-      return `${error.code}: ${error.message}`;
-    }
-  }
-}
-
-describe("a bookie and metadata that is not its own", () => {
-  const accidents = {
-    "is empty": (c: Cluster) => c.switchTo(new SimEnsemble(c.world)),
-    "has another instance id": (c: Cluster) =>
-      c.call((done) => c.session.set(`${root}/INSTANCEID`, text("i-2"), -1, done)),
-    "has lost the cookies": (c: Cluster) => {
-      for (const { id } of c.bookies) c.remove(`${root}/cookies/${id}`);
-    },
-    "has lost its layout": (c: Cluster) => c.remove(`${root}/LAYOUT`),
-  };
-  for (const [name, accident] of Object.entries(accidents))
-    it(`deletes nothing, refuses writes and says why when the metadata ${name}`, () => {
-      const c = new Cluster();
-      const id = c.write("kept");
-      const writer = c.create();
-      c.append(writer);
-      c.remove(c.store.pathOf(id));
-      accident(c);
-      c.pass(rounds);
-      expect(c.holders(id)).to.equal(3);
-      for (const { node } of c.bookies)
-        expect(node.notReady[0]).to.match(/^Refusing writes and deleting nothing/);
-      expect(() => c.append(writer)).to.throw();
-      expect(c.bookies.map((one) => one.entryIds(writer.ledgerId))).to.deep.equal([[0], [0], [0]]);
-      expect([...c.ensemble.tree.childrenOf(`${root}/available`)].filter((one) => one !== "readonly")).to.be
-        .empty;
-    });
-
-  it("refuses to start on empty metadata, and does not advise formatting it", () => {
-    const c = new Cluster();
-    c.bookies[0].kill();
-    c.switchTo(new SimEnsemble(c.world));
-    expect(c.refusal(c.bookies[0]))
-      .to.match(/^wrong-cluster: there is no cluster/)
-      .and.not.include("metaformat");
-  });
-
-  it("still collects a deleted ledger", () => {
-    const c = new Cluster();
-    const [kept, deleted] = [c.write("kept"), c.write("deleted")];
-    c.remove(c.store.pathOf(deleted));
-    c.pass(rounds);
-    expect([c.holders(kept), c.holders(deleted)]).to.deep.equal([3, 0]);
-  });
-
-  it("aborts a collection round when its connection changes", () => {
-    const c = new Cluster();
-    const id = c.write("deleted");
-    c.remove(c.store.pathOf(id));
-    const [{ metadata, node }] = c.bookies;
-    const exists = metadata.exists.bind(metadata);
-    let lookups = 0;
-    // The break falls into the grace period, in which no request is in flight that could fail.
-    metadata.exists = (path, done, watch) =>
-      exists(
-        path,
-        (error, stat) => {
-          done(error, stat);
-          if (path === c.store.pathOf(id) && ++lookups === 1) metadata.breakOff();
-        },
-        watch,
-      );
-    c.until(() => lookups === 1);
-    c.pass(collectInterval / 2);
-    expect(node.entries.ledgers.has(id)).to.equal(true);
-    c.pass(rounds);
-    expect(node.entries.ledgers.has(id)).to.equal(false);
-  });
-
-  it("deletes nothing while the cluster's root is being deleted, ledgers first", () => {
-    const c = new Cluster();
-    const id = c.write("kept");
-    const [{ metadata }] = c.bookies;
-    const exists = metadata.exists.bind(metadata);
-    let isSeen = false;
-    metadata.exists = (path, done, watch) => {
-      isSeen ||= path === c.store.pathOf(id);
-      exists(path, done, watch);
-    };
-    c.remove(c.store.pathOf(id));
-    c.until(() => isSeen);
-    c.pass(collectInterval / 8);
-    c.remove(`${root}/INSTANCEID`);
-    c.pass(rounds);
-    expect(c.holders(id)).to.equal(3);
-  });
-});
+import { NodeCluster, root } from "../support/node-cluster.ts";
+import { Cluster, collectInterval, rounds, text } from "../support/switched-cluster.ts";
 
 describe("a bookie and metadata that was restored from a backup", () => {
   it("deletes nothing and takes no new ledger until the restore is accepted, whatever the zxid and the restarts", () => {
@@ -353,6 +172,52 @@ describe("a bookie and metadata that was restored from a backup", () => {
     c.run(wait((done) => file.writeSynced(0, [old], done)));
     bookie.kill();
     expect(c.refusal(bookie)).to.match(/^wrong-cluster: .* an old copy/);
+  });
+
+  it("refuses a journal that ends before what the watermark has seen", () => {
+    const c = new Cluster();
+    const [bookie] = c.bookies;
+    const disk = () => new SimDisk(bookie.disk);
+    const names = c.call((done) => disk().list("journal", done));
+    const old = names.map((name) => [name, c.run(readWholeFile(disk(), `journal/${name}`))]);
+    c.write("lost with the journal");
+    c.pass(second);
+    bookie.kill();
+    c.world.begin(bookie.machine);
+    for (const [name, bytes] of old) c.run(replaceFile(disk(), "journal", name, bytes));
+    bookie.kill();
+    expect(c.refusal(bookie)).to.match(/^damaged: the journal is an old copy/);
+  });
+
+  it("counts a bookie as undecided until it has reported or has written its cookie", () => {
+    const c = new Cluster();
+    const healthy = new Map();
+    expect(c.run(c.records.census(healthy)).undecided).to.have.length(3);
+    c.pass(11 * second);
+    expect(c.run(c.records.census(healthy)).undecided).to.be.empty;
+
+    const { backup } = c.backUp();
+    const [slow, stopped] = c.bookies;
+    stopped.kill();
+    const exists = slow.metadata.exists.bind(slow.metadata);
+    slow.metadata.exists = (path, ...rest) => (/\/L\d+$/.test(path) ? undefined : exists(path, ...rest));
+    c.switchTo(backup);
+    c.pass(second);
+    const { reports, undecided, down } = c.run(c.records.census(new Map()));
+    expect([[...reports.keys()], undecided, down]).to.deep.equal([
+      [c.bookies[2].id],
+      [slow.id],
+      [stopped.id],
+    ]);
+  });
+
+  it("reports no mismatch during an ordinary start", () => {
+    const c = new Cluster();
+    const [bookie] = c.bookies;
+    bookie.kill();
+    bookie.start();
+    c.until(() => bookie.isServing || bookie.node.metadataProblem !== undefined);
+    expect(bookie.node.metadataProblem).to.equal(undefined);
   });
 
   for (const past of [0n, 1_700n, 2n ** 31n + 5n, 5n * 2n ** 32n + 7n])
