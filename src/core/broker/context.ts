@@ -31,6 +31,6 @@ export interface BrokerContext {
   readonly delayMsMax: number;
   /** Of the delayed messages that are released in one append. */
   readonly releaseBytesMax: number;
-  /** Logs what an operator has to know and no client is told. */
+  /** Logs what an operator has to know and no response reports. */
   readonly warn: (text: string) => void;
 }

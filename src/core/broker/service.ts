@@ -26,7 +26,7 @@ export interface BrokerServiceOptions {
   readonly delayMsMax: number;
   /** Of the delayed messages that are released in one append. Default: 1 MiB. */
   readonly releaseBytesMax?: number | undefined;
-  /** Logs what an operator has to know and no client is told. */
+  /** Logs what an operator has to know and no response reports. */
   readonly warn: (text: string) => void;
   readonly connectionsMax: number;
   readonly about: () => Fields;

@@ -27,7 +27,7 @@ export class RemotingClient {
     this.wires = new WireTcp({ turns: new Turns(), tls });
   }
 
-  /** @throws LogError unavailable, when nobody answers. Its `retry` is `unknown` once the request has left. */
+  /** @throws LogError unavailable, when no server answers. Its `retry` is `unknown` once the request has left. */
   async ask(
     address: string,
     code: number,

@@ -160,7 +160,7 @@ export class OriginalConfig<Key extends string> {
   }
 
   /**
-   * Warns that data is in a place that the file does not name. A refusal repeats it: somebody who corrects a misspelt
+   * Warns that data is in a place that the file does not name. A refusal repeats it: an operator who corrects a misspelt
    * directory key has to move the data too.
    */
   foundData(warning: string): void {

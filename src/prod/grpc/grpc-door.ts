@@ -175,7 +175,7 @@ export class GrpcDoor {
       const why = this.options.entrance.refusal(from, "client", action ?? "read");
       if (why !== undefined) return { ...notAuthorised, text: why };
     }
-    // Default deny: a method without a role is not served, even if somebody registers a handler for it.
+    // Default deny: a method without a role is not served, even if a handler is registered for it.
     if (action === undefined) return unknownMethod;
     const encoding = headers["grpc-encoding"] ?? "identity";
     return encoding === "identity" ? undefined : compressed;

@@ -19,7 +19,7 @@ export interface BookieDirectories {
 }
 
 const cookieBytesMax = 65_536;
-/** The value in the template, which stays when somebody changes the other two directories. */
+/** The value in the template, which stays when an operator changes the other two directories. */
 const templateIndex = "/tmp/data/bk/ledgers";
 
 function cookieIn(directory: string): Cookie | undefined {

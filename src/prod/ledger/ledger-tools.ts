@@ -1,6 +1,5 @@
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
-import type { ZnodeStat } from "../../core/io/metadata.ts";
 import type { LedgerPorts } from "../../core/ledger/client/bookies.ts";
 import { Bookies } from "../../core/ledger/client/bookies.ts";
 import { EntryStream } from "../../core/ledger/client/entry-stream.ts";
@@ -93,8 +92,7 @@ export class LedgerTools {
 
   /** The version of the ledger's znode, readable or not; undefined when there is none. */
   *versionOf(id: bigint): Task<number | undefined> {
-    const { store } = this;
-    return (yield* wait<ZnodeStat | undefined>((done) => store.port.exists(store.pathOf(id), done)))?.version;
+    return (yield* this.store.stat(id))?.version;
   }
 
   /** Creates a ledger's metadata, or replaces the given version of it. */

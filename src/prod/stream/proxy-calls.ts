@@ -17,7 +17,7 @@ export type WriteCall = ServerDuplexStream<readonly ProxyWrite[], readonly Answe
 
 export interface WriteCallOptions {
   readonly turns: Pick<Turns, "enter">;
-  /** Is told what came of each record, and how long it was. */
+  /** Receives the outcome and the size of each record. */
   count(outcome: ProxyOutcome, bytes: number): void;
   /** Receives an exception that ended the call. */
   report(error: unknown): void;

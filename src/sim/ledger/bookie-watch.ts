@@ -71,7 +71,10 @@ export class BookieWatch {
     const forget = bookie.forget.bind(bookie);
     bookie.forget = (ledgerId) => {
       if (this.ports.exists(ledgerId))
-        this.ports.fail("deletes-only-on-proof", `it deleted ledger ${ledgerId}, which nobody has deleted`);
+        this.ports.fail(
+          "deletes-only-on-proof",
+          `it deleted ledger ${ledgerId}, whose metadata still exists`,
+        );
       forget(ledgerId);
     };
   }

@@ -8,6 +8,7 @@ import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import type { StoreLimits } from "../../core/storage/options.ts";
 import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
@@ -19,7 +20,7 @@ const port = 3181;
 
 /** Small, so that what takes hours in production happens within a run: files roll, memory fills up, ledgers are collected. */
 const limits = { ...defaultBookieLimits, memtableBytesMax: 16 * kibibyte, entryBytesMax: 16 * kibibyte };
-const journal = {
+export const journal: StoreLimits = {
   segmentBytes: 256 * kibibyte,
   reserveBytes: 32 * kibibyte,
   batchBytesMax: 64 * kibibyte,

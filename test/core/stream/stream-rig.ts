@@ -7,6 +7,7 @@ import { formatCluster } from "#core/ledger/metadata/cluster";
 import type { StreamConfig, StreamPorts } from "#core/stream/stream-ports";
 import { defaultStreamConfig } from "#core/stream/stream-ports";
 import { StreamStore } from "#core/stream/stream-store";
+import { journal } from "#sim/ledger/bookies";
 import { SimEnsemble } from "#sim/metadata/ensemble";
 import { SimMetadata } from "#sim/metadata/sim-metadata";
 import { calmSettings } from "#sim/settings";
@@ -17,15 +18,6 @@ import { World } from "#sim/world/world";
 const second = 1_000_000;
 const kibibyte = 1_024;
 const root = "/ledgers";
-
-const journal = {
-  segmentBytes: 256 * kibibyte,
-  reserveBytes: 32 * kibibyte,
-  batchBytesMax: 64 * kibibyte,
-  readBytesMax: 64 * kibibyte,
-  indexIntervalBytes: 8 * kibibyte,
-  aheadBytes: 32 * kibibyte,
-};
 
 interface Machine {
   readonly process: SimProcess;

@@ -11,6 +11,7 @@ import { decodeCookie, encodeCookie } from "../metadata/cookie.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
 import { ledgerFiles, replaceDiskRemedy } from "./directories.ts";
 import { isReplaced, readEvidence, replacedDisk, whyUnknown } from "./metadata-verdict.ts";
 import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
@@ -102,11 +103,7 @@ export function* finishReturn(
   const { disk, metadata } = ports;
   const { id, root } = identity;
   const instanceId = yield* instanceOf(metadata, root);
-  try {
-    yield* wait<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
-  } catch (fault) {
-    if (!isMetadataFault(fault, "no-node")) throw fault;
-  }
+  yield* unlessMissing<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
   const bytes = cookieFor(identity, instanceId);
   yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
   yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
@@ -186,12 +183,7 @@ function* instanceOf(metadata: Metadata, root: string): Task<string> {
 }
 
 function* cookieOf(metadata: Metadata, path: string): Task<Znode | undefined> {
-  try {
-    const found = yield* wait<Znode>((done) => metadata.get(path, done));
-    decodeCookie(found.data);
-    return found;
-  } catch (fault) {
-    if (isMetadataFault(fault, "no-node")) return undefined;
-    throw fault;
-  }
+  const found = yield* unlessMissing<Znode>((done) => metadata.get(path, done));
+  if (found !== undefined) decodeCookie(found.data);
+  return found;
 }

@@ -140,7 +140,7 @@ export class MetadataGuard {
     if (id > this.highestLedgerId && id <= counterIdMax) this.highestLedgerId = id;
   }
 
-  /** @param done is told whether a check that began after this call verified the metadata and moved the watermark. */
+  /** @param done receives whether a check that began after this call verified the metadata and moved the watermark. */
   confirm(done: Done<boolean>): void {
     this.confirmations.push(done);
     this.schedule(0);

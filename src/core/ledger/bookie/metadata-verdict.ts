@@ -1,10 +1,10 @@
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Metadata, Znode } from "../../io/metadata.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
 import { decodeCookie } from "../metadata/cookie.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { layoutOf } from "../metadata/ledger-path.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
 import { replaceDiskRemedy } from "./directories.ts";
 import type { Watermark } from "./watermark.ts";
 
@@ -46,13 +46,8 @@ export function* readEvidence(metadata: Metadata, root: string, id: BookieId): T
   return { instanceId, layout, cookie: yield* find(metadata, `${root}/cookies/${id}`) };
 }
 
-function* find(metadata: Metadata, path: string): Task<Znode | undefined> {
-  try {
-    return yield* wait<Znode>((done) => metadata.get(path, done));
-  } catch (fault) {
-    if (isMetadataFault(fault, "no-node")) return undefined;
-    throw fault;
-  }
+function find(metadata: Metadata, path: string): Task<Znode | undefined> {
+  return unlessMissing<Znode>((done) => metadata.get(path, done));
 }
 
 const checkServers = "Check zkServers, zkLedgersRootPath and the data directory of the metadata servers";

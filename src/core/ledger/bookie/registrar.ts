@@ -1,5 +1,5 @@
 import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -9,6 +9,7 @@ import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { BookieService } from "../metadata/registration.ts";
 import { encodeBookieService } from "../metadata/registration.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
 
 const retryDelay: Micros = second;
 
@@ -49,7 +50,7 @@ export class Registrar {
 
   /**
    * @param wanted undefined leaves the registration as it is.
-   * @param done is told once the bookie is registered.
+   * @param done is called once the bookie is registered.
    */
   begin(wanted: () => Availability | undefined, done: Done<void>): void {
     this.wanted = wanted;
@@ -102,12 +103,8 @@ export class Registrar {
     }
   }
 
-  private *drop(path: string): Task<void> {
-    try {
-      yield* wait<void>((done) => this.metadata.remove(path, anyVersion, done));
-    } catch (fault) {
-      if (!isMetadataFault(fault, "no-node")) throw fault;
-    }
+  private drop(path: string): Task<void> {
+    return unlessMissing<void>((done) => this.metadata.remove(path, anyVersion, done));
   }
 
   stop(): void {

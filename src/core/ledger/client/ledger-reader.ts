@@ -62,7 +62,7 @@ export class LedgerReader {
     return this.confirmed;
   }
 
-  /** @param done is told the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`. */
+  /** @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`. */
   read(entryId: number, done: Done<Entry>): void {
     const { context, keys, held } = this;
     readEntry(context, keys, held.metadata, entryId, (error, entry) => {

@@ -6,6 +6,7 @@ import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { advanceLedgerIds, createBelow } from "./ledger-ids.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 import { bookieIds } from "./registration.ts";
+import { unlessMissing } from "./unless-missing.ts";
 
 /** Apache BookKeeper does not look for ledgers below `underreplication`. */
 const reportsPath = "underreplication/restore-reports";
@@ -66,14 +67,9 @@ export class RestoreRecords {
     return this.write(`${reportsPath}/${bookie}`, report, "ephemeral");
   }
 
-  *withdraw(bookie: BookieId): Task<void> {
-    try {
-      yield* wait<void>((done) =>
-        this.metadata.remove(`${this.root}/${reportsPath}/${bookie}`, anyVersion, done),
-      );
-    } catch (fault) {
-      if (!isMetadataFault(fault, "no-node")) throw fault;
-    }
+  withdraw(bookie: BookieId): Task<void> {
+    const path = `${this.root}/${reportsPath}/${bookie}`;
+    return unlessMissing<void>((done) => this.metadata.remove(path, anyVersion, done));
   }
 
   /** @throws LogError wrong-version, malformed-frame. */
@@ -155,13 +151,8 @@ export class RestoreRecords {
 
   private *read<T>(below: string, decode: (fields: Fields) => T): Task<T | undefined> {
     const path = `${this.root}/${below}`;
-    let found: Znode;
-    try {
-      found = yield* wait<Znode>((done) => this.metadata.get(path, done));
-    } catch (fault) {
-      if (isMetadataFault(fault, "no-node")) return undefined;
-      throw fault;
-    }
+    const found = yield* unlessMissing<Znode>((done) => this.metadata.get(path, done));
+    if (found === undefined) return undefined;
     try {
       const fields = JSON.parse(new TextDecoder().decode(found.data)) as Fields;
       if (fields["formatVersion"] !== formatVersion) throw new Error("unknown format version");
@@ -172,12 +163,8 @@ export class RestoreRecords {
   }
 
   private *children(below: string): Task<readonly string[]> {
-    try {
-      return yield* wait<readonly string[]>((done) => this.metadata.children(`${this.root}/${below}`, done));
-    } catch (fault) {
-      if (isMetadataFault(fault, "no-node")) return [];
-      throw fault;
-    }
+    const path = `${this.root}/${below}`;
+    return (yield* unlessMissing<readonly string[]>((done) => this.metadata.children(path, done))) ?? [];
   }
 }
 

@@ -3,6 +3,7 @@ import { wait } from "../../base/task.ts";
 import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
 
 /** The ephemeral znode of the elected repairer. It holds the bookie's id. */
 export const repairerPath = "underreplication/repairer";
@@ -19,14 +20,10 @@ export interface RepairReport {
 
 /** @returns undefined when there is no report, or none in a format that this version reads. */
 export function* readReport(metadata: Metadata, root: string): Task<RepairReport | undefined> {
-  try {
-    const { data } = yield* wait<Znode>((done) => metadata.get(`${root}/${reportPath}`, done));
-    const [, epoch, lacking] = /^1 (\S+) (\d{1,15})$/.exec(new TextDecoder().decode(data)) ?? [];
-    return epoch === undefined ? undefined : { epoch, lacking: Number(lacking) };
-  } catch (fault) {
-    if (isMetadataFault(fault, "no-node")) return undefined;
-    throw fault;
-  }
+  const found = yield* unlessMissing<Znode>((done) => metadata.get(`${root}/${reportPath}`, done));
+  if (found === undefined) return undefined;
+  const [, epoch, lacking] = /^1 (\S+) (\d{1,15})$/.exec(new TextDecoder().decode(found.data)) ?? [];
+  return epoch === undefined ? undefined : { epoch, lacking: Number(lacking) };
 }
 
 export function* writeReport(metadata: Metadata, root: string, { epoch, lacking }: RepairReport): Task<void> {

@@ -1,6 +1,6 @@
 import type { Done } from "#core/base/task";
 import { wait } from "#core/base/task";
-import { kibibyte, second } from "#core/base/units";
+import { second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";
 import type { BookieConfig } from "#core/ledger/bookie/bookie-node";
 import { BookieNode } from "#core/ledger/bookie/bookie-node";
@@ -11,6 +11,7 @@ import { Ledgers } from "#core/ledger/client/ledgers";
 import { formatCluster } from "#core/ledger/metadata/cluster";
 import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";
 import { LedgerStore } from "#core/ledger/metadata/ledger-store";
+import { journal } from "#sim/ledger/bookies";
 import { SimEnsemble } from "#sim/metadata/ensemble";
 import { SimMetadata } from "#sim/metadata/sim-metadata";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
@@ -20,15 +21,6 @@ import { LedgerWorld } from "./ledger-world.ts";
 export const root = "/ledgers";
 export const password = new Uint8Array(0);
 export const repair = { interval: second, lostAfter: 20 * second, openLedgerGrace: 10 * second };
-
-const journal = {
-  segmentBytes: 256 * kibibyte,
-  reserveBytes: 32 * kibibyte,
-  batchBytesMax: 64 * kibibyte,
-  readBytesMax: 64 * kibibyte,
-  indexIntervalBytes: 8 * kibibyte,
-  aheadBytes: 32 * kibibyte,
-};
 
 /** A whole bookie on a simulated machine. */
 export class BookieHost {
