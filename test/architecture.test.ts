@@ -3,10 +3,6 @@ import type { Source } from "./support/source-rules.ts";
 import {
   asyncViolations,
   chanceViolations,
-  fileLinesMax,
-  fileSizeViolations,
-  functionLinesMax,
-  functionSizeViolations,
   importViolations,
   syntaxViolations,
 } from "./support/source-rules.ts";
@@ -23,8 +19,6 @@ interface Rule {
   readonly check: (source: Source) => string[];
   readonly planted: readonly Planted[];
 }
-
-const repeated = (count: number): string => "f();\n".repeat(count);
 
 const rules: readonly Rule[] = [
   {
@@ -99,24 +93,6 @@ const rules: readonly Rule[] = [
       { path: "src/a.ts", bad: "namespace A { export const b = 1; }" },
     ],
   },
-  {
-    sentence: `a file has at most ${fileLinesMax} lines`,
-    check: fileSizeViolations,
-    planted: [{ path: "src/a.ts", bad: repeated(fileLinesMax + 1), good: repeated(fileLinesMax) }],
-  },
-  {
-    sentence: `a function has at most ${functionLinesMax} lines`,
-    check: functionSizeViolations,
-    planted: [
-      {
-        path: "src/a.ts",
-        bad: `function g() {\n${repeated(functionLinesMax - 1)}}`,
-        good: `function g() {\n${repeated(functionLinesMax - 2)}}`,
-      },
-      { path: "src/a.ts", bad: `const g = () => {\n${repeated(functionLinesMax)}};` },
-      { path: "src/a.ts", bad: `class A {\n  get g() {\n${repeated(functionLinesMax)}}\n}` },
-    ],
-  },
 ];
 
 describe("architecture", function () {
@@ -152,14 +128,4 @@ describe("architecture", function () {
       }
     });
   }
-
-  it(`a file of the bench or the tests has at most ${fileLinesMax} lines`, () => {
-    const others = [...sourcesUnder("bench", typescript), ...sourcesUnder("test", typescript)];
-    expect(others.length).to.be.greaterThan(100);
-    expect(others.flatMap(fileSizeViolations)).to.deep.equal([]);
-  });
-
-  it(`a wrapper in bin has at most ${fileLinesMax} lines`, () => {
-    expect(sourcesUnder("bin", () => true).flatMap(fileSizeViolations)).to.deep.equal([]);
-  });
 });

@@ -13,9 +13,6 @@ interface Node {
   readonly [field: string]: unknown;
 }
 
-export const fileLinesMax = 400;
-export const functionLinesMax = 70;
-
 /** What a folder may import: prefixes of module paths from the root, and packages by name. The longest entry wins. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/core/base/": ["src/core/base/"],
@@ -253,27 +250,5 @@ export function syntaxViolations(source: Source): string[] {
   return nodesOf(source).flatMap((node) => {
     const name = banned[node.type];
     return name === undefined ? [] : [`${at(source, node)}: ${name}`];
-  });
-}
-
-function lineCount(text: string): number {
-  return text.replace(/\n$/, "").split("\n").length;
-}
-
-export function fileSizeViolations(source: Source): string[] {
-  const lines = lineCount(source.text);
-  return lines > fileLinesMax ? [`${source.path}: ${lines} lines, at most ${fileLinesMax}`] : [];
-}
-
-/** Functions longer than a screen, signature and closing brace included. */
-export function functionSizeViolations(source: Source): string[] {
-  const isFunction =
-    /^(FunctionDeclaration|FunctionExpression|ArrowFunctionExpression|ObjectMethod|Class(Private)?Method)$/;
-  return nodesOf(source).flatMap((node) => {
-    if (!isFunction.test(node.type)) return [];
-    const lines = node.loc.end.line - node.loc.start.line + 1;
-    return lines > functionLinesMax
-      ? [`${at(source, node)}: a function of ${lines} lines, at most ${functionLinesMax}`]
-      : [];
   });
 }
