@@ -51,7 +51,7 @@ describe("e2e: a node within a program", function () {
       const late = await server.start().catch((error: unknown) => error);
       expect(String(late)).to.contain("node n0 was stopped already").and.to.contain("make a new one");
       const inner = await new Promise((resolve) => server.node.start(resolve));
-      expect(String(inner)).to.contain("node n0 was stopped, and does not start again");
+      expect(String(inner)).to.contain("node n0 was stopped and cannot be restarted");
       fs.rmSync(directory, { recursive: true, force: true });
     }
   });

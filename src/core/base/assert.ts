@@ -1,4 +1,4 @@
-/** A bug in quorumlog itself: a named invariant does not hold. Faults of the world are `LogError`s. */
+/** A bug in quorumlog itself: a named invariant does not hold. External faults are `LogError`s. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
   /** The invariant, as an English sentence. */
@@ -11,17 +11,21 @@ export class AssertionError extends Error {
 }
 
 /**
- * Whether assertions throw. They are on everywhere, production too; only the mutation run turns them off for the
- * length of one simulated run, to show that checkers outside core find a planted bug without core's help.
+ * Whether assertions throw. They are always on, including in production. Only mutation testing disables them,
+ * for one simulated run, to show that the checkers find an injected bug without help from assertions.
  */
 export const assertions: { enabled: boolean } = { enabled: true };
 
-/** Throws unless `condition` holds. `invariant` is the sentence that is broken; it names the finding in reports. */
+/**
+ * Throws unless `condition` holds. `invariant` states what should be true, and names the finding in reports.
+ */
 export function assert(condition: boolean, invariant: string): asserts condition {
   if (!condition && assertions.enabled) throw new AssertionError(invariant);
 }
 
-/** For values that the types promise but the compiler cannot see; unlike `assert` it can never be turned off. */
+/**
+ * Asserts that a value is present where the compiler cannot prove it. Unlike `assert`, it cannot be disabled.
+ */
 export function required<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new AssertionError(what);
   return value;

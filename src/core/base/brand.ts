@@ -1,4 +1,7 @@
-/** A type that only its own constructor function makes, so that two ids cannot be swapped. Costs nothing at run time. */
+/**
+ * A nominal type that only its constructor function creates, so that two kinds of id cannot be swapped. No
+ * run-time cost.
+ */
 export type Brand<T, Name extends string> = T & { readonly __brand: Name };
 
 /** A node's id within a group, as in `dLegerPeers`: letters, digits, `_`, `.`; never empty. */
@@ -6,7 +9,7 @@ export type NodeId = Brand<string, "NodeId">;
 /** A Raft group's name (`dLegerGroup`). */
 export type GroupId = Brand<string, "GroupId">;
 
-/** DLedger's peer syntax splits at the first `-`, so an id never holds one. */
+/** DLedger's peer syntax splits at the first `-`, so an id must not contain one. */
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9._]{0,31}$/;
 const groupPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
@@ -16,7 +19,10 @@ export function nodeId(text: string): NodeId {
   return text as NodeId;
 }
 
-/** @throws RangeError when the text is not a group id. Group ids name directories, so they never hold a slash. */
+/**
+ * @throws RangeError when the text is not a group id. Group ids name directories, so they cannot contain a
+ * slash.
+ */
 export function groupId(text: string): GroupId {
   if (!groupPattern.test(text)) throw new RangeError(`not a group id: ${JSON.stringify(text.slice(0, 64))}`);
   return text as GroupId;

@@ -1,8 +1,8 @@
 import { LogError } from "./errors.ts";
 
 /**
- * Fixed-layout binary encoding, big-endian (network order, as DLedger's records).
- * Offsets past 2^53 - 1 are refused at both ends: indexes, terms and positions are numbers.
+ * Fixed-layout binary encoding, big-endian (network order, like DLedger's records). Values above 2^53 - 1 are
+ * rejected, because indexes, terms and positions are JavaScript numbers.
  */
 
 export function putU16(to: Uint8Array, at: number, value: number): void {
@@ -37,18 +37,21 @@ export function getU32(from: Uint8Array, at: number): number {
   );
 }
 
-/** @returns NaN when the eight bytes hold more than 2^53 - 1, which no comparison lets pass. */
+/** @returns NaN when the value exceeds 2^53 - 1, so that every range check on it fails. */
 export function getU64(from: Uint8Array, at: number): number {
   const high = getU32(from, at);
   return high > 0x1f_ffff ? Number.NaN : high * 0x1_0000_0000 + getU32(from, at + 4);
 }
 
-/** For many fields of the same bytes: it reads and writes four at a time, but costs as much as some forty single bytes to make. */
+/**
+ * A DataView reads and writes four bytes at a time, but creating one costs about 40 byte accesses. Use it for
+ * many fields.
+ */
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** As `putU64`. */
+/** `putU64` for a DataView. */
 export function setU64(view: DataView, at: number, value: number): void {
   view.setUint32(at, Math.floor(value / 0x1_0000_0000));
   view.setUint32(at + 4, value >>> 0);
@@ -60,7 +63,7 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** Pieces behind each other, in a buffer of their own. */
+/** Concatenates the parts into a new buffer. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   let bytes = 0;
   for (const part of parts) bytes += part.length;
@@ -74,23 +77,23 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Room that is handed out piece by piece, in blocks that several pieces share: a buffer of its own for every small piece
- * costs more than filling it. A piece that is kept pins its block.
+ * Allocates small byte ranges from shared blocks, because allocating a buffer for each costs more than
+ * filling it. A retained range keeps its whole block alive.
  */
 export class BlockSpace {
-  /** Where the latest piece stands. */
+  /** The block that holds the latest allocation. */
   block: Uint8Array = new Uint8Array(0);
-  /** Of `block`. */
+  /** A view of `block`. */
   view: DataView = viewOf(this.block);
   private used = 0;
   private readonly blockBytes: number;
 
-  /** @param blockBytes of a block; a piece that is larger gets one of its own size. */
+  /** @param blockBytes the block size. A larger allocation gets a dedicated block. */
   constructor(blockBytes: number) {
     this.blockBytes = blockBytes;
   }
 
-  /** @returns where in `block` there are `bytes` bytes, all zero, that nobody else uses. */
+  /** Allocates `bytes` zeroed bytes. @returns their offset in `block`. */
   take(bytes: number): number {
     if (this.used + bytes > this.block.length) {
       this.block = new Uint8Array(Math.max(bytes, this.blockBytes));
@@ -103,19 +106,19 @@ export class BlockSpace {
   }
 }
 
-/** @returns so many bytes of the space, all zero, that nobody else uses. */
+/** Allocates `bytes` zeroed bytes and returns a view of them. */
 export function pieceOf(space: BlockSpace, bytes: number): Uint8Array {
   const at = space.take(bytes);
   return space.block.subarray(at, at + bytes);
 }
 
 /**
- * Messages are put field by field into blocks that several of them share. One writer is reused for many messages;
- * `finish` hands out the bytes of one, which nobody writes to any more.
+ * Encodes messages field by field into shared blocks. One writer is reused for many messages. `finish`
+ * returns the bytes of one message, which are never overwritten.
  */
 export class ByteWriter {
   private buffer: Uint8Array = new Uint8Array(0);
-  /** Where the message begins. */
+  /** Offset of the current message. */
   private start = 0;
   private end = 0;
   private readonly blockBytes: number;
@@ -135,7 +138,7 @@ export class ByteWriter {
     return at;
   }
 
-  /** Goes on in a new block, which begins with what there is of the message. */
+  /** Allocates a new block and copies the partial message to its start. */
   private renew(more: number): void {
     const begun = this.buffer.subarray(this.start, this.end);
     this.buffer = new Uint8Array(Math.max(this.blockBytes, 2 * begun.length + more));
@@ -144,12 +147,12 @@ export class ByteWriter {
     this.end = begun.length;
   }
 
-  /** Room for fields that are put at once. @returns where in `block` it begins. */
+  /** Reserves space for fields that the caller writes directly. @returns the offset in `block`. */
   room(bytes: number): number {
     return this.grow(bytes);
   }
 
-  /** Where the latest `room` is. */
+  /** The block that holds the latest reservation. */
   get block(): Uint8Array {
     return this.buffer;
   }
@@ -191,12 +194,12 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes behind a 32-bit length. */
+  /** Bytes with a 32-bit length prefix. */
   bytes(bytes: Uint8Array): this {
     return this.u32(bytes.length).raw(bytes);
   }
 
-  /** ASCII text behind a 16-bit length: ids and codes. */
+  /** ASCII text with a 16-bit length prefix, for ids and codes. */
   ascii(text: string): this {
     this.u16(text.length);
     const at = this.grow(text.length);
@@ -204,21 +207,24 @@ export class ByteWriter {
     return this;
   }
 
-  /** UTF-8 text behind a 32-bit length. */
+  /** UTF-8 text with a 32-bit length prefix. */
   text(text: string): this {
     return this.bytes(new TextEncoder().encode(text));
   }
 
-  /** @returns what was put, a view into its block, and starts over. */
+  /** Starts the next message. @returns the finished one, as a view into its block. */
   finish(): Uint8Array {
-    // A twentieth more messages a second than with `subarray`, which looks for a class to make first.
+    // 5% more messages per second than with `subarray`, which first looks up the species constructor.
     const out = new Uint8Array(this.buffer.buffer, this.start, this.position);
     this.start = this.end;
     return out;
   }
 }
 
-/** Reads what `ByteWriter` put. Every read past the end is a typed `malformed-frame`, never a silent undefined. */
+/**
+ * Decodes the output of `ByteWriter`. Reading past the end throws `malformed-frame` instead of returning
+ * undefined.
+ */
 export class ByteReader {
   readonly buffer: Uint8Array;
   private at: number;
@@ -243,7 +249,7 @@ export class ByteReader {
     if (bytes > this.end - at) {
       throw new LogError(
         "malformed-frame",
-        `a field of ${bytes} bytes at ${at} passes the end at ${this.end}`,
+        `a field of ${bytes} bytes at offset ${at} extends past the end at ${this.end}`,
       );
     }
     this.at = at + bytes;
@@ -283,7 +289,7 @@ export class ByteReader {
     return this.take(length);
   }
 
-  /** A copy, so that a small value never pins the frame that it came in. */
+  /** Returns a copy, so that a small value does not keep the whole frame alive. */
   raw(length: number): Uint8Array {
     const at = this.take(length);
     return this.buffer.slice(at, at + length);
@@ -301,7 +307,7 @@ export class ByteReader {
     return text;
   }
 
-  /** Moves past `text`, as `ascii` put it, when it stands here. @returns whether it does. */
+  /** Skips the next `ascii` field if it equals `text`. @returns whether it did. */
   passes(text: string): boolean {
     const { length } = text;
     const at = this.at + 2;
@@ -317,15 +323,12 @@ export class ByteReader {
 
   private bounded(length: number, lengthMax: number): number {
     if (length > lengthMax) {
-      throw new LogError(
-        "malformed-frame",
-        `a field of ${length} bytes, where at most ${lengthMax} are allowed`,
-      );
+      throw new LogError("malformed-frame", `a field of ${length} bytes exceeds the limit of ${lengthMax}`);
     }
     return length;
   }
 
-  /** @throws LogError malformed-frame when bytes are left over: a frame is read whole or refused. */
+  /** @throws LogError malformed-frame if there are trailing bytes. */
   done(): void {
     if (this.at !== this.end)
       throw new LogError("malformed-frame", `${this.end - this.at} bytes after the end`);

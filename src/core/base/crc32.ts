@@ -1,5 +1,5 @@
 /**
- * CRC32 (IEEE 802.3, reflected polynomial 0xedb88320), four bytes a turn.
+ * CRC32 (IEEE 802.3, reflected polynomial 0xedb88320), four bytes per iteration.
  * Source: RFC 1952 section 8; check value of "123456789" is 0xcbf43926.
  */
 const tables: readonly Int32Array[] = makeTables();
@@ -23,10 +23,10 @@ const [t0, t1, t2, t3] = tables as [Int32Array, Int32Array, Int32Array, Int32Arr
 
 type WholeCrc32 = (bytes: Uint8Array, seed: number) => number;
 let provided: WholeCrc32 | undefined;
-/** Below this a call out of the engine costs more than it saves. */
+/** Below this size, the overhead of a native call outweighs its gain. */
 const providedBytesMin = 128;
 
-/** The host may have a faster way to the same numbers. */
+/** Installs a faster implementation from the host. It must return the same values. */
 export function provideCrc32(faster: WholeCrc32 | undefined): void {
   provided = faster;
 }

@@ -1,7 +1,7 @@
 import { viewOf } from "./bytes.ts";
 
 /**
- * CRC32C (Castagnoli, reflected polynomial 0x82f63b78), sixteen bytes a turn from sixteen tables.
+ * CRC32C (Castagnoli, reflected polynomial 0x82f63b78), slicing-by-16.
  * Source: RFC 3720 appendix B.4; check value of "123456789" is 0xe3069283.
  */
 const tables: readonly Int32Array[] = makeTables();
@@ -54,20 +54,20 @@ export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length,
   return crcOf(crcUpdate(~seed, bytes, start, end));
 }
 
-/** The register before any byte. It is a signed 32-bit number, which the engine keeps out of the heap. */
+/** The initial register. It is a signed 32-bit integer, so the engine does not box it. */
 export const crcStart = -1;
 
-/** The checksum that a register stands for: an unsigned 32-bit number. */
+/** Converts a register to the final checksum, an unsigned 32-bit number. */
 export function crcOf(register: number): number {
   return ~register >>> 0;
 }
 
-/** From here on the view that reads four bytes at a time costs less than it saves. */
+/** From this size on, creating a DataView to read four bytes at a time pays off. */
 const viewBytesMin = 512;
 
 /**
- * @param view of `bytes`, where there is one.
- * @returns the register behind the bytes of [start, end).
+ * @param view a view of `bytes`, if the caller has one.
+ * @returns the register after the bytes in [start, end).
  */
 export function crcUpdate(
   register: number,
@@ -111,7 +111,7 @@ export function crcUpdate(
   return c;
 }
 
-/** One load where single bytes take four. */
+/** Loads 32-bit words instead of single bytes. */
 function updateWords(register: number, view: DataView, start: number, end: number): number {
   let c = register;
   let i = start;
@@ -152,7 +152,7 @@ function updateWords(register: number, view: DataView, start: number, end: numbe
   return c;
 }
 
-/** @returns the register behind the four bytes of an unsigned number, most significant first. */
+/** @returns the register after the four bytes of an unsigned number, most significant first. */
 export function crcUpdateU32(register: number, value: number): number {
   return (
     (t3[(value >>> 24) ^ (register & 255)] as number) ^

@@ -3,9 +3,9 @@ import { BlockSpace, getU32, getU64, setU64 } from "./bytes.ts";
 import { crcOf, crcStart, crcUpdate, crcUpdateU32 } from "./crc32c.ts";
 
 /**
- * An entry of the log and its record: DLedger's 48-byte header (big-endian), the body, and for entries of a session a
- * trailer of 16 bytes (session id, sequence). A record is encoded once, at the leader; the same bytes go to every disk
- * and every follower.
+ * A log entry and its record: DLedger's 48-byte header (big-endian), the body and, for entries in a session,
+ * a 16-byte trailer (session id, sequence). The leader encodes a record once; every follower and disk gets
+ * the same bytes.
  *
  * | offset | bytes | field |
  * |---|---|---|
@@ -13,25 +13,25 @@ import { crcOf, crcStart, crcUpdate, crcUpdateU32 } from "./crc32c.ts";
  * | 4 | 4 | size: header, body and trailer |
  * | 8 | 8 | index, from 0 |
  * | 16 | 8 | term |
- * | 24 | 8 | pos: bytes of all records before this one, equal on every node |
+ * | 24 | 8 | pos: total size of all earlier records, equal on every node |
  * | 32 | 4 | channel, 0 |
  * | 36 | 4 | chainCrc: CRC32C of the previous record's chainCrc, header bytes 0-35 and 40-47 |
  * | 40 | 4 | bodyCrc: CRC32C of body and trailer |
  * | 44 | 4 | body length |
  * | 48 | n | body, then the trailer |
  *
- * The body of a data entry is the client's, a no-op has none, and that of a session entry is the leader's limit of sessions,
- * 4 bytes (`commitlog/session-entry.ts`).
+ * A data entry's body is the client's payload. A no-op has no body. A session entry's body is the leader's
+ * session limit, in 4 bytes (`commitlog/session-entry.ts`).
  *
- * Source: DLedger's entry layout; the CRC fields, always 0 there, are filled here.
+ * Source: DLedger's entry layout. DLedger leaves the CRC fields 0; we fill them in.
  */
 export type EntryKind = "data" | "no-op" | "configuration" | "session";
 
 export const recordHeaderBytes = 48;
 export const sessionTrailerBytes = 16;
-/** What the record of a client's entry takes beside its body. */
+/** The size of a client entry's record, excluding the body. */
 export const recordOverheadBytes: number = recordHeaderBytes + sessionTrailerBytes;
-/** The largest body of one entry. An entry of exactly this size passes every path. */
+/** The maximum body size. Every code path accepts an entry of exactly this size. */
 export const entryBodyBytesMax: number = 4 * 1_024 * 1_024;
 /** The largest record. */
 export const recordBytesMax: number = recordOverheadBytes + entryBodyBytesMax;
@@ -44,21 +44,21 @@ const magics: { readonly [kind in EntryKind]: number } = {
   session: 4,
 };
 
-/** A record within a block of bytes that it may share with its neighbours. Read the body through `bodyOf`. */
+/** A record in a block of bytes that it may share with adjacent records. Use `bodyOf` to read the body. */
 export interface Entry {
   readonly index: number;
   readonly term: number;
   readonly kind: EntryKind;
-  /** Bytes of all records before this one. */
+  /** Total size of all earlier records, in bytes. */
   readonly pos: number;
-  /** Bytes of the record. */
+  /** Record size in bytes. */
   readonly size: number;
   readonly chainCrc: number;
   readonly block: Uint8Array;
   readonly offset: number;
 }
 
-/** What the next record chains from: the end of a log, or a place within it. */
+/** The state that the next record chains from: the end of a log, or of a prefix of it. */
 export interface LogEnd {
   readonly index: number;
   readonly term: number;
@@ -70,15 +70,20 @@ export interface LogEnd {
 /** The end of an empty log. */
 export const emptyLogEnd: LogEnd = { index: -1, term: 0, chainCrc: 0, pos: 0 };
 
-/** A run of entries of one term: the log's terms are kept as runs, so the term of any index is known without the disk. */
+/**
+ * Consecutive entries of one term. Terms are kept in memory as runs, so looking one up needs no disk read.
+ */
 export interface TermRun {
   readonly firstIndex: number;
   readonly term: number;
-  /** For damaged entries, whose terms cannot be read: they rise from `term` to at most this. */
+  /**
+   * Set for corrupt entries, whose terms are unreadable: they are non-decreasing, from `term` to at most
+   * this.
+   */
   readonly termMax?: number;
 }
 
-/** What a proposer gives; index, term, pos and checksums come from its place in the log. */
+/** What the proposer supplies. Index, term, pos and checksums follow from the entry's position in the log. */
 export interface EntryContent {
   readonly kind: EntryKind;
   readonly body: Uint8Array;
@@ -91,13 +96,13 @@ export function endOf(entry: Entry): LogEnd {
   return { index: entry.index, term: entry.term, chainCrc: entry.chainCrc, pos: entry.pos + entry.size };
 }
 
-/** A view of the body; copy it before keeping it, for it pins its whole block. */
+/** A view of the body. Copy it to retain it: the view keeps the whole block alive. */
 export function bodyOf(entry: Entry): Uint8Array {
   const start = entry.offset + recordHeaderBytes;
   return entry.block.subarray(start, start + getU32(entry.block, entry.offset + 44));
 }
 
-/** CRC32C of the body, and of the trailer behind it where there is one. */
+/** CRC32C of the body and the trailer, if any. */
 export function bodyChecksumOf(entry: Entry): number {
   return getU32(entry.block, entry.offset + 40);
 }
@@ -121,8 +126,8 @@ export function recordBytes(content: EntryContent): number {
 }
 
 /**
- * Encodes contents behind `end`, as the leader does: all into one block of `space`, behind what was encoded there before,
- * so that records which are appended one by one travel as one piece.
+ * Encodes new entries that follow `end`. They go into one block of `space`, after its previous allocation, so
+ * that records appended one at a time can be sent as one contiguous buffer.
  */
 export function encodeEntries(
   end: LogEnd,
@@ -172,7 +177,9 @@ export function unchainedRecord(at: Pick<Entry, "index" | "term" | "pos">, body:
   return { ...at, kind: "data", size, chainCrc: 0, block, offset: 0 };
 }
 
-/** The records' bytes as views into their blocks: neighbours of one block are one part, and nothing is copied. */
+/**
+ * Returns views of the records' bytes without copying. Adjacent records in a block are merged into one part.
+ */
 export function recordParts(entries: readonly Entry[]): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let block: Uint8Array | undefined;
@@ -195,18 +202,21 @@ function bodyCrcOf(block: Uint8Array, view: DataView | undefined, at: number, si
 }
 
 function chainCrcOf(block: Uint8Array, view: DataView | undefined, at: number, previous: number): number {
-  // The previous chainCrc counts through its four bytes, so a zero before an empty log counts too.
+  // The previous chainCrc is hashed as four bytes, so the initial zero of an empty log also affects the
+  // result.
   const fields = crcUpdate(crcUpdateU32(crcStart, previous), block, at, at + 36, view);
   return crcOf(crcUpdate(fields, block, at + 40, at + 48, view));
 }
 
-/** Why bytes are not the next record. `short` also stands for a size that passes the end of what is there. */
+/**
+ * Why the bytes are not a valid next record. `short` includes a size field that exceeds the available bytes.
+ */
 export type RecordFlaw = "short" | "magic" | "size" | "order" | "chain" | "body";
 
 /**
- * Decodes the record at `at` as the one behind `end`, checking every field and both checksums.
- * @param view of `block`: worth making where more than one of its records are decoded.
- * @returns the entry, a view into `block`, or why it is none.
+ * Decodes the record at `at` as the successor of `end`, checking every field and both checksums.
+ * @param view a view of `block`; worthwhile when decoding several of its records.
+ * @returns the entry, as a view into `block`, or the reason why it is invalid.
  */
 export function decodeEntry(
   block: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Every fault that quorumlog reports, on the wire and in the library. Callers branch on the code, never on text.
- * The number is the wire's; numbers are never reused.
+ * Every fault that quorumlog reports, on the wire and in the library. Callers branch on the code, never on
+ * the message. The numbers are used on the wire and are never reused.
  */
 export const faultCodes = {
   "not-leader": 1,
@@ -45,11 +45,11 @@ export const faultCodes = {
 export type FaultCode = keyof typeof faultCodes;
 
 /**
- * Whether the same call may be made again.
- * - `now`: nothing happened; retry, elsewhere if the error names a leader.
- * - `later`: nothing happened; retry after a pause.
- * - `never`: the same call fails again.
- * - `unknown`: the call may have taken effect; only a session makes a retry safe.
+ * Whether the call may be retried.
+ * - `now`: it had no effect; retry, at the leader if the error names one.
+ * - `later`: it had no effect; retry after a delay.
+ * - `never`: a retry would fail too.
+ * - `unknown`: it may have taken effect; a retry is safe only within a session.
  */
 export type Retry = "now" | "later" | "never" | "unknown";
 
@@ -96,20 +96,20 @@ const retries: { readonly [code in FaultCode]: Retry } = {
 const codeOfNumber = new Map<number, FaultCode>();
 for (const [code, number] of Object.entries(faultCodes)) codeOfNumber.set(number, code as FaultCode);
 
-/** @returns undefined when the number names no fault of this version. */
+/** @returns undefined if this version does not know the number. */
 export function faultCodeOf(number: number): FaultCode | undefined {
   return codeOfNumber.get(number);
 }
 
-/** Node's switch for how many calls an error writes down; other engines do not know it. */
+/** V8's limit on captured stack frames. Other engines ignore it. */
 const stacks = Error as { stackTraceLimit?: number | undefined };
 
-/** A fault of the world: a disk, a peer, a caller. Says what happened, why, and whether to try again. */
+/** An external fault, caused by a disk, a peer or a caller. Carries the cause and whether to retry. */
 export class LogError extends Error {
   override readonly name = "LogError";
   readonly code: FaultCode;
   readonly retry: Retry;
-  /** With `index-below-start`: where the log begins. */
+  /** For `index-below-start`: the first index of the log. */
   readonly firstIndex?: number;
 
   constructor(
@@ -118,7 +118,7 @@ export class LogError extends Error {
     options?: { readonly retry?: Retry; readonly cause?: unknown; readonly firstIndex?: number | undefined },
   ) {
     const retry = options?.retry ?? retries[code];
-    // Where a refusal that passes was made tells nobody anything, and writing it down costs more than the refusal.
+    // Retryable errors are frequent under load, and their stack is of no use. Do not capture one.
     const { stackTraceLimit } = stacks;
     if (retry !== "never") stacks.stackTraceLimit = 0;
     super(message, options?.cause === undefined ? undefined : { cause: options.cause });

@@ -1,8 +1,8 @@
-/** The most that something has ever been. */
+/** Tracks the maximum of a value. */
 export class HighWater {
   private mark = 0;
 
-  /** @returns whether `size` is more than ever before. */
+  /** Records `size`. @returns whether it is a new maximum. */
   rises(size: number): boolean {
     if (size <= this.mark) return false;
     this.mark = size;

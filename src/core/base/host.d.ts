@@ -1,6 +1,6 @@
 /**
- * The only two things core takes from its host besides the language itself. Everything else (timers, sockets, files,
- * clocks, chance) comes in through the ports of core/io.
+ * The only two host APIs that core uses. Everything else (timers, sockets, files, clocks, randomness) comes
+ * through the ports in core/io.
  */
 interface TextEncoder {
   /** UTF-8 bytes of the text; lone surrogates become U+FFFD. */

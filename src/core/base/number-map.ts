@@ -4,15 +4,16 @@ const slotsMin = 16;
 const free = -1;
 
 /**
- * Values by whole numbers from 0, for what comes and goes all the time: calls, requests, frames under way.
+ * A map with non-negative integer keys, for high-churn data such as in-flight calls, requests and frames.
  *
- * Not a `Map`: when that is full of deleted entries the engine gives it a new table, to which the old one points. Once a table
- * has grown old enough for the old part of the heap, all those that follow hang on it, with what they held, until a full
- * collection: half of what a busy client made survived every small one. Here the slots are used again.
+ * A `Map` that fills up with deleted entries gets a new table, and the old table points to it. Once one table
+ * is promoted to the old generation, it keeps all its successors and their contents alive until a full
+ * collection: half of a busy client's allocations survived every minor collection. This map reuses its slots
+ * instead.
  *
- * Robin Hood hashing (Celis, Larson and Munro, 1985) with linear probing: whoever is further from home has the place, so that a
- * search ends at the first entry that is nearer to its own. Numbers that follow each other all sit at home. The slots never
- * get fewer.
+ * It uses Robin Hood hashing (Celis, Larson and Munro, 1985) with linear probing. The entry furthest from its
+ * home slot wins a collision, so a search can stop at the first entry with a shorter probe distance.
+ * Consecutive keys never collide. The table never shrinks.
  */
 export class NumberMap<T> {
   private keys: number[] = new Array<number>(slotsMin).fill(free);
@@ -23,14 +24,14 @@ export class NumberMap<T> {
     return this.count;
   }
 
-  /** How far the entry in a slot is from where its key belongs. */
+  /** The distance from a key's home slot to `slot`. */
   private distance(key: number, slot: number): number {
     const slots = this.keys.length;
     const home = key % slots;
     return slot >= home ? slot - home : slot + slots - home;
   }
 
-  /** @returns -1 when the key is not there. */
+  /** @returns -1 if the key is absent. */
   private slotOf(key: number): number {
     const { keys } = this;
     const slots = keys.length;
@@ -53,7 +54,7 @@ export class NumberMap<T> {
   }
 
   set(key: number, value: T): void {
-    assert(Number.isSafeInteger(key) && key >= 0, "keys are whole numbers from 0");
+    assert(Number.isSafeInteger(key) && key >= 0, "keys are non-negative integers");
     const slot = this.slotOf(key);
     if (slot >= 0) {
       this.held[slot] = value;
@@ -64,7 +65,7 @@ export class NumberMap<T> {
     this.count += 1;
   }
 
-  /** Puts in a key that is not there; whoever is nearer to home than it moves on. */
+  /** Inserts an absent key, displacing entries that have a shorter probe distance. */
   private put(newKey: number, newValue: T | undefined): void {
     const { keys, held } = this;
     const slots = keys.length;
@@ -87,13 +88,13 @@ export class NumberMap<T> {
     }
   }
 
-  /** @returns whether it was there. */
+  /** @returns whether the key was present. */
   delete(key: number): boolean {
     const { keys, held } = this;
     const slots = keys.length;
     let gap = this.slotOf(key);
     if (gap < 0) return false;
-    // Those behind it move up, to the first that is at home.
+    // Shift the following entries back, up to the first one that is in its home slot.
     for (;;) {
       const next = gap + 1 === slots ? 0 : gap + 1;
       const known = keys[next] as number;
@@ -108,7 +109,7 @@ export class NumberMap<T> {
     return true;
   }
 
-  /** The values, by ascending numbers. */
+  /** The values in ascending key order. */
   values(): T[] {
     const keys = this.keys.filter((key) => key !== free).sort((a, b) => a - b);
     return keys.map((key) => this.get(key) as T);

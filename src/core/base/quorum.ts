@@ -1,7 +1,7 @@
 import { assert } from "./assert.ts";
 
 /**
- * The smallest number of voters of which any two sets share a member: floor(n / 2) + 1.
+ * The smallest quorum size for which any two quorums intersect: floor(n / 2) + 1.
  * Source: Raft §5.2, "votes from a majority of the servers".
  */
 export function majority(voters: number): number {
@@ -10,8 +10,8 @@ export function majority(voters: number): number {
 }
 
 /**
- * The highest value that a majority has reached: the median watermark.
- * @param reached one value a voter, in any order; sorted in place.
+ * The highest value that a majority has reached.
+ * @param reached one value per voter, in any order. It is sorted in place.
  */
 export function quorumValue(reached: number[]): number {
   sortDescending(reached);
@@ -20,7 +20,9 @@ export function quorumValue(reached: number[]): number {
   return value;
 }
 
-/** By insertion: for so few values the engine's own sort costs many times as much as the comparisons. */
+/**
+ * Insertion sort: for so few values, the built-in sort's overhead is many times the cost of the comparisons.
+ */
 function sortDescending(values: number[]): void {
   for (let i = 1; i < values.length; i++) {
     const value = values[i] as number;
@@ -30,7 +32,7 @@ function sortDescending(values: number[]): void {
   }
 }
 
-/** How many voters may fail while the rest still is a majority. */
+/** How many voters can fail while a majority remains. */
 export function failuresTolerated(voters: number): number {
   return voters - majority(voters);
 }

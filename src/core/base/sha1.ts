@@ -1,7 +1,8 @@
 import { putU32 } from "./bytes.ts";
 
 /**
- * SHA-1 in base64, for the ids of the scheme `digest`. Every node must come to the same ones, and core knows no library.
+ * SHA-1 in base64, for ids of the `digest` ACL scheme. Every node must compute the same ids, and core imports
+ * no libraries.
  * Source: RFC 3174.
  */
 export function sha1Base64(bytes: Uint8Array): string {

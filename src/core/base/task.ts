@@ -1,11 +1,11 @@
 /**
- * Straight-line code over slow calls without promises: a task is a generator that yields calls which take a
- * callback, and `runTask` resumes it with each result. Recovery and start-up read as a story this way, and stay
- * synchronous between completions, as everything in core.
+ * Sequential asynchronous code without promises. A task is a generator that yields callback-style calls, and
+ * `runTask` resumes it with each result. Recovery and startup read top to bottom this way, yet stay
+ * synchronous between completions, like the rest of core.
  */
 export type Done<T> = (error: Error | undefined, value: T) => void;
 
-/** A slow call: begins at once, completes later through `done`, never inside the call. */
+/** An asynchronous call. It starts immediately and invokes `done` later, never synchronously. */
 export type Call<T> = (done: Done<T>) => void;
 
 // biome-ignore lint/suspicious/noExplicitAny: the value sent back has the type of the call that was yielded, which TypeScript cannot express
@@ -17,8 +17,8 @@ export function* wait<T>(call: Call<T>): Task<T> {
 }
 
 /**
- * Runs a task to its end.
- * @param done is told the task's result, or what it threw; it may be called inside `runTask` if the task never waits.
+ * Runs a task to completion.
+ * @param done receives the result or the exception. It is called synchronously if the task never waits.
  */
 export function runTask<T>(
   task: Task<T>,

@@ -3,7 +3,7 @@ import type { AppendCall } from "./append-queue.ts";
 import type { Turn } from "./client-event.ts";
 import type { Link, Waiter } from "./link.ts";
 
-/** What a frame tells the appender that sent it. */
+/** The callbacks of the appender that sent a frame. */
 export interface FrameOwner {
   frameAnswered(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void;
   frameLost(frame: AppendFrame, turn: Turn): void;
@@ -12,17 +12,17 @@ export interface FrameOwner {
 /** One append request: one attempt for each of its calls. */
 export class AppendFrame implements Waiter {
   private readonly owner: FrameOwner;
-  /** No other frame of its client has it. */
+  /** Unique within the client. */
   readonly number: number;
   /** 0 outside a session. */
   readonly session: number;
   /** The sequence of the first body; 0 outside a session. */
   readonly firstSequence: number;
-  /** The position of the first call. */
+  /** The queue position of the first call. */
   readonly position: number;
   readonly calls: readonly AppendCall[];
   readonly entries: number;
-  /** Its calls are to be sent again anyway, so a refusal of this attempt is no news. */
+  /** Its calls will be resent anyway, so a rejection of this attempt can be ignored. */
   superseded = false;
 
   constructor(
@@ -45,8 +45,8 @@ export class AppendFrame implements Waiter {
   }
 
   /**
-   * The calls for which this attempt still counts, each with the offset of its first body among the frame's. One that
-   * was let go, or moved to another session, has nothing to do with it any more.
+   * The calls for which this attempt still counts, each with the offset of its first body in the frame.
+   * Excludes calls that have finished or moved to another session.
    */
   *current(): Iterable<{ readonly call: AppendCall; readonly offset: number }> {
     let offset = 0;
@@ -66,27 +66,27 @@ export class AppendFrame implements Waiter {
   }
 }
 
-/** The entries of an answer: position i of the frame is at `indexes[i]`, in term `terms[i]`. */
+/** The entries in a response: body i of the frame is at `indexes[i]`, in term `terms[i]`. */
 export interface Placed {
   readonly indexes: readonly number[];
   readonly terms: readonly number[];
   readonly outcomes: Appended["outcomes"];
 }
 
-/** What one call is told. */
+/** The result of one call. */
 export interface Result extends Pick<Appended, "outcomes"> {
-  /** Of its last entry. */
+  /** The term of its last entry. */
   readonly term: number;
   readonly indexes: readonly number[];
 }
 
-/** What the answer says of the entries from `start` to before `end`, which are those of one call. */
+/** Extracts the result of the call whose entries are [start, end). */
 export function resultOf({ indexes, terms, outcomes }: Placed, start: number, end: number): Result {
   const result = { term: terms[end - 1] as number, indexes: indexes.slice(start, end) };
   return outcomes === undefined ? result : { ...result, outcomes: outcomes.slice(start, end) };
 }
 
-/** @returns undefined unless the answer places each of the frame's entries, and nothing else. */
+/** @returns undefined unless the response has exactly one index for each of the frame's entries. */
 export function placesOf(response: ClientResponse, entries: number): Placed | undefined {
   if (response.type !== "appended") return undefined;
   const indexes: number[] = [];

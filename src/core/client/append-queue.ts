@@ -1,22 +1,24 @@
 import { required } from "../base/assert.ts";
 import type { Micros } from "../base/units.ts";
 
-/** One append call, from the caller to its last word. */
+/** One append call, from submission to its final result. */
 export interface AppendCall {
   readonly call: number;
   readonly bodies: readonly Uint8Array[];
   readonly bytes: number;
   readonly deadline: Micros;
-  /** The sequence of its first body within the session; 0 while it is bound to none. */
+  /** The sequence of its first body in the session; 0 until it is bound to one. */
   sequence: number;
-  /** Attempts under way: sent, with no answer yet. */
+  /** Attempts that were sent and have no response yet. */
   open: number;
-  /** Whether an attempt ended without saying that it had no effect: the append may be in the log, or come there yet. */
+  /**
+   * Whether an attempt ended with an unknown outcome: the append may be in the log, or may still get there.
+   */
   uncertain: boolean;
   /**
-   * - `live`: the caller waits.
-   * - `kept`: the caller was told `outcome-unknown`, but appends behind it need its sequence settled.
-   * - `gone`: nothing is left to do.
+   * - `live`: the caller is waiting.
+   * - `kept`: the caller got `outcome-unknown`, but later appends need its sequence to be settled.
+   * - `gone`: finished.
    */
   state: "live" | "kept" | "gone";
 }
@@ -32,14 +34,14 @@ const goneCall: AppendCall = Object.freeze({
   state: "gone",
 });
 
-/** Append calls in the order they were made. A position counts calls from the first one ever and never changes. */
+/** Append calls in FIFO order. A position counts all calls since the first, and never changes. */
 export class AppendQueue {
   private calls: AppendCall[] = [];
   /** The position of calls[0]. */
   private base = 0;
-  /** The first position that is not gone. */
+  /** The position of the first unfinished call. */
   private first = 0;
-  /** Calls that are not gone, and the bytes of their bodies. */
+  /** The number of unfinished calls, and the size of their bodies. */
   size = 0;
   bytes = 0;
 
@@ -51,7 +53,7 @@ export class AppendQueue {
     return this.base + this.calls.length;
   }
 
-  /** The call at a position before `end`; any position that was cut off gives a call that is gone. */
+  /** The call at a position before `end`. A position that was compacted away yields a finished call. */
   at(position: number): AppendCall {
     if (position < this.base) return goneCall;
     return required(this.calls[position - this.base], "a position lies within the queue");
@@ -63,14 +65,14 @@ export class AppendQueue {
     this.bytes += call.bytes;
   }
 
-  /** Lets a call go; it is skipped from here on. */
+  /** Marks a call as finished, so that it is skipped from now on. */
   remove(call: AppendCall): void {
     if (call.state === "gone") return;
     call.state = "gone";
     this.size -= 1;
     this.bytes -= call.bytes;
     while (this.first < this.end && this.at(this.first).state === "gone") this.first += 1;
-    // What is gone is cut off once it is half of the array, so each call is moved once on average.
+    // Compact once half of the array is finished, so that each call is moved once on average.
     const spent = this.first - this.base;
     if (spent < 64 || spent * 2 < this.calls.length) return;
     this.calls = this.calls.slice(spent);

@@ -14,12 +14,15 @@ import { appendTimedOut } from "./reader.ts";
 import type { Router } from "./router.ts";
 import { SessionBinding } from "./session-binding.ts";
 
-/** Redirects that are followed at once; further ones wait, or two nodes with stale hints would keep the client spinning. */
+/**
+ * Redirects that are followed immediately. Further ones are delayed, or two nodes with stale hints would make
+ * the client spin.
+ */
 const redirectsAtOnceMax = 2;
 
 /**
- * The append pipeline: one queue in the order of the calls, sent to the leader in frames of many calls, many frames
- * ahead of their answers. What was not answered is sent again with the same sequences, which the session makes safe.
+ * The append pipeline. Calls are queued in order, batched into frames and pipelined to the leader. Unanswered
+ * calls are resent with the same sequences, which the session makes idempotent.
  */
 export class Appender {
   private readonly config: ClientConfig;
@@ -27,7 +30,7 @@ export class Appender {
   private readonly backoff: Backoff;
   private readonly queue = new AppendQueue();
   private readonly binding: SessionBinding;
-  /** Frames under way, by number. */
+  /** In-flight frames, by number. */
   private readonly frames = new NumberMap<AppendFrame>();
   private framesSent = 0;
   private inFlight = 0;
@@ -35,9 +38,9 @@ export class Appender {
   private cursor = 0;
   private retryAt: Micros = 0;
   private redirects = 0;
-  /** At or before the earliest deadline of a live call. */
+  /** A lower bound of the earliest deadline of a live call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
-  /** A call was refused for want of room, and its caller was not told of room since. */
+  /** A call was rejected because the queue was full, and no `drained` has been emitted since. */
   private drainWanted = false;
 
   constructor(config: ClientConfig, router: Router, draw: () => number) {
@@ -50,7 +53,7 @@ export class Appender {
     });
   }
 
-  /** Why an append is refused at the door; undefined when there is room for it. */
+  /** Why an append is rejected up front; undefined if it can be queued. */
   refusal(bodies: readonly Uint8Array[]): LogError | undefined {
     const { pendingAppendsMax, pendingBytesMax } = this.config;
     const bytes = bytesOf(bodies);
@@ -64,7 +67,7 @@ export class Appender {
     );
   }
 
-  /** Whether something is to be sent that need not wait beyond `now`. */
+  /** Whether there is something to send at `now`. */
   waiting(now: Micros): boolean {
     return this.cursor < this.queue.end && now >= this.retryAt;
   }
@@ -117,7 +120,7 @@ export class Appender {
     link.request({ type: "open-session" }, waiter, turn);
   }
 
-  /** Takes calls from the cursor on into one frame; undefined when none may be sent now. */
+  /** Batches calls from the cursor on into one frame; undefined if none can be sent now. */
   private nextFrame(server: ServerLimits | undefined, turn: Turn): AppendFrame | undefined {
     const { queue, binding, config } = this;
     const entriesMax = Math.min(config.appendEntriesMax, server?.appendEntriesMax ?? config.appendEntriesMax);
@@ -131,7 +134,7 @@ export class Appender {
     if (this.cursor < queue.head) this.cursor = queue.head;
     for (; this.cursor < queue.end; this.cursor++) {
       const call = queue.at(this.cursor);
-      // Without a session a call is sent again only once its attempt was refused.
+      // Without a session, a call is resent only after its attempt was rejected.
       if (call.state === "gone" || (!config.sessions && call.open > 0)) continue;
       const refused =
         call.sequence === 0 && server !== undefined && tooLarge(call.bodies, call.bytes, server);
@@ -206,19 +209,23 @@ export class Appender {
     for (const { call } of frame.current()) call.open -= 1;
   }
 
-  /** A late answer of an earlier session never counts. */
+  /** A late response for an earlier session is ignored. */
   private counts(frame: AppendFrame): boolean {
     return !this.config.sessions || frame.session === this.binding.session;
   }
 
-  /** The frame's attempts ended, and nobody knows how. */
+  /** The frame's attempts ended with an unknown outcome. */
   private attemptsUncertain(frame: AppendFrame, turn: Turn): void {
     if (!this.counts(frame)) return;
     for (const { call } of frame.current()) {
       call.uncertain = true;
-      // Without a session a second attempt could land a second time.
+      // Without a session, a retry could append a duplicate.
       if (!this.config.sessions)
-        this.fail(call, unknownOutcome("its node or its leader was lost before the answer"), turn);
+        this.fail(
+          call,
+          unknownOutcome("the connection or the leader was lost before the response arrived"),
+          turn,
+        );
     }
     if (this.config.sessions) this.rewind(frame.position);
     this.binding.settle(turn);
@@ -238,7 +245,7 @@ export class Appender {
       this.binding.settle(turn);
       return;
     }
-    // Behind a gap nothing enters the log: everything from the oldest unanswered append is sent again, in order.
+    // Nothing after a gap enters the log, so resend everything from the oldest unanswered append, in order.
     const from = fault.code === "sequence-gap" ? this.queue.head : frame.position;
     this.rewind(from);
     this.delay(fault, link, turn);
@@ -246,7 +253,7 @@ export class Appender {
 
   private frameRefusedForGood(frame: AppendFrame, error: LogError, turn: Turn): void {
     for (const { call } of frame.current()) {
-      // An expired session settles its calls below: what was refused each time goes on under the next one.
+      // Session expiry is handled below: calls whose attempts were all rejected continue in the next session.
       if (call.open > 0 || error.code === "session-expired") continue;
       const last = call.uncertain ? unknownOutcome(error.message, error) : error;
       this.fail(call, last, turn);
@@ -255,14 +262,14 @@ export class Appender {
     this.drained(turn);
   }
 
-  /** Sends again from a position on; frames under way behind it were sent for nothing. */
+  /** Resends from a position on. In-flight frames after it are superseded. */
   private rewind(from: number): void {
     this.cursor = Math.min(this.cursor, from);
     if (!this.config.sessions) return;
     for (const frame of this.frames.values()) if (frame.position >= from) frame.superseded = true;
   }
 
-  /** Follows a fault's hint, at once or after a pause. */
+  /** Schedules the retry after a fault: immediately for a redirect, otherwise after a backoff. */
   private delay(fault: Fault, link: Link, turn: Turn): void {
     const hinted = fault.leader !== "" && fault.leader !== link.peer.node;
     if (!staysWithLeader(fault)) this.router.notLeader(link, fault);
@@ -280,7 +287,12 @@ export class Appender {
   }
 
   private protocolBroken(response: ClientResponse, link: Link, turn: Turn): void {
-    this.router.drop(link, turn, new LogError("malformed-frame", `a ${response.type} as an answer`), true);
+    this.router.drop(
+      link,
+      turn,
+      new LogError("malformed-frame", `an unexpected response of type ${response.type}`),
+      true,
+    );
   }
 
   private fail(call: AppendCall, error: LogError, turn: Turn): void {
@@ -309,12 +321,12 @@ export class Appender {
     return false;
   }
 
-  /** The caller waits no longer. `error` is the last word if the append surely had no effect. */
+  /** The caller has stopped waiting. It gets `error` only if the append certainly had no effect. */
   private giveUp(position: number, error: LogError, turn: Turn): void {
     const call = this.queue.at(position);
     if (call.open === 0 && !call.uncertain) {
       this.fail(call, error, turn);
-      // Its sequence stays empty for ever, so nothing behind it can enter the log under this session.
+      // Its sequence will never be used, so no later append can enter the log in this session.
       if (call.sequence !== 0) this.binding.unbindFrom(position + 1);
       return;
     }
@@ -358,7 +370,7 @@ export class Appender {
   }
 }
 
-/** Refusals of a leader that goes on leading, or is about to say who does. */
+/** Faults after which the node is still the leader, or will soon name the new one. */
 function staysWithLeader(fault: Fault): boolean {
   switch (fault.code) {
     case "leader-not-ready":
@@ -389,10 +401,10 @@ function tooLarge(bodies: readonly Uint8Array[], bytes: number, limits: SizeLimi
   if (bodies.length === 0) return new LogError("malformed-frame", "an append without an entry");
   for (const body of bodies) {
     if (body.length <= limits.entryBodyBytesMax) continue;
-    const text = `an entry of ${body.length} bytes, where ${limits.entryBodyBytesMax} are allowed`;
+    const text = `an entry of ${body.length} bytes exceeds the limit of ${limits.entryBodyBytesMax}`;
     return new LogError("entry-too-large", text);
   }
   if (bodies.length <= limits.appendEntriesMax && bytes <= limits.appendBytesMax) return undefined;
-  const text = `${bodies.length} entries of ${bytes} bytes, where ${limits.appendEntriesMax} of ${limits.appendBytesMax} are allowed`;
+  const text = `a batch of ${bodies.length} entries and ${bytes} bytes exceeds the limit of ${limits.appendEntriesMax} entries or ${limits.appendBytesMax} bytes`;
   return new LogError("batch-too-large", text);
 }

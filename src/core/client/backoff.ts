@@ -1,10 +1,13 @@
 import type { Micros } from "../base/units.ts";
 import { between } from "../io/random.ts";
 
-/** `draw(key)` gives the same integer in [0, 2^32) for the same key; the machine counts the keys. */
+/**
+ * The same key always yields the same integer in [0, 2^32). The client state machine uses a counter as the
+ * key.
+ */
 export type ClientDraw = (key: number) => number;
 
-/** Delays between retries: each a random time of half to all of a bound that doubles from min to max. */
+/** Exponential backoff with jitter: each delay is 50-100% of a bound that doubles from min to max. */
 export class Backoff {
   private readonly min: Micros;
   private readonly max: Micros;

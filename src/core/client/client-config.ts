@@ -5,31 +5,34 @@ import type { Micros } from "../base/units.ts";
 import { kibibyte, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Address } from "../io/network.ts";
 
-/** A node that the client may dial. */
+/** A node that the client may connect to. */
 export interface ClientPeer {
-  /** Empty: whichever node is there. Its greeting tells. */
+  /** Empty for whichever node is at the address; the handshake reveals it. */
   readonly node: NodeId | "";
   readonly address: Address;
-  /** Dialled in its place when the address names no host: `a-b:1` is node `a` on host `b`, or a host of that name. */
+  /** The fallback if the host does not resolve: `a-b:1` may be node `a` on host `b`, or the host `a-b`. */
   readonly otherwise?: ClientPeer;
 }
 
-/** Limits and times of a client. Every queue is bounded; a call beyond one is refused as `pending-full`. */
+/**
+ * A client's limits and timeouts. Every queue is bounded; a call beyond a bound is rejected with
+ * `pending-full`.
+ */
 export interface ClientConfig {
   readonly group: GroupId;
   /** The group's nodes, at least one, no id twice. */
   readonly peers: readonly ClientPeer[];
-  /** Whether the client asks each node that it greets for the others. */
+  /** Whether the client discovers the other nodes during each handshake. */
   readonly findsNodes: boolean;
-  /** The cluster that is meant, as 32 hex digits; empty for any. */
+  /** The expected cluster, as 32 hex digits; empty for any. */
   readonly cluster: string;
   /** For the nodes' logs, at most 64 characters; may be empty. */
   readonly name: string;
   /** Credentials; empty for none. */
   readonly token: string;
   /**
-   * True: appends go through a session, so a retry lands once. False: they do not, and one whose answer is lost ends
-   * as `outcome-unknown`; for callers of one append, who would pay a round more for the session.
+   * If true, appends use a session, which makes retries idempotent. If false, an append whose response is
+   * lost fails with `outcome-unknown`; this saves a round trip for callers that append only once.
    */
   readonly sessions: boolean;
 
@@ -40,11 +43,11 @@ export interface ClientConfig {
   /** Body bytes of one append call, and of one frame; beyond it `batch-too-large`. */
   readonly appendBytesMax: number;
   /**
-   * A frame takes no further call beyond so many body bytes. Several small ones keep client, network, leader and disks at
-   * work at the same time, where one large one would make each wait for the other.
+   * A frame takes no more calls beyond this many body bytes. Several small frames keep the client, network,
+   * leader and disks busy in parallel, where one large frame would make them wait for each other.
    */
   readonly frameBytesMax: number;
-  /** Entries sent and not yet answered. The nodes keep as many sequences of a session, so no retry is too old. */
+  /** In-flight entries. Nodes remember this many sequences per session, so a retry is never too old. */
   readonly inFlightMax: number;
   /** Append calls that are not answered yet, and the bytes of their bodies. */
   readonly pendingAppendsMax: number;
@@ -53,17 +56,17 @@ export interface ClientConfig {
   readonly pendingCallsMax: number;
   readonly tailsMax: number;
 
-  /** From dialling to the node's hello. */
+  /** From the start of connecting to the node's hello. */
   readonly connectTimeout: Micros;
   /** A node that leaves a request unanswered for this long is dropped, and the next one tried. */
   readonly requestTimeout: Micros;
-  /** A connection that was silent for this long is pinged, ... */
+  /** A connection that has been idle for this long is pinged. */
   readonly keepaliveInterval: Micros;
-  /** (for this long while answers are awaited: a node that stopped without a word is found out sooner) */
+  /** The same while responses are pending, so that a node that stopped silently is detected sooner. */
   readonly keepaliveBusyInterval: Micros;
-  /** ... and dropped when it stays silent for this long after. */
+  /** A connection is dropped if it stays silent for this long after a ping. */
   readonly keepaliveTimeout: Micros;
-  /** A retry waits for a random time of half to all of a delay that doubles from min to max. */
+  /** A retry waits for 50-100% of a delay that doubles from min to max. */
   readonly retryDelayMin: Micros;
   readonly retryDelayMax: Micros;
 }
@@ -80,7 +83,7 @@ export const defaultClientConfig: Omit<ClientConfig, "group" | "peers"> = {
   frameBytesMax: 32 * kibibyte,
   inFlightMax: 1_024,
   pendingAppendsMax: 4_096,
-  // Fits into what a leader holds uncommitted (8 MiB of records), so that one client alone is never refused for it.
+  // Fits within a leader's limit on uncommitted records (8 MiB), so that a single client never exceeds it.
   pendingBytesMax: 6 * mebibyte,
   pendingCallsMax: 1_024,
   tailsMax: 64,
@@ -93,7 +96,7 @@ export const defaultClientConfig: Omit<ClientConfig, "group" | "peers"> = {
   retryDelayMax: 500 * millisecond,
 };
 
-/** A whole configuration from the parts that differ from the defaults. */
+/** Fills in the defaults and validates the result. */
 export function clientConfig(
   parts: Partial<ClientConfig> & Pick<ClientConfig, "group" | "peers">,
 ): ClientConfig {
@@ -132,7 +135,7 @@ export function checkClientConfig(config: ClientConfig): void {
     if (Number.isSafeInteger(value) && value >= low && value <= high) continue;
     throw new LogError(
       "bad-configuration",
-      `${key} is ${value}; allowed are integers from ${low} to ${high}`,
+      `${key} is ${value}; it must be an integer from ${low} to ${high}`,
     );
   }
 }

@@ -13,12 +13,12 @@ import type { Address, CloseReason } from "../io/network.ts";
 import type { Result } from "./append-frame.ts";
 
 /**
- * Which node a read goes to: the leader, a follower, whichever is at hand, or the named one. Reads are linearizable
+ * Which node a read goes to: the leader, a follower, any that is connected, or the named one. Reads are linearizable
  * on every node; the choice spreads load.
  */
 export type Target = "leader" | "follower" | "any" | { readonly node: NodeId };
 
-/** What a call other than an append asks for. */
+/** The request of a call other than an append. */
 export type Question =
   | { readonly kind: "get"; readonly index: number; readonly linearizable: boolean }
   | { readonly kind: "read-index" }
@@ -29,7 +29,7 @@ export type Question =
   | { readonly kind: "change-members"; readonly change: ChangeMembers["change"] }
   | { readonly kind: "set-read-only"; readonly readOnly: boolean };
 
-/** What it is answered with. */
+/** The response to such a call. */
 export type Answer =
   | { readonly kind: "get"; readonly entry: LogEntry }
   | { readonly kind: "read-index"; readonly index: number }
@@ -39,10 +39,10 @@ export type Answer =
   | { readonly kind: "members"; readonly members: readonly MemberStatus[] }
   | { readonly kind: "set-read-only" };
 
-/** How a tail asks for entries. */
+/** The parameters of a tail. */
 export interface TailPlan {
   readonly from: number;
-  /** Where entries from there on are kept no more, it begins at the first one there is. */
+  /** If the entries at `from` have been deleted, start at the first available one. */
   readonly orFirst: boolean;
   readonly target: Target;
   readonly entriesMax: number;
@@ -51,7 +51,7 @@ export interface TailPlan {
   readonly wait: Micros;
 }
 
-/** All the inputs of the machine. Calls are numbered by the driver; no number is used twice. */
+/** The inputs of the client state machine. The driver gives each call a unique number. */
 export type ClientEvent =
   | {
       readonly type: "append";
@@ -70,7 +70,10 @@ export type ClientEvent =
     }
   | { readonly type: "tail"; readonly now: Micros; readonly call: number; readonly plan: TailPlan }
   | { readonly type: "pause"; readonly now: Micros; readonly call: number; readonly paused: boolean }
-  /** Ends any call. A tail ends silently, others with `cancelled`, or `outcome-unknown` when an append may have happened. */
+  /**
+   * Cancels a call. A tail ends silently. Others fail with `cancelled`, or `outcome-unknown` if an append may
+   * have happened.
+   */
   | { readonly type: "cancel"; readonly now: Micros; readonly call: number }
   /** Answers a `flush` effect, at the end of a batch of calls and frames. */
   | { readonly type: "flush"; readonly now: Micros }
@@ -79,7 +82,7 @@ export type ClientEvent =
       readonly type: "opened";
       readonly now: Micros;
       readonly connection: number;
-      /** Which node the other end proved to be, where it did. */
+      /** The authenticated identity of the other end, if any. */
       readonly node?: NodeId;
     }
   | {
@@ -94,10 +97,10 @@ export type ClientEvent =
       readonly connection: number;
       readonly reason: CloseReason;
     }
-  /** Every call ends, every connection is closed. */
+  /** Fails every call and closes every connection. */
   | { readonly type: "close"; readonly now: Micros };
 
-/** All the outputs, to be carried out in order. */
+/** The outputs of the client state machine, to be executed in order. */
 export type ClientEffect =
   | { readonly type: "connect"; readonly connection: number; readonly address: Address }
   | { readonly type: "send"; readonly connection: number; readonly request: ClientRequest }
@@ -113,12 +116,12 @@ export type ClientEffect =
       readonly next: number;
       readonly commitIndex: number;
     }
-  /** The last word of a call. */
+  /** The call has failed. No further effects follow for it. */
   | { readonly type: "failed"; readonly call: number; readonly error: LogError }
-  /** An append was refused as `pending-full`, and now there is room again. */
+  /** An append was rejected with `pending-full`, and the queue now has space again. */
   | { readonly type: "drained" };
 
-/** One step of the machine: the time, and where its effects go. */
+/** The context of one step: the time and the effect list. */
 export interface Turn {
   readonly now: Micros;
   readonly out: ClientEffect[];

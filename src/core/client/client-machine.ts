@@ -16,8 +16,8 @@ import { Router } from "./router.ts";
 import { Tailer } from "./tailer.ts";
 
 /**
- * The client of one group as a step machine: events in, effects out, no clock, no socket, no callback. The simulator's
- * workload, the command line and the library all run this one, each through `Client`.
+ * The client of one group as a pure state machine: events in, effects out, with no clock, socket or callback.
+ * The simulator's workload, the command line and the library all run it through `Client`.
  */
 export class ClientMachine {
   private readonly config: ClientConfig;
@@ -41,7 +41,9 @@ export class ClientMachine {
     this.tailer = new Tailer(config, this.router, draw);
   }
 
-  /** Why a call is refused at the door: its size, a full queue, a closed client. Undefined: it may be made. */
+  /**
+   * Why a call is rejected up front: its size, a full queue, or a closed client. Undefined if it is allowed.
+   */
   refusal(kind: "call" | "tail" | readonly Uint8Array[]): LogError | undefined {
     if (this.closed) return new LogError("cancelled", "the client is closed");
     if (typeof kind === "object") return this.appender.refusal(kind);
@@ -55,7 +57,7 @@ export class ClientMachine {
     return undefined;
   }
 
-  /** Takes one event; effects are added to `out` in the order to carry them out. */
+  /** Processes one event. Appends effects to `out` in the order in which they must be executed. */
   step(event: ClientEvent, out: ClientEffect[]): void {
     this.now = event.now;
     if (this.closed) return;
@@ -154,7 +156,7 @@ export class ClientMachine {
   private frame(connection: number, response: ClientResponse, turn: Turn): void {
     const link = this.router.linkOn(connection);
     if (link === undefined) return;
-    // Greeted before it was known which cluster is meant.
+    // This link's handshake may have completed before the expected cluster was known.
     const stray =
       link.state === "ready" ? strayOf(link.peer.node, link.cluster, this.router.cluster) : undefined;
     if (stray !== undefined) return this.router.drop(link, turn, stray, true);
@@ -198,7 +200,7 @@ function lossOf({ peer }: Link, reason: CloseReason): string {
   if (reason === "no-host")
     return `there is no such host: ${peer.address.replace(/:\d+$/, "")} (its name does not resolve)`;
   return reason === "protocol"
-    ? "what answers there does not speak as a node of this version"
+    ? "the server there is not a quorumlog node of a compatible version"
     : `connection ${reason}`;
 }
 
@@ -210,7 +212,7 @@ function unavailable(link: Link, why: string): LogError {
   return new LogError("unavailable", `${nameOf(link)}: ${why}`);
 }
 
-/** Why a greeting is no hello of the node that was meant; undefined when it is. */
+/** Why the handshake response is not a hello from the expected node; undefined if it is. */
 function refusalOf(
   link: Link,
   greeting: ClientResponse,
@@ -226,7 +228,7 @@ function refusalOf(
     return new LogError("wrong-version", `${node} chose version ${version}`);
   }
   if (link.peer.node !== "" && node !== link.peer.node) {
-    return new LogError("unknown-node", `at ${link.peer.address} is ${node}, not ${link.peer.node}`);
+    return new LogError("unknown-node", `the node at ${link.peer.address} is ${node}, not ${link.peer.node}`);
   }
   if (greeting.group !== group)
     return new LogError("unknown-group", `${node} serves group ${greeting.group}`);

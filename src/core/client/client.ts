@@ -21,11 +21,11 @@ export interface ClientPorts extends SocketPorts {
 }
 
 export interface ClientEvents {
-  /** An append was refused as `pending-full`; now at least half of the queue is free. */
+  /** An append was rejected with `pending-full`, and at least half of the queue is now free. */
   drained?(): void;
 }
 
-/** Ends a call early: its `done` is told `cancelled`, or `outcome-unknown` when an append may have happened. */
+/** Cancels a call. Its `done` receives `cancelled`, or `outcome-unknown` if an append may have happened. */
 export interface CancelHandle {
   cancel(): void;
 }
@@ -37,7 +37,7 @@ export interface CallOptions {
 export interface ReadOptions extends CallOptions {
   /** Default "any". */
   readonly target?: Target;
-  /** Default true; false answers from what the node has, however old. */
+  /** Default true. If false, the node responds from its own state, which may be stale. */
   readonly linearizable?: boolean;
 }
 
@@ -46,24 +46,27 @@ export interface AppendResult {
   readonly term: number;
   /** One for each body, ascending. */
   readonly indexes: readonly number[];
-  /** Where a program lives on the log: what it answered to each. */
+  /** If the log has a program: its outcome for each body. */
   readonly outcomes?: readonly Uint8Array[];
 }
 
 export type TailOptions = Partial<Omit<TailPlan, "from">>;
 
 export interface TailEvents {
-  /** Entries in order, each once, and where the tail stands behind them. The bodies are views that pin their batch. */
+  /**
+   * Delivers entries in order and exactly once, with the next index. The bodies are views that keep their
+   * whole batch alive.
+   */
   entries(batch: readonly LogEntry[], next: number, commitIndex: number): void;
   /** The last event. */
   failed(error: LogError): void;
 }
 
 export interface TailHandle {
-  /** Hands nothing more over until `resume`; the client holds one batch at most meanwhile. */
+  /** Stops delivery until `resume`. The client buffers at most one batch in the meantime. */
   pause(): void;
   resume(): void;
-  /** Ends the tail; nothing is handed over afterwards. */
+  /** Closes the tail. Nothing is delivered afterwards. */
   close(): void;
 }
 
@@ -77,8 +80,8 @@ const tailDefaults: Omit<TailPlan, "from" | "orFirst"> = {
 };
 
 /**
- * Drives the client machine over the ports of either world. Callbacks come in turns of their own, never inside a call;
- * each call's `done` comes exactly once.
+ * Drives the client state machine over real or simulated ports. Callbacks run in separate turns, never
+ * synchronously, and each call's `done` runs exactly once.
  */
 export class Client {
   private readonly ports: ClientPorts;
@@ -90,7 +93,7 @@ export class Client {
   private lastCall = 0;
   private timer: Timer | undefined = undefined;
   private timerAt: Micros = Number.POSITIVE_INFINITY;
-  /** Completions of the calls made in this turn, to be told in the next. */
+  /** Completions of calls made in this turn, to be delivered in the next. */
   private deferred: ClientEffect[] = [];
   private closed = false;
 
@@ -98,7 +101,7 @@ export class Client {
   constructor(config: ClientConfig, ports: ClientPorts, events: ClientEvents = {}) {
     this.ports = ports;
     this.events = events;
-    // By name, so that the clients of one world do not all wait equally long.
+    // One random stream per client name, so that the clients of a simulation back off differently.
     const stream = `client/${config.name}`;
     this.machine = new ClientMachine(config, (key) => ports.random.draw(stream, key));
     const now = (): Micros => ports.clock.monotonic();
@@ -111,9 +114,10 @@ export class Client {
   }
 
   /**
-   * Appends the bodies in order, all in the log once `done` is told their indexes. They are left unchanged until then.
-   * @throws LogError `pending-full` when the queue has no room (`drained` follows), `entry-too-large`,
-   *   `batch-too-large`, `cancelled` on a closed client; `done` is not called then.
+   * Appends the bodies in order. `done` receives their indexes once all are committed; do not modify them
+   * until then.
+   * @throws LogError `pending-full` if the queue is full (`drained` follows), `entry-too-large`,
+   * `batch-too-large`, or `cancelled` if the client is closed. `done` is then not called.
    */
   append(bodies: readonly Uint8Array[], options: CallOptions, done: Done<AppendResult>): CancelHandle {
     this.refuse(bodies);
@@ -126,7 +130,7 @@ export class Client {
     return this.handle(call);
   }
 
-  /** Done is told the entry at an index; `internal-entry` and `index-out-of-range` are its refusals. */
+  /** Reads the entry at an index. May fail with `internal-entry` or `index-out-of-range`. */
   get(index: number, options: ReadOptions, done: Done<LogEntry>): CancelHandle {
     const question = { kind: "get", index, linearizable: options.linearizable ?? true } as const;
     return this.ask(question, options.target ?? "any", options, done, (answer) =>
@@ -134,14 +138,14 @@ export class Client {
     );
   }
 
-  /** Done is told an index that covers every append acknowledged before this call. */
+  /** Gets an index that covers every append acknowledged before this call. */
   readIndex(options: ReadOptions, done: Done<number>): CancelHandle {
     return this.ask({ kind: "read-index" }, options.target ?? "any", options, done, (answer) =>
       answer.kind === "read-index" ? answer.index : undefined,
     );
   }
 
-  /** Done is told how a node sees itself. A named node that cannot be reached fails at once with `unavailable`. */
+  /** Gets a node's own status. If a named node is unreachable, fails immediately with `unavailable`. */
   status(node: NodeId | undefined, options: CallOptions, done: Done<NodeStatus>): CancelHandle {
     const target = node === undefined ? "any" : { node };
     return this.ask({ kind: "status" }, target, options, done, (answer) =>
@@ -153,18 +157,18 @@ export class Client {
     return this.ask({ kind: "transfer", to }, "leader", options, done, () => undefined);
   }
 
-  /** Lets entries before an index go. Done is told where the log begins then. */
+  /** Allows the entries before an index to be deleted. `done` receives the log's new first index. */
   trim(before: number, options: CallOptions, done: Done<number>): CancelHandle {
     const first = (answer: Answer): number | undefined => (answer.kind === "trim" ? answer.first : undefined);
     return this.ask({ kind: "trim", before }, "leader", options, done, first);
   }
 
-  /** Done is told who belongs to the group, as its leader sees them. */
+  /** Gets the group's members, as its leader sees them. */
   members(options: CallOptions, done: Done<readonly MemberStatus[]>): CancelHandle {
     return this.ask({ kind: "members" }, "leader", options, done, membersIn);
   }
 
-  /** Adds a member or removes one. Done is told the members once that is committed. */
+  /** Adds or removes a member. `done` receives the members once the change is committed. */
   changeMembers(
     change: ChangeMembers["change"],
     options: CallOptions,
@@ -173,7 +177,10 @@ export class Client {
     return this.ask({ kind: "change-members", change }, "leader", options, done, membersIn);
   }
 
-  /** Whether a node takes entries of clients, until its process ends. One that leads hands over if it can. */
+  /**
+   * Makes a node read-only or writable, until its process exits. A read-only leader transfers leadership if
+   * it can.
+   */
   setReadOnly(node: NodeId, readOnly: boolean, options: CallOptions, done: Done<void>): CancelHandle {
     return this.ask({ kind: "set-read-only", readOnly }, { node }, options, done, () => undefined);
   }
@@ -196,8 +203,9 @@ export class Client {
   }
 
   /**
-   * Follows the log from an index on, or from the first entry there is, through lost connections and changes of leader, until it is closed.
-   * @throws LogError `pending-full` beyond `tailsMax`, `cancelled` on a closed client.
+   * Follows the log from an index, or from the first available entry, across reconnects and leader changes,
+   * until closed.
+   * @throws LogError `pending-full` beyond `tailsMax`, `cancelled` if the client is closed.
    */
   tail(from: number | "first", options: TailOptions, events: TailEvents): TailHandle {
     this.refuse("tail");
@@ -219,12 +227,12 @@ export class Client {
     };
   }
 
-  /** The group's nodes: those of the configuration, and where that names none, those that were found. */
+  /** The group's nodes, as configured or discovered. */
   get peers(): readonly ClientPeer[] {
     return this.machine.peers;
   }
 
-  /** Ends every call and closes every connection. */
+  /** Fails every call and closes every connection. */
   close(done: Done<void>): void {
     if (!this.closed) this.inCall({ type: "close", now: this.ports.clock.monotonic() });
     this.closed = true;
@@ -251,7 +259,7 @@ export class Client {
     };
   }
 
-  /** A step from within a caller's call: what it completes is told in a turn of its own. */
+  /** A step triggered by an API call. Its completions are deferred to a separate turn. */
   private inCall(event: ClientEvent): void {
     const out: ClientEffect[] = [];
     this.machine.step(event, out);
@@ -269,18 +277,18 @@ export class Client {
     for (const effect of deferred) this.tell(effect);
   }
 
-  /** A step from a turn of a port. */
+  /** A step triggered by a port event. */
   private inTurn(event: ClientEvent): void {
     const out: ClientEffect[] = [];
     this.machine.step(event, out);
-    // Completions run callers' code, which may make calls: the machine's other effects come first.
+    // Completions run caller code, which may make further calls, so execute the other effects first.
     let told = 0;
     for (const effect of out) if (!this.carryOut(effect)) out[told++] = effect;
     this.armTimer();
     for (let i = 0; i < told; i++) this.tell(out[i] as ClientEffect);
   }
 
-  /** @returns false when the effect is one to tell the caller. */
+  /** @returns false if the effect is a notification for the caller. */
   private carryOut(effect: ClientEffect): boolean {
     switch (effect.type) {
       case "connect":
@@ -311,7 +319,7 @@ export class Client {
       this.events.drained?.();
       return;
     }
-    assert("call" in effect, "what is told belongs to a call");
+    assert("call" in effect, "a completion belongs to a call");
     const { call } = effect;
     if (effect.type === "entries") {
       this.tails.get(call)?.entries(effect.entries, effect.next, effect.commitIndex);
@@ -329,7 +337,7 @@ export class Client {
     settle?.(error, effect);
   }
 
-  /** A timer that is too early fires for nothing and is armed anew: cheaper than a new one with every call. */
+  /** A timer that fires early is simply rearmed, which is cheaper than resetting it on every call. */
   private armTimer(): void {
     const deadline = this.machine.deadline();
     if (this.closed || deadline >= this.timerAt) return;
@@ -356,5 +364,5 @@ function tellAppended(
   done(undefined, { term, indexes, outcomes: outcomes as readonly Uint8Array[] });
 }
 
-/** The value beside an error, which nobody may read. */
+/** A placeholder for the value that accompanies an error. */
 const noResult: AppendResult = { term: -1, indexes: [] };

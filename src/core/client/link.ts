@@ -10,23 +10,23 @@ import type { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Turn } from "./client-event.ts";
 
-/** Who waits for the answer to a request. Exactly one of the two is called, once. */
+/** Waits for the response to a request. Exactly one of the two methods is called, once. */
 export interface Waiter {
   answered(response: ClientResponse, link: Link, turn: Turn): void;
-  /** No answer will come: the connection is gone. Whether the node took the request is not known. */
+  /** The connection was lost, and the node may or may not have processed the request. */
   lost(link: Link, turn: Turn): void;
 }
 
 interface Outstanding {
   readonly waiter: Waiter;
-  /** Of a large frame. */
+  /** The size of a large request; otherwise 0. */
   readonly bytes: number;
-  /** Whether the answer may be large. */
+  /** Whether the response may be large. */
   readonly large: boolean;
   readonly sentAt: Micros;
-  /** Its number among all that was sent on the link. */
+  /** Its sequence number on the link. */
   readonly order: number;
-  /** On top of the usual time for an answer. */
+  /** Added to the request timeout. */
   readonly extra: Micros;
 }
 
@@ -38,17 +38,18 @@ interface Answered {
 
 /** What the links of a client share. */
 export interface Shared {
-  /** Counts connections and requests, which are unique within the client. */
+  /** Counters for connection and request ids, which are unique within the client. */
   connection: number;
   request: number;
   /**
-   * The cluster that is meant: of the configuration, or the first one that has a leader or told of its log. Indexes and sessions
-   * mean nothing in another; a node that only greets may be a stray one, left over from another cluster.
+   * The expected cluster: the configured one, or the first that had a leader or served log data. Indexes and
+   * sessions are meaningless in any other. A handshake alone does not pin it, because the node may be left
+   * over from another cluster.
    */
   cluster: string;
 }
 
-/** Answers that tell of places in a log. */
+/** Responses that refer to positions in a log. */
 const placing: ReadonlySet<ClientResponse["type"]> = new Set([
   "session-opened",
   "appended",
@@ -57,19 +58,22 @@ const placing: ReadonlySet<ClientResponse["type"]> = new Set([
   "read-index-confirmed",
 ]);
 
-/** So many answers are remembered: what more of them overtook is not on its way. */
+/** How many response times are kept. A request that more responses have overtaken is not merely queued. */
 const answersMax = 16;
-/** Frames beyond this size may take longer than an answer, which is waited for behind them. */
+/**
+ * A frame beyond this size may take longer to send than a response takes, and it delays the requests after
+ * it.
+ */
 const largeFrameBytes = 64 * kibibyte;
-/** On a link of 8 Mbit/s. */
+/** Assumes a slow link of 8 Mbit/s. */
 const microsPerSlowByte = 1;
-/** A silent node is given up to so many doublings of the usual time. */
+/** The most times that the timeouts of a slow link are doubled. */
 const silencesMax = 4;
-/** A slow connection is given up again and again, each time within this time. */
+/** A timeout this soon after the handshake suggests a slow link rather than a dead node. */
 const soonAfter: Micros = 20 * second;
-/** What a slow link still brings may hold up so many greetings in a row. */
+/** Data still draining from a slow link may cause this many handshake timeouts in a row. */
 const heldUpMax = 3;
-/** For each such time that a connection lasts it is trusted a doubling more. */
+/** For each such period that a connection lasts, one doubling of the timeouts is undone. */
 const steadyAfter: Micros = 60 * second;
 
 function largeBytesOf(request: Unnumbered<ClientRequest>): number {
@@ -80,46 +84,51 @@ function largeBytesOf(request: Unnumbered<ClientRequest>): number {
 
 export type LinkState = "down" | "connecting" | "ready";
 
-/** A request without its id, which the link gives. */
+/** A request without its id, which the link assigns. */
 export type Unnumbered<T> = T extends unknown ? Omit<T, "requestId"> : never;
 
-/** The client's side of one node: its connection, what is unanswered on it, and whether the node is alive. */
+/** The client's connection to one node: its in-flight requests, and failure detection. */
 export class Link {
-  /** As configured, or the node that was found there: for as long as the connection lasts, since an address may lead to several. */
+  /** The configured peer or, while connected, the node found at its address, which may lead to several. */
   peer: ClientPeer;
   private given: ClientPeer;
-  /** Where the group says that the node is, if that is another address. */
+  /** The address that the group reports for the node, if it differs. */
   private alsoAt: Address | undefined;
   private readonly config: ClientConfig;
   private readonly shared: Shared;
   private readonly backoff: Backoff;
   state: LinkState = "down";
-  /** The number of the live connection; 0 for none. What comes from another one is late and never counts. */
+  /**
+   * The number of the live connection; 0 if there is none. Events from other connections are stale and
+   * ignored.
+   */
   connection = 0;
-  /** Not dialled again before. */
+  /** The earliest time to reconnect. */
   retryAt: Micros = 0;
-  /** What the node takes, once it has said so. */
+  /** The node's limits, known after the handshake. */
   limits: ServerLimits | undefined = undefined;
-  /** Why the last connection failed, for the message of a call that runs out of time. */
+  /** Why the last connection failed, for the message of a call that times out. */
   lastError: LogError | undefined = undefined;
   private outstanding = new NumberMap<Outstanding>();
   private sent = 0;
-  /** The latest answers: each later one is to a later request. */
+  /** The latest responses, in ascending order of both time and request. */
   private readonly answers: Answered[] = [];
-  /** At or before the time when an answer is overdue. */
+  /** A lower bound of the time at which a response is overdue. */
   private dueAt: Micros = Number.POSITIVE_INFINITY;
   private heardAt: Micros = 0;
   /** Since when something is outstanding; Infinity while nothing is. */
   private busySince: Micros = Number.POSITIVE_INFINITY;
   private pingedAt: Micros = -1;
   private greetedAt: Micros = 0;
-  /** As the node said in its greeting. */
+  /** The cluster that the node reported in the handshake. */
   cluster = "";
   private steadySince: Micros = 0;
-  /** How often a connection was given up as silent while it owed a large answer: it may be slow, and needs more time. */
+  /**
+   * How often a connection timed out during a large transfer. The link may just be slow, and need more time.
+   */
   private silences = 0;
   private connectBy: Micros = 0;
-  /** Greetings in a row that nobody answered. */
+  /** Consecutive handshakes that timed out. */
   private ungreeted = 0;
 
   constructor(peer: ClientPeer, config: ClientConfig, shared: Shared, backoff: Backoff) {
@@ -130,18 +139,19 @@ export class Link {
     this.backoff = backoff;
   }
 
-  /** Dials unless connected, dialling or waiting after a failure. */
+  /** Connects, unless already connected, connecting or backing off. */
   want(turn: Turn): void {
     if (this.state !== "down" || turn.now < this.retryAt) return;
     this.state = "connecting";
     this.shared.connection += 1;
     this.connection = this.shared.connection;
-    // Far away, or over TLS, the four ways there and back to a greeting may take longer than what finds a dead node soon.
+    // Over a long distance or TLS, the four round trips to a handshake may exceed a timeout that is tuned to
+    // detect dead nodes.
     this.connectBy = turn.now + this.config.connectTimeout * (this.ungreeted > 0 ? 2 : 1);
     turn.out.push({ type: "connect", connection: this.connection, address: this.peer.address });
   }
 
-  /** @param node who the other end proved to be: its greeting must say the same. */
+  /** @param node the authenticated identity of the other end. Its hello must match. */
   opened(turn: Turn, node?: NodeId): void {
     if (this.peer.node === "" && node !== undefined) this.peer = { node, address: this.peer.address };
     const { group, name, token, findsNodes } = this.config;
@@ -151,7 +161,10 @@ export class Link {
     this.put({ ...hello, versionLow: clientVersionMin, versionHigh }, turn);
   }
 
-  /** Sends a request on a ready link; its waiter is told what comes of it. `extra` is added to the request timeout. */
+  /**
+   * Sends a request on a ready link, and reports the result to `waiter`. `extra` is added to the request
+   * timeout.
+   */
   request(request: Unnumbered<ClientRequest>, waiter: Waiter, turn: Turn, extra: Micros = 0): void {
     const id = this.put(request, turn);
     if (this.outstanding.size === 0) this.busySince = turn.now;
@@ -170,7 +183,7 @@ export class Link {
     return id;
   }
 
-  /** @returns the hello or the fault that ended the greeting, when the frame was one. */
+  /** @returns the frame if it is the response to the handshake: a hello or a fault. */
   frame(response: ClientResponse, turn: Turn): ClientResponse | undefined {
     this.heardAt = turn.now;
     this.pingedAt = -1;
@@ -187,7 +200,7 @@ export class Link {
       this.dueAt = Number.POSITIVE_INFINITY;
       this.busySince = Number.POSITIVE_INFINITY;
     }
-    // The node is at work: its next failure is followed by a brief wait again.
+    // The node is working, so reset the backoff.
     this.backoff.reset();
     if (placing.has(response.type)) this.mean();
     found.waiter.answered(response, this, turn);
@@ -209,12 +222,12 @@ export class Link {
     this.lastError = undefined;
   }
 
-  /** The node's cluster is the one that is meant, unless there is one already. */
+  /** Adopts this node's cluster as the expected one, unless one is already set. */
   private mean(): void {
     if (this.shared.cluster === "") this.shared.cluster = this.cluster;
   }
 
-  /** Its address names no host: what else it may mean is dialled next. */
+  /** The host did not resolve: try the other interpretation of the address next. */
   noHost(): void {
     const { otherwise, ...tried } = this.given;
     if (otherwise === undefined) return;
@@ -222,7 +235,10 @@ export class Link {
     this.peer = this.given;
   }
 
-  /** The group told where the node is. That counts once the address of the configuration leads nowhere: the node may have moved. */
+  /**
+   * Records the address that the group reports. It is tried if the configured one fails, because the node may
+   * have moved.
+   */
   toldAddress(address: Address): void {
     this.alsoAt = address === this.given.address ? undefined : address;
   }
@@ -232,10 +248,13 @@ export class Link {
     return this.given.node === "";
   }
 
-  /** Gives the connection up, from this side (`disconnect`) or because it ended. Everything outstanding is lost. */
+  /**
+   * Drops the connection, on our initiative (`disconnect`) or because it closed. All in-flight requests are
+   * lost.
+   */
   drop(turn: Turn, error: LogError, disconnect: boolean): void {
     if (this.state === "down") return;
-    // Whoever cannot be reached was not slow before, but gone.
+    // An unreachable node was dead, not slow.
     if (this.state === "connecting" && (!disconnect || this.ungreeted > heldUpMax)) this.silences = 0;
     if (disconnect) turn.out.push({ type: "disconnect", connection: this.connection });
     if (this.state === "connecting" && this.alsoAt !== undefined) {
@@ -257,26 +276,31 @@ export class Link {
     for (const { waiter } of lost.values()) waiter.lost(this, turn);
   }
 
-  /** When `silent` is to be asked next; Infinity for never. */
+  /** When to call `checkLiveness` next; Infinity for never. */
   deadline(): Micros {
     if (this.state === "down") return Number.POSITIVE_INFINITY;
     if (this.state === "connecting") return this.connectBy;
     return Math.min(this.dueAt, this.pingedAt < 0 ? this.pingAt() : this.answerBy());
   }
 
-  /** When a ping counts as unanswered: it waits behind what was sent before it, and its answer behind other answers. */
+  /** When a ping times out. It queues behind earlier requests, and its response behind other responses. */
   private answerBy(): Micros {
     return this.pingedAt + this.patient(this.config.keepaliveTimeout) + this.sendingTime();
   }
 
-  /** How long nothing may be heard since a large frame is on its way. Each that was sent before it is answered by itself. */
+  /**
+   * How long a large frame in transit may keep the link silent. Only the largest counts, as each gets its own
+   * response.
+   */
   private sendingTime(): Micros {
     let most = 0;
     for (const { bytes } of this.outstanding.values()) most = Math.max(most, bytes);
     return most * microsPerSlowByte;
   }
 
-  /** What was sent after a request has its whole time from the answer to that on: it waited behind it. */
+  /**
+   * A request's timeout restarts when an earlier request is answered, because it was queued behind that one.
+   */
   private noteAnswer(order: number, at: Micros): void {
     const { answers } = this;
     while ((answers[answers.length - 1]?.order ?? 0) > order) answers.pop();
@@ -289,7 +313,10 @@ export class Link {
     return Math.max(sentAt, before?.at ?? 0);
   }
 
-  /** When an answer is overdue, or is to be looked for again: a slow link brings nothing while a large one is on its way. */
+  /**
+   * When a response is overdue or must be checked again. A slow link is silent while a large response is in
+   * transit.
+   */
   private nextDue(now: Micros): Micros {
     const { requestTimeout, keepaliveBusyInterval } = this.config;
     const usual = requestTimeout + this.sendingTime();
@@ -304,13 +331,16 @@ export class Link {
     return next;
   }
 
-  /** Nothing came for as long as a ping and its answer usually take. */
+  /** Nothing has arrived for as long as a ping and its response usually take. */
   private isQuiet(now: Micros): boolean {
     const { keepaliveBusyInterval, keepaliveTimeout } = this.config;
     return now - this.heardAt >= keepaliveBusyInterval + keepaliveTimeout;
   }
 
-  /** Silent soon after the greeting, where much is on its way or asked for: the frame may have been on its way all the time. */
+  /**
+   * A timeout soon after the handshake, during a large transfer, may just mean a slow link. If so, doubles
+   * the timeouts.
+   */
   private wasSilent(why: string, now: Micros): string {
     const owesMuch = [...this.outstanding.values()].some(({ large, bytes }) => large || bytes > 0);
     if (owesMuch && this.isQuiet(now) && now - this.greetedAt < soonAfter)
@@ -318,32 +348,32 @@ export class Link {
     return why;
   }
 
-  /** A time that doubles with every silence. */
+  /** Scales a timeout for a slow link. */
   private patient(time: Micros): Micros {
     return time * (1 << this.silences);
   }
 
-  /** When a silent connection is pinged: sooner while an answer is awaited. */
+  /** When to ping an idle connection: sooner while a response is pending. */
   private pingAt(): Micros {
     const { keepaliveInterval, keepaliveBusyInterval } = this.config;
     const busy = Math.max(this.heardAt, this.busySince) + keepaliveBusyInterval;
     return Math.min(this.heardAt + keepaliveInterval, busy);
   }
 
-  /** @returns why the node counts as gone; undefined while it does not. Pings a connection that went silent. */
+  /** Pings an idle connection. @returns why the node is considered dead; undefined if it is not. */
   silent(turn: Turn): string | undefined {
     if (this.state === "down") return undefined;
     if (this.state === "connecting") {
       if (turn.now < this.connectBy) return undefined;
       this.ungreeted += 1;
-      return "no answer to the greeting";
+      return "the handshake timed out";
     }
     if (turn.now >= this.dueAt) {
       this.dueAt = this.nextDue(turn.now);
-      if (turn.now >= this.dueAt) return this.wasSilent("a request stayed unanswered", turn.now);
+      if (turn.now >= this.dueAt) return this.wasSilent("a request timed out", turn.now);
     }
     if (this.pingedAt >= 0) {
-      return turn.now >= this.answerBy() ? this.wasSilent("no answer to a ping", turn.now) : undefined;
+      return turn.now >= this.answerBy() ? this.wasSilent("a ping timed out", turn.now) : undefined;
     }
     if (turn.now >= this.pingAt()) {
       this.pingedAt = turn.now;

@@ -10,13 +10,13 @@ import type { Answer, Question, Target, Turn } from "./client-event.ts";
 import type { Link, Unnumbered, Waiter } from "./link.ts";
 import type { Router } from "./router.ts";
 
-/** When questions are asked again, and of whom. */
+/** When calls are retried, and at which node. */
 interface Pace {
   readonly backoff: Backoff;
-  /** Failures since the last answer: each one moves on to the next node. */
+  /** Failures since the last success. Each one moves to the next node. */
   attempt: number;
   notBefore: Micros;
-  /** After a failure one question goes ahead; the others wait for what comes of it. */
+  /** After a failure one call probes, and the others wait for its result. */
   trying: boolean;
 }
 
@@ -39,23 +39,26 @@ const changes: { readonly [kind in Question["kind"]]?: string } = {
   "set-read-only": "the node's read-only mode may or may not change",
 };
 
-/** Redirects that a call follows at once; further ones wait, or two nodes with stale hints would keep it spinning. */
+/**
+ * Redirects that a call follows immediately. Further ones are delayed, or two nodes with stale hints would
+ * make it spin.
+ */
 const redirectsAtOnceMax = 2;
 
 /**
- * Calls other than appends: each is asked of one node, and asked again, of the next one, until it is answered or out of
- * time. All of them may be repeated without harm.
+ * Handles calls other than appends. Each is sent to one node, and retried at the next until it succeeds or
+ * times out. All of them are idempotent.
  */
 export class Reader {
   private readonly config: ClientConfig;
   private readonly router: Router;
   private readonly draw: () => number;
   private readonly asks = new NumberMap<Ask>();
-  /** Those that wait to be sent. */
+  /** Calls waiting to be sent. */
   private queued = new Set<Ask>();
-  /** The common pace of all reads of a target, while any is wanted. */
+  /** The retry state shared by all pending reads of a target. */
   private readonly paces = new Map<string, { readonly pace: Pace; asks: number }>();
-  /** At or before the earliest deadline of a call. */
+  /** A lower bound of the earliest deadline of a call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
 
   constructor(config: ClientConfig, router: Router, draw: () => number) {
@@ -68,7 +71,7 @@ export class Reader {
     return this.asks.size;
   }
 
-  /** Whether something is to be sent that need not wait beyond `now`. */
+  /** Whether there is something to send at `now`. */
   waiting(now: Micros): boolean {
     for (const ask of this.queued) if (mayAsk(ask, now)) return true;
     return false;
@@ -93,7 +96,8 @@ export class Reader {
   }
 
   pump(turn: Turn): void {
-    // A set in use for long keeps what went through it in memory, as `NumberMap` tells; an empty one is made anew.
+    // A long-lived Set keeps its deleted elements alive (see `NumberMap`), so it is replaced when it becomes
+    // empty.
     if (this.queued.size === 0) return;
     for (const ask of this.queued) {
       if (!mayAsk(ask, turn.now)) continue;
@@ -111,8 +115,9 @@ export class Reader {
   }
 
   /**
-   * The calls that one request answers, taken from the queue. A read index covers every call made before it was asked
-   * for, so one request serves all that want one: while nobody leads, many callers ask no more often than one.
+   * Dequeues the calls that one request will answer. A read index covers every call made before it was
+   * requested, so one request serves them all: while there is no leader, many callers cause no more traffic
+   * than one.
    */
   private take(first: Ask): readonly Ask[] {
     this.queued.delete(first);
@@ -126,7 +131,10 @@ export class Reader {
     return asks;
   }
 
-  /** The state of a named node that cannot be reached is just that: nobody else can tell it, so there is no waiting. */
+  /**
+   * Fails a status call to an unreachable node immediately, because no other node can answer for it. Also
+   * fails calls to an unknown node.
+   */
   private failFast(ask: Ask, turn: Turn): void {
     if (typeof ask.target !== "object") return;
     const link = this.router.linkOf(ask.target.node);
@@ -164,7 +172,12 @@ export class Reader {
     const answer = answerOf(first.question, response);
     if (answer === undefined) {
       this.again(asks, turn.now);
-      this.router.drop(link, turn, new LogError("malformed-frame", `a ${response.type} as an answer`), true);
+      this.router.drop(
+        link,
+        turn,
+        new LogError("malformed-frame", `an unexpected response of type ${response.type}`),
+        true,
+      );
       return;
     }
     this.worked(first.pace);
@@ -187,7 +200,7 @@ export class Reader {
       fault.code === "not-leader" && fault.leader !== "" && pace.attempt < redirectsAtOnceMax;
     if (target === "leader" && fault.code !== "leader-not-ready") this.router.notLeader(link, fault);
     else this.router.learn(fault);
-    // Questions that were under way together fail together, and that is one failure.
+    // Concurrent calls fail together, which counts as one failure for the backoff.
     const failing = pace.notBefore > turn.now;
     this.again(asks, redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next());
   }
@@ -221,7 +234,7 @@ export class Reader {
     turn.out.push({ type: "failed", call: ask.call, error: finalError(ask, error) });
   }
 
-  /** @returns whether the call was one of these. */
+  /** @returns whether the call was pending here. */
   cancel(call: number, error: LogError, turn: Turn): boolean {
     const ask = this.asks.get(call);
     if (ask === undefined) return false;
@@ -262,7 +275,7 @@ function mayAsk({ pace }: Ask, now: Micros): boolean {
   return now >= pace.notBefore && !pace.trying;
 }
 
-/** Whether a question is about the log: what keeps one of them from an answer mostly keeps the others too. */
+/** Whether a call reads the log. Whatever makes one such call fail usually affects the others too. */
 function isRead({ kind }: Question): boolean {
   return kind === "get" || kind === "read-index";
 }
@@ -271,7 +284,7 @@ function keyOf(target: Target): string {
   return typeof target === "object" ? `node ${target.node}` : target;
 }
 
-/** A call that ran out of time before it had any effect. `reason` is the last thing that kept calls from getting through. */
+/** The error for a call that timed out without effect. `reason` is the latest failure. */
 export function timedOut(reason: LogError | undefined): LogError {
   if (reason === undefined) return new LogError("timeout", "no answer in time");
   return new LogError("timeout", `no answer in time; last: ${reason.code}: ${reason.message}`, {
@@ -279,13 +292,18 @@ export function timedOut(reason: LogError | undefined): LogError {
   });
 }
 
-/** An append ran out of time. What nobody could take for a reason that a pause does not mend is told by that reason. */
+/**
+ * The error for an append that timed out. If the cause is one that retrying does not fix, reports that cause
+ * instead.
+ */
 export function appendTimedOut(reason: LogError | undefined): LogError {
   if (reason?.code !== "disk-full" && reason?.code !== "read-only") return timedOut(reason);
-  return new LogError(reason.code, `${reason.message}, for as long as the append had`, { cause: reason });
+  return new LogError(reason.code, `${reason.message}; retried until the append timed out`, {
+    cause: reason,
+  });
 }
 
-/** A leader that refuses to hand over to a node says so once: whoever asked decides whether to ask again. */
+/** A rejected leadership transfer is not retried: the caller decides. */
 function isFinal(question: Question, { code }: Fault): boolean {
   if (question.kind !== "transfer") return false;
   return code === "transfer-failed" || code === "read-only" || code === "disk-full";
@@ -314,7 +332,7 @@ function requestOf(question: Question): Unnumbered<ClientRequest> {
   }
 }
 
-/** @returns undefined when the response answers another question. */
+/** @returns undefined if the response does not match the request. */
 function answerOf(question: Question, response: ClientResponse): Answer | undefined {
   switch (response.type) {
     case "entry":

@@ -11,17 +11,17 @@ import { Link } from "./link.ts";
 /** Nodes that hints may add to those of the configuration. */
 const learnedPeersMax = 16;
 
-/** Knows the nodes and who seems to lead, and finds the link for a call. */
+/** Tracks the nodes and the presumed leader, and picks the link for a call. */
 export class Router {
   readonly links: Link[] = [];
   private readonly config: ClientConfig;
   private readonly draw: () => number;
   private readonly shared: Shared;
   private leader: Link | undefined = undefined;
-  /** Where the search for a leader goes on, as an index into the links. */
+  /** The index of the link at which the search for a leader continues. */
   private probe: number;
   private greetedAny = false;
-  /** The group's nodes, as a leader told them last. */
+  /** The group's nodes, as last reported by a leader. */
   private members: readonly ClientPeer[] = [];
   private latestError: LogError | undefined = undefined;
 
@@ -49,7 +49,10 @@ export class Router {
     return this.links.find((link) => link.connection === connection);
   }
 
-  /** A ready link to whoever seems to lead; undefined while none is ready, with a dial under way where one is allowed. */
+  /**
+   * A ready link to the presumed leader. If there is none, starts connecting where allowed and returns
+   * undefined.
+   */
   leaderLink(turn: Turn): Link | undefined {
     const known = this.leader;
     const link =
@@ -62,13 +65,13 @@ export class Router {
 
   /**
    * A ready link for a read; undefined while none is ready.
-   * @param attempt counts the failures of the call so far: each one moves on to the next node.
+   * @param attempt the call's failures so far. Each one moves to the next node.
    */
   readLink(target: Target, attempt: number, turn: Turn): Link | undefined {
     if (target === "leader") return this.leaderLink(turn);
     if (typeof target === "object") {
       const named = this.linkOf(target.node);
-      // Any node tells of the others.
+      // Connect to any node to discover the others.
       if (named === undefined && this.mayFind) this.leaderLink(turn);
       named?.want(turn);
       return named?.state === "ready" ? named : undefined;
@@ -91,14 +94,14 @@ export class Router {
     return undefined;
   }
 
-  /** A node that was asked as the leader says that it is not, or cannot be one now. */
+  /** The presumed leader responded that it is not the leader, or cannot serve as one now. */
   notLeader(from: Link, hint: LeaderHint): void {
     if (this.leader === from) this.leader = undefined;
     this.probe = (this.links.indexOf(from) + 1) % this.links.length;
     if (hint.leader !== from.peer.node) this.learn(hint);
   }
 
-  /** A node told who leads. @returns whether it named one. */
+  /** Adopts a leader hint. @returns whether it named a usable leader. */
   learn(hint: LeaderHint): boolean {
     if (hint.leader === "") return false;
     let link = this.linkOf(hint.leader);
@@ -110,7 +113,9 @@ export class Router {
     return true;
   }
 
-  /** A node that was greeted told who leads: news only while nobody is known to. It may have told of the other nodes, too. */
+  /**
+   * Handles a node's hello: adds the nodes that it lists, and adopts its leader hint if no leader is known.
+   */
   greetedWith(hello: LeaderHint & Pick<ServerHello, "node" | "nodes">): void {
     // A node may not know where another one listens.
     const nodes = (hello.nodes ?? []).filter(({ address }) => address !== "");
@@ -124,14 +129,14 @@ export class Router {
     if (this.leader === undefined) this.learn(hello);
   }
 
-  /** Whether a node that is not known yet may be found: none was greeted that could tell. */
+  /** Whether an unknown node may still be discovered, because no handshake has completed yet. */
   get mayFind(): boolean {
     return this.config.findsNodes && !this.greetedAny;
   }
 
   /**
-   * The group's nodes, as its leader told them. Before that those of the configuration, or where an id is missing there, of those that
-   * were found, each once.
+   * The group's nodes as its leader reported them. Until then the configured ones or, if those lack ids, the
+   * discovered ones without duplicates.
    */
   get peers(): readonly ClientPeer[] {
     if (this.members.length > 0)
@@ -149,22 +154,22 @@ export class Router {
     return this.links.length < this.config.peers.length + learnedPeersMax;
   }
 
-  /** The cluster that is meant; empty while none is known. */
+  /** The expected cluster; empty while unknown. */
   get cluster(): string {
     return this.shared.cluster;
   }
 
-  /** Gives up a connection; whoever waits on it is told. */
+  /** Drops a connection and notifies its waiters. */
   drop(link: Link, turn: Turn, error: LogError, disconnect: boolean): void {
     this.latestError = error;
-    // Whoever asks next begins with another node, also when nobody is left who waited for this one.
+    // The next call starts at another node, even if no call was waiting on this one.
     if (this.leader === link || this.links[this.probe] === link)
       this.probe = (this.links.indexOf(link) + 1) % this.links.length;
     if (this.leader === link) this.leader = undefined;
     link.drop(turn, error, disconnect);
   }
 
-  /** Why calls do not get through, as far as is known: for the message of one that ran out of time. */
+  /** The latest failure, for the message of a call that times out. */
   get lastError(): LogError | undefined {
     return this.latestError;
   }
@@ -173,18 +178,18 @@ export class Router {
     this.latestError = error;
   }
 
-  /** What kept calls from getting through is over. */
+  /** Calls are succeeding again. */
   forgetRefusal(): void {
     this.latestError = undefined;
   }
 
-  /** The refusal of every node's greeting, when all of them refuse for good; undefined otherwise. */
+  /** The handshake error, if every node has rejected the client permanently; otherwise undefined. */
   refusedByAll(): LogError | undefined {
     const first = this.links[0]?.lastError;
     return this.links.every((link) => link.lastError?.retry === "never") ? first : undefined;
   }
 
-  /** When a link must be looked at next; with `waiting`, also when one may be dialled again. */
+  /** When a link must next be checked. With `waiting`, also when one may reconnect. */
   deadline(now: Micros, waiting: boolean): Micros {
     let earliest = Number.POSITIVE_INFINITY;
     for (const link of this.links) {

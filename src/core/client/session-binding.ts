@@ -1,29 +1,30 @@
 import type { AppendCall, AppendQueue } from "./append-queue.ts";
 import type { Turn } from "./client-event.ts";
 
-/** What the binding tells the appender. */
+/** The appender's callbacks. */
 export interface BindingEvents {
-  /** The call may or may not be in the log, and the session that could tell is gone. */
+  /** The call may or may not be in the log, and its session has expired, so a retry is unsafe. */
   lost(call: AppendCall, turn: Turn): void;
-  /** Calls from this position on have no sequence any more and are to be sent again. */
+  /** Calls from this position on have lost their sequences, and must be resent. */
   unbound(from: number): void;
 }
 
 /**
- * Which calls of the queue hold sequences of the client's session: always those in front, from the head to `boundEnd`.
+ * Assigns session sequences to queued calls. The bound calls are always a prefix of the queue, from the head
+ * to `boundEnd`.
  *
- * A session's entries enter the log in the order of their sequences without a gap. So if one append surely never
- * entered the log and will not be sent again, nothing behind it entered or ever will: the calls behind may move to
- * another session, even those whose answers were lost. That is the only way a call leaves a session alive.
- * Source: dissertation §6.3; what is to become of a client whose session expired is left open there, and here it is
- * told `outcome-unknown` for what may have been applied, and nothing is lost or doubled of the rest.
+ * A session's entries enter the log in sequence order, without gaps. So if one append certainly never entered
+ * the log and will not be resent, no later one did or will. The later calls may then move to another session,
+ * even those whose responses were lost. That is the only way for a pending call to change sessions.
+ * Source: dissertation §6.3, which leaves open what a client does when its session expires. Here, appends
+ * that may have been applied fail with `outcome-unknown`, and the rest are neither lost nor duplicated.
  */
 export class SessionBinding {
   private readonly queue: AppendQueue;
   private readonly events: BindingEvents;
   /** 0 before the first append, and between two sessions. */
   session = 0;
-  /** The cluster does not know the session any more: nothing is sent under it again. */
+  /** The cluster no longer knows the session, so nothing more is sent in it. */
   expired = false;
   private opening = false;
   /** No further call is bound to this session. */
@@ -36,7 +37,7 @@ export class SessionBinding {
     this.events = events;
   }
 
-  /** Whether there is a session to send under. A retired one ends with the last call that is bound to it. */
+  /** Whether there is a session to send in. A retired one ends with its last bound call. */
   ready(): boolean {
     if (this.retired && this.queue.head >= this.boundEnd) {
       this.session = 0;
@@ -46,7 +47,7 @@ export class SessionBinding {
     return this.session !== 0;
   }
 
-  /** @returns false when an opening is under way already. */
+  /** @returns false if a session is already being opened. */
   beginOpening(): boolean {
     if (this.opening) return false;
     this.opening = true;
@@ -63,9 +64,10 @@ export class SessionBinding {
   }
 
   /**
-   * Gives the call at `position` its sequence, unless it has one.
-   * @param follow the sequence that it must have to travel behind the calls before it; undefined when it comes first.
-   * @returns false when it may not be sent now, or not in the same frame.
+   * Assigns the call at `position` a sequence, unless it has one.
+   * @param expectedSequence the sequence that it needs to share a frame with the calls before it; undefined
+   * if it is first.
+   * @returns false if it cannot be sent now, or not in the same frame.
    */
   take(position: number, inFlightMax: number, follow: number | undefined): boolean {
     if (this.expired) return false;
@@ -74,7 +76,7 @@ export class SessionBinding {
     if (this.retired) return false;
     const head = this.queue.head;
     const oldest = head < this.boundEnd ? this.queue.at(head).sequence : this.nextSequence;
-    // The nodes keep the indexes of this many sequences: whatever is unanswered stays among them.
+    // Nodes remember this many sequences, and every unanswered one must stay within that window.
     if (this.nextSequence + call.bodies.length - oldest > inFlightMax) return false;
     if (follow !== undefined && follow !== this.nextSequence) return false;
     call.sequence = this.nextSequence;
@@ -83,7 +85,7 @@ export class SessionBinding {
     return true;
   }
 
-  /** Moves the calls from a position on out of the session: they surely are not in the log. See the class. */
+  /** Unbinds the calls from a position on, which are certainly not in the log. See the class comment. */
   unbindFrom(position: number): void {
     for (let p = Math.max(position, this.queue.head); p < this.boundEnd; p++) {
       const call = this.queue.at(p);
@@ -98,19 +100,22 @@ export class SessionBinding {
     this.events.unbound(position);
   }
 
-  /** All its calls were let go, some of them unanswered: their sequences may stay empty for ever. */
+  /** All calls were abandoned, some unanswered, so their sequences may never be used. */
   retire(): void {
     this.retired = true;
   }
 
-  /** The session is of no more use: its calls are settled as their attempts end. */
+  /** The session is unusable. Its calls are settled as their attempts end. */
   expire(turn: Turn): void {
     this.expired = true;
     this.retired = true;
     this.settle(turn);
   }
 
-  /** Under an expired session: calls without an attempt under way are lost, or move on if they surely had no effect. */
+  /**
+   * In an expired session, a call with no attempt in flight fails as unknown, or is unbound if it certainly
+   * had no effect.
+   */
   settle(turn: Turn): void {
     if (!this.expired) {
       this.dropKept();
@@ -127,7 +132,7 @@ export class SessionBinding {
     }
   }
 
-  /** Lets kept calls go once no live one is bound behind or before them, and the session with them: it has a hole now. */
+  /** Drops the kept calls once no live call is bound, and retires the session, which may now have a gap. */
   dropKept(): void {
     let kept = false;
     for (let p = this.queue.head; p < this.boundEnd; p++) {

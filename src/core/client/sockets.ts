@@ -8,13 +8,13 @@ import type { Address, CloseReason, Connection, Network } from "../io/network.ts
 
 interface Socket {
   readonly connection: Connection;
-  /** Frames that the connection had no room for, in order. Bounded by the machine's limits on what is in flight. */
+  /** Frames that did not fit into the send buffer, in order. Bounded by the client's in-flight limits. */
   readonly backlog: Uint8Array[];
 }
 
 export interface SocketPorts {
   readonly network: Network;
-  /** Which node the other end of the latest connection to an address proved to be; undefined where nothing is proven. */
+  /** The authenticated identity of the latest connection to an address; undefined without authentication. */
   readonly provenAt?: (address: Address) => NodeId | undefined;
 }
 
@@ -24,7 +24,9 @@ export interface SocketEvents {
   closed(connection: number, reason: CloseReason): void;
 }
 
-/** The connections of a client, by the numbers that its machine gives them, and what they carry as messages. */
+/**
+ * A client's connections, by the numbers that its state machine assigns. Encodes and decodes their messages.
+ */
 export class Sockets {
   private readonly ports: SocketPorts;
   private readonly events: SocketEvents;

@@ -12,25 +12,32 @@ interface TailState extends Waiter {
   readonly call: number;
   readonly plan: TailPlan;
   readonly backoff: Backoff;
-  /** The first index that was not handed over yet: whatever breaks, the tail goes on here. */
+  /** The first index not yet delivered. After any failure, the tail resumes here. */
   next: number;
-  /** Counts failures, and never begins anew: the tail stays with the node that answers, and does not go back to one that did not. */
+  /**
+   * Counts failures and is never reset, so the tail stays with a working node and does not return to a failed
+   * one.
+   */
   attempt: number;
   notBefore: Micros;
-  /** The node that answered last: the tail stays with it. */
+  /** The node that responded last. The tail stays with it. */
   link: Link | undefined;
-  /** Whether a request is under way. */
+  /** Whether a request is in flight. */
   asked: boolean;
-  /** It was answered: what is missing from there on is missed. */
+  /** The tail has had a response. From then on, deleted entries are an error and are not skipped. */
   begun: boolean;
   paused: boolean;
-  /** What arrived while the reader was paused: one answer at most, for none is asked for meanwhile. */
+  /**
+   * A response that arrived while the tail was paused. There is at most one, because a paused tail sends no
+   * requests.
+   */
   held: Entries | undefined;
 }
 
 /**
- * Tails: each has at most one request under way and one answer held, however slow its reader is. A tail outlives
- * connections, leaders and nodes; it ends when it is cancelled or a node refuses it for good.
+ * Manages tails. Each has at most one request in flight and one buffered response, however slow its reader
+ * is. A tail survives the loss of connections, leaders and nodes; it ends when it is cancelled or rejected
+ * permanently.
  */
 export class Tailer {
   private readonly config: ClientConfig;
@@ -48,7 +55,7 @@ export class Tailer {
     return this.tails.size;
   }
 
-  /** Whether something is to be asked for or handed over that need not wait beyond `now`. */
+  /** Whether there is something to request or deliver at `now`. */
   waiting(now: Micros): boolean {
     for (const tail of this.tails.values()) {
       if (!tail.asked && !tail.paused && (tail.held !== undefined || now >= tail.notBefore)) return true;
@@ -76,7 +83,7 @@ export class Tailer {
     this.tails.set(call, tail);
   }
 
-  /** What is held is handed over by the next `pump`. */
+  /** After a resume, the next `pump` delivers the buffered response. */
   pause(call: number, paused: boolean): void {
     const tail = this.tails.get(call);
     if (tail !== undefined) tail.paused = paused;
@@ -100,7 +107,8 @@ export class Tailer {
         entriesMax,
         bytesMax,
         waitMicros: wait,
-        // What is committed is committed; that there is nothing yet is told to nobody, and refused by a node that hears of nothing new.
+        // Committed entries need no confirmation, and an empty result is never shown to the caller. A stale
+        // node rejects the request.
         linearizable: false,
       } as const;
       link.request(request, tail, turn, wait);
@@ -130,14 +138,19 @@ export class Tailer {
     }
     if (response.type !== "entries" || !follows(tail.next, response)) {
       again(tail, turn.now + tail.backoff.next());
-      this.router.drop(link, turn, new LogError("malformed-frame", "not what a tail asked for"), true);
+      this.router.drop(
+        link,
+        turn,
+        new LogError("malformed-frame", "an invalid response to a tail request"),
+        true,
+      );
       return;
     }
     tail.asked = false;
     tail.begun = true;
     tail.link = link;
     tail.backoff.reset();
-    // A node that is not to wait for entries would be asked in a tight loop.
+    // Without a wait, the node would be polled in a tight loop.
     if (response.next === tail.next && tail.plan.wait === 0) {
       tail.notBefore = turn.now + this.config.retryDelayMin;
     }
@@ -145,7 +158,7 @@ export class Tailer {
     else deliver(tail, response, turn);
   }
 
-  /** @returns whether the call was a tail; it ends without a word. */
+  /** Ends a tail without notifying its caller. @returns whether the call was a tail. */
   cancel(call: number): boolean {
     return this.tails.delete(call);
   }

@@ -6,7 +6,7 @@ import type { CommitLogLimits } from "./limits.ts";
 import { openingBody } from "./session-entry.ts";
 import type { SessionTable } from "./session-table.ts";
 
-/** An append as a client asks for it; session and firstSequence are both 0 outside a session. */
+/** A client's append. Outside a session, session and firstSequence are both 0. */
 export interface AppendBatch {
   readonly session: number;
   /** The sequence of the first body; the others follow it. */
@@ -15,9 +15,10 @@ export interface AppendBatch {
 }
 
 /**
- * - `admitted`: `known` are the indexes of leading bodies that are in the log already (they may not be committed yet:
- *   answer when all of them are), `contents` the rest, to be proposed as one proposal; either may be empty, not both.
- * - `refused`: as a whole, with nothing proposed.
+ * - `admitted`: `known` has the indexes of leading bodies that are already in the log. They may be
+ *   uncommitted, so respond only once all are committed. `contents` is the rest, to be proposed together. At
+ *   most one of the two is empty.
+ * - `refused`: the whole append is rejected, and nothing is proposed.
  */
 export type Admitted =
   | {
@@ -31,12 +32,13 @@ const nothingKnown: readonly number[] = [];
 const nothingFresh: readonly EntryContent[] = [];
 
 /**
- * A leader's gate before its log: decides each append against the sessions as of the LAST entry of the log, committed
- * or not, so that a second copy of an append, or one of an evicted session, never enters the log.
+ * The leader's admission check, which makes appends idempotent. It checks each append against the sessions as
+ * of the LAST entry in the log, committed or not, so that a duplicate or an append of an evicted session
+ * never enters the log.
  *
- * It begins once the leader has applied its own no-op, when the applied table is that of the whole log, and is thrown
- * away when the leader steps down. An admitted append is recorded only once Raft took it (`appended`), so nothing is
- * left behind by a proposal that Raft refused; an append must be proposed before the next one is admitted.
+ * It is created once the leader has applied its no-op, when the applied table reflects the whole log, and
+ * discarded when the leader steps down. An append is recorded only after Raft has accepted it (`appended`),
+ * so a rejected proposal leaves no trace. Each append must be proposed before the next is admitted.
  */
 export class Admission {
   private readonly limits: CommitLogLimits;
@@ -50,7 +52,7 @@ export class Admission {
     this.limits = limits;
   }
 
-  /** The last entry of the log that this gate knows of. */
+  /** The last index that this check has seen. */
   get lastIndex(): number {
     return this.last;
   }
@@ -68,7 +70,7 @@ export class Admission {
     for (let i = 1; i < bodies.length; i++) {
       const standing = this.table.admit(session, firstSequence + i);
       if (standing.kind !== "duplicate") {
-        assert(standing.kind === "fresh", "behind a session's last sequence comes its next one");
+        assert(standing.kind === "fresh", "the sequence after a session's last one is new");
         return { kind: "admitted", known, contents: contentsOf(batch, i) };
       }
       known.push(standing.index);
@@ -76,15 +78,21 @@ export class Admission {
     return { kind: "admitted", known, contents: nothingFresh };
   }
 
-  /** The entry that opens a session; its index will be the session's id. Its body tells every node this leader's limit. */
+  /**
+   * The entry that opens a session. Its index becomes the session id, and its body carries this leader's
+   * session limit.
+   */
   sessionContent(): EntryContent {
     return { kind: "session", body: openingBody(this.limits.sessionsMax), session: 0, sequence: 0 };
   }
 
-  /** Records what Raft appended: every entry behind the leader's no-op passes here, in order. */
+  /** Records what Raft appended. Every entry after the leader's no-op must be passed here, in order. */
   appended(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      assert(entry.index === this.last + 1, "the leader's gate sees every entry of its log in order");
+      assert(
+        entry.index === this.last + 1,
+        "the admission check sees every entry of the leader's log in order",
+      );
       this.last = entry.index;
       if (entry.kind === "session") applyOpening(this.table, entry, this.limits.sessionsMax);
       else if (entry.kind === "data") applyAppend(this.table, entry);
@@ -97,7 +105,7 @@ export class Admission {
     if (bodies.length > appendEntriesMax) {
       return new LogError(
         "batch-too-large",
-        `${bodies.length} entries, where ${appendEntriesMax} are allowed`,
+        `${bodies.length} entries exceed the limit of ${appendEntriesMax}`,
       );
     }
     let bytes = 0;
@@ -105,13 +113,13 @@ export class Admission {
       if (body.length > entryBodyBytesMax) {
         return new LogError(
           "entry-too-large",
-          `an entry of ${body.length} bytes, where ${entryBodyBytesMax} are allowed`,
+          `an entry of ${body.length} bytes exceeds the limit of ${entryBodyBytesMax}`,
         );
       }
       bytes += body.length;
     }
     if (bytes <= appendBytesMax) return undefined;
-    return new LogError("batch-too-large", `${bytes} bytes, where ${appendBytesMax} are allowed`);
+    return new LogError("batch-too-large", `${bytes} bytes exceed the limit of ${appendBytesMax}`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** An entry that a client appended, now committed: the same on every node, at the same place in the order. */
+/** A committed client entry. It has the same content and index on every node. */
 export interface Command {
   readonly index: number;
   readonly term: number;
@@ -7,20 +7,19 @@ export interface Command {
 }
 
 /**
- * A program that lives on a Raft group: a state that follows from the group's entries alone, equal on every node that
- * has applied the same ones. So it knows no clock, no chance and no setting of its node. What time or chance decides, a
- * leader proposes as an entry.
+ * A replicated state machine on a Raft group. Its state depends only on the group's entries, so it must not
+ * use a clock, randomness or node settings. The leader puts any timestamp or random value into an entry.
  */
 export interface Application {
   /**
-   * The index of the last command whose effect is on the disk, for a program that keeps its state there itself: it is given only
-   * the commands behind it. Left out by a program whose state is in memory.
+   * For a program that persists its own state: the index of the last command whose effect is on disk. It
+   * receives only later commands. Omit this if the state is in memory.
    */
   readonly appliedIndex?: number;
   /**
-   * Applies the next command. Every command comes once, in log order; after a restart those that the last snapshot
-   * does not hold come again.
-   * @returns the outcome, for whoever appended the command: at most `outcomeBytesMax`. What the program refuses is an outcome
+   * Applies the next command. Each command is delivered once, in log order. After a restart, those after the
+   * last snapshot are delivered again.
+   * @returns the outcome for the client, at most `outcomeBytesMax`. Report a rejected command as an outcome
    * too: an exception is a bug, and stops the node at this entry.
    */
   apply(command: Command): Uint8Array;
@@ -30,18 +29,18 @@ export interface Application {
    */
   whyNotAppendable?(body: Uint8Array): string | undefined;
   /**
-   * The state as it is now, in chunks of at most `snapshotChunkBytesMax`. Commands are applied between two chunks, and
-   * must not show in those that are still to come (`SnapshotMap` does that).
+   * A point-in-time copy of the state, in chunks of at most `snapshotChunkBytesMax`. Commands are applied
+   * between chunks, and must not affect the remaining ones; `SnapshotMap` ensures that.
    */
   snapshot(): Iterator<Uint8Array>;
   /**
-   * Replaces the state by that of a snapshot.
-   * @param chunks those that `snapshot` gave, whole and in order.
+   * Replaces the state with that of a snapshot.
+   * @param chunks all the chunks that `snapshot` produced, in order.
    */
   restore(chunks: Iterable<Uint8Array>): void;
   /**
-   * For a program that its node serves to clients itself. Told, in a turn of its own, when this node has another role or follows
-   * another leader. The state must not follow from it.
+   * For a program that serves clients itself. Called in a separate turn when this node's role or leader
+   * changes. The replicated state must not depend on it.
    */
   roleChanged?(): void;
 }

@@ -13,14 +13,14 @@ import { sessionsMaxOf } from "./session-entry.ts";
 import { SessionTable } from "./session-table.ts";
 import type { StateMachine } from "./state-machine.ts";
 
-/** Told of what the applied entries change, in the middle of `apply`. */
+/** Callbacks for the effects of applied entries. They are called from within `apply`. */
 export interface CommitLogEvents {
   session(session: number, change: "opened" | "evicted"): void;
-  /** A snapshot is wanted of the state as it is now. */
+  /** A snapshot marker was applied: take a snapshot of the current state. */
   point?(at: Micros): void;
 }
 
-/** Before any group came to another one. */
+/** The format of a group that was never upgraded. */
 const firstFormat = 1;
 
 /**
@@ -38,7 +38,7 @@ export class CommitLog implements StateMachine {
   private groupStart: LogEnd = emptyLogEnd;
   private latestMembers: MembersAt | undefined = undefined;
 
-  /** @param application what lives on this log, as fresh as the log itself. */
+  /** @param application the program on this log, in its initial state. */
   constructor(limits: SessionLimits, events?: CommitLogEvents, application?: Application) {
     this.limits = limits;
     this.events = events;
@@ -50,7 +50,7 @@ export class CommitLog implements StateMachine {
     return this.end.index;
   }
 
-  /** Where the applied log ends: with the sessions and the configuration, what a snapshot starts from. */
+  /** The end of the applied entries. */
   get appliedEnd(): LogEnd {
     return this.end;
   }
@@ -60,35 +60,35 @@ export class CommitLog implements StateMachine {
     return this.lastConfiguration;
   }
 
-  /** The version of the formats that every member of the group reads, and writes from here on. */
+  /** The format version that all members support and now write. */
   get format(): number {
     return this.groupFormat;
   }
 
-  /** The log's end before its first entry: nobody reads what is before that. */
+  /** The log end before the first entry. Earlier entries are never read. */
   get start(): LogEnd {
     return this.groupStart;
   }
 
-  /** Who belongs to the group, as of the last applied entry; undefined while the log names nobody. */
+  /** The members as of the last applied entry; undefined until the log has a configuration. */
   get members(): MembersAt | undefined {
     return this.latestMembers;
   }
 
-  /** The applied sessions. Whoever wants to write clones first. */
+  /** The applied sessions. Clone the table before modifying it. */
   get sessions(): SessionTable {
     return this.table;
   }
 
   /**
-   * What came of applied commands, one for each index; undefined for one that is not known any more. Nothing at all where no
-   * program gave any.
+   * The outcome of each of these applied commands, or undefined for one that is no longer known. Returns
+   * undefined instead of a list if there is no program or all outcomes are empty.
    */
   outcomesOf(indexes: readonly number[]): readonly (Uint8Array | undefined)[] | undefined {
     return this.program?.outcomesOf(indexes);
   }
 
-  /** Why the program does not let these commands into the log; undefined if it does. */
+  /** Why the program rejects these commands; undefined if it accepts them. */
   refusal(bodies: readonly Uint8Array[]): LogError | undefined {
     return this.program?.refusal(bodies);
   }
@@ -112,7 +112,7 @@ export class CommitLog implements StateMachine {
     else if (change.kind === "format") this.groupFormat = Math.max(this.groupFormat, change.version);
     else if (change.kind === "point") this.events?.point?.(change.at);
     else if (change.kind === "members") this.latestMembers = { index: entry.index, members: change.members };
-    // Two leaders may have moved it, each by what it knew.
+    // Two leaders may each have moved the start, so never move it back.
     else if (change.before.index > this.groupStart.index) this.groupStart = change.before;
   }
 
@@ -135,7 +135,7 @@ export class CommitLog implements StateMachine {
     const chunks = writeSnapshot(state, sessions, program);
     const snapshot: IterableIterator<Uint8Array> = {
       next: () => chunks.next(),
-      // A generator that has not begun, or waits in another part, would not tell them.
+      // Close these explicitly: a generator that has not started, or is suspended in another part, would not.
       return: () => {
         sessions.return?.();
         program?.state.return?.();
@@ -160,22 +160,22 @@ export class CommitLog implements StateMachine {
 }
 
 /**
- * Applies an entry that opens a session to a table of sessions: at the leader's gate as at every node, before it is committed
- * and after.
- * @param own the node's own limit, for entries that tell none.
- * @returns the sessions that it evicted.
+ * Applies a session-opening entry to a session table. Used both by the leader's admission check and after the
+ * commit.
+ * @param localLimit this node's session limit, for entries that carry none.
+ * @returns the evicted sessions.
  */
 export function applyOpening(table: SessionTable, entry: Entry, own: number): readonly number[] {
   return table.open(entry.index, sessionsMaxOf(entry, own));
 }
 
 /**
- * Applies a data entry to a table of sessions. The leader let only the next sequence of a live session into the log,
- * against a table of everything before it, so whoever applies the same log finds the same.
+ * Applies a data entry to a session table. The leader admitted only the next sequence of a live session,
+ * checked against all earlier entries, so this holds on every node that applies the same log.
  */
 export function applyAppend(table: SessionTable, entry: Entry): void {
   const session = sessionOf(entry);
   if (session === 0) return;
   const recorded = table.record(session, sequenceOf(entry), entry.index);
-  assert(recorded, "an entry of a session is in the log only as the next of a live session");
+  assert(recorded, "a session's entry in the log has the next sequence of a live session");
 }

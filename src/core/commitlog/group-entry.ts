@@ -7,11 +7,12 @@ import type { Member } from "../raft/members.ts";
 import { changeMagic, membersTag, readMembers, writeMembers } from "../raft/members.ts";
 
 /**
- * What a leader changes about the group itself, by a configuration entry:
- * - `format`: every member reads this version of the directory's and the peers' formats, so all write it from here on.
- * - `point`: each node writes a snapshot of its state as of this entry. `at` is the leader's clock.
- * - `start`: the log begins behind `before`, where a snapshot was taken. What is before that may be removed.
- * - `members`: who belongs to the group, and which directories vote. Raft obeys it before it is committed.
+ * The changes that a leader makes through configuration entries:
+ * - `format`: all members support this version of the disk and peer formats, and use it from now on.
+ * - `point`: a snapshot marker. Each node writes a snapshot as of this entry. `at` is the leader's wall
+ *   clock.
+ * - `start`: the log starts after `before`, where a snapshot was taken. Earlier entries may be deleted.
+ * - `members`: the members and their voting directories. Raft uses it before it is committed.
  */
 export type GroupChange =
   | { readonly kind: "format"; readonly version: number }
@@ -31,7 +32,7 @@ export function changeContent(change: GroupChange): EntryContent {
   return { kind: "configuration", body: w.finish(), session: 0, sequence: 0 };
 }
 
-/** @returns undefined for an entry that changes something else, or nothing that this build knows. */
+/** @returns undefined for other entries, including changes that this version does not know. */
 export function changeOf(entry: Entry): GroupChange | undefined {
   if (entry.kind !== "configuration") return undefined;
   const body = bodyOf(entry);
@@ -51,7 +52,7 @@ export function changeOf(entry: Entry): GroupChange | undefined {
         return undefined;
     }
   } catch (error) {
-    // It stands in the log of every node alike, and means nothing to any.
+    // Every node has the same malformed entry, and every node ignores it.
     if (error instanceof LogError) return undefined;
     throw error;
   }

@@ -7,7 +7,7 @@ import type { OutcomeLimits } from "./limits.ts";
 import type { ProgramSnapshot } from "./log-snapshot.ts";
 import { Outcomes } from "./outcomes.ts";
 
-/** The program on a log, and what came of its latest commands. */
+/** Runs the program on a log, and keeps the outcomes of its latest commands. */
 export class HostedProgram {
   private readonly application: Application;
   private readonly limits: OutcomeLimits | undefined;
@@ -20,7 +20,10 @@ export class HostedProgram {
     this.outcomes = new Outcomes(limits);
   }
 
-  /** @throws LogError `program-failed`, from then on for every command: half of one may have happened. */
+  /**
+   * @throws LogError `program-failed`, and then for every later command, because the state may be partially
+   * updated.
+   */
   apply(entry: Entry): void {
     if (this.fault !== undefined) throw this.fault;
     const { index, term } = entry;
@@ -50,7 +53,7 @@ export class HostedProgram {
     return this.fault;
   }
 
-  /** What a program that keeps its state on the disk has there. */
+  /** The last index on disk, for a program that persists its own state. */
   private get ownIndex(): number {
     return this.application.appliedIndex ?? -1;
   }
@@ -60,7 +63,7 @@ export class HostedProgram {
     return outcomes.every((outcome) => outcome?.length === 0) ? undefined : outcomes;
   }
 
-  /** The state as of this call: a generator looks at nothing before its first step, so that one is taken now. */
+  /** The state as of this call. A generator does nothing until its first step, so that step is taken now. */
   snapshot(): ProgramSnapshot<Iterator<Uint8Array>> {
     const outcomes = this.outcomes.snapshot();
     let chunks: Iterator<Uint8Array> | undefined;
@@ -70,7 +73,7 @@ export class HostedProgram {
         const next = chunks.next();
         const length = next.done === true ? 0 : next.value.length;
         if (length <= snapshotChunkBytesMax) return next;
-        // Nobody could read it again.
+        // A larger chunk could not be read back.
         throw new RangeError(`a chunk of ${length} bytes, where ${snapshotChunkBytesMax} are allowed`);
       } catch (cause) {
         throw this.failed("as it wrote its snapshot", cause);
@@ -93,13 +96,13 @@ export class HostedProgram {
     return { outcomes, state: { next, return: end } };
   }
 
-  /** @param index of the last entry that the snapshot holds. */
+  /** @param index the last index that the snapshot covers. */
   restore({ outcomes, state }: ProgramSnapshot<readonly Uint8Array[]>, index: number): void {
     const kept = Outcomes.from(this.limits, outcomes);
     try {
       if (this.ownIndex < index) this.application.restore(state);
     } catch (cause) {
-      // One that finds its own snapshot damaged says so, and is given an older one.
+      // A program that finds its snapshot corrupt throws a LogError, and is then given an older one.
       throw cause instanceof LogError ? cause : this.failed("as it read its snapshot", cause);
     }
     this.outcomes = kept;

@@ -2,26 +2,27 @@ import { entryBodyBytesMax } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { frameBytesMax } from "../io/network.ts";
 
-/** The largest `sessionsMax`, and so the most sessions of any table, whichever leader's limit it follows. */
+/** The upper bound of `sessionsMax`, and so of any session table, whichever leader's limit it follows. */
 export const sessionsCeiling = 1_000_000;
 
 /** Limits of the session table. They may differ between the nodes of a group, and from one start of a node to the next. */
 export interface SessionLimits {
   /**
-   * Open sessions; one more evicts the one that was used least recently. What a leader has here goes into the entries that
-   * open sessions, and that number counts on every node: see `session-entry.ts`.
+   * Open sessions; one more evicts the least recently used. The leader's value is written into
+   * session-opening entries and applies on every node: see `session-entry.ts`.
    */
   readonly sessionsMax: number;
   /**
-   * Latest sequences of a session whose indexes are kept; a client has no more than these in flight. Whether an entry is the
-   * next of its session does not depend on it: a leader with a smaller one only refuses older retries as too old.
+   * How many of a session's latest sequences have their indexes kept. A client has no more than this in
+   * flight. It does not affect which sequence is next: a leader with a smaller value only rejects older
+   * retries as too old.
    */
   readonly inFlightMax: number;
   /** By default `defaultOutcomeLimits`. */
   readonly outcomes?: OutcomeLimits;
 }
 
-/** What is kept of the outcomes of a program, for clients that send a command again. Nodes may differ in it. */
+/** Limits of the outcome cache, which serves clients that retry a command. They may differ between nodes. */
 export interface OutcomeLimits {
   /** Outcomes of the latest commands; empty ones do not count. */
   readonly keptOutcomesMax: number;
@@ -33,13 +34,13 @@ export const defaultOutcomeLimits: OutcomeLimits = {
   keptOutcomeBytesMax: 32 * 1_024 * 1_024,
 };
 
-/** The largest outcome of a command. A larger one is neither kept nor told. */
+/** The maximum size of an outcome. A larger one is neither kept nor returned. */
 export const outcomeBytesMax: number = 64 * 1_024;
 
-/** Commands of one append to a program: all their outcomes fit into one answer. */
+/** Commands per append to a program, chosen so that all their outcomes fit into one response. */
 export const commandsMax = 64;
 
-/** Limits of what one client call may carry. A call of exactly a limit passes every path. */
+/** Limits of one client call. Every code path accepts a call that is exactly at a limit. */
 export interface CommitLogLimits extends SessionLimits {
   /** Bytes of one entry's body; beyond it `entry-too-large`. */
   readonly entryBodyBytesMax: number;
@@ -47,9 +48,9 @@ export interface CommitLogLimits extends SessionLimits {
   readonly appendEntriesMax: number;
   /** Body bytes of one append request; beyond it `batch-too-large`. */
   readonly appendBytesMax: number;
-  /** Entries of one answer to a tail; a request for more gets this many. */
+  /** Entries per tail response. A request for more gets this many. */
   readonly tailEntriesMax: number;
-  /** Body bytes of one answer to a tail; one larger entry is sent alone. */
+  /** Body bytes per tail response. A larger entry is sent alone. */
   readonly tailBytesMax: number;
 }
 
@@ -63,7 +64,10 @@ export const defaultCommitLogLimits: CommitLogLimits = {
   tailBytesMax: entryBodyBytesMax,
 };
 
-/** Entries, or runs of indexes, of one frame: each takes more memory than bytes of its frame, so the frame is no bound. */
+/**
+ * Entries or index runs per frame. Each takes more memory than its encoding, so the frame size alone is not a
+ * sufficient bound.
+ */
 export const frameItemsMax = 65_536;
 
 /** Frame bytes besides the bodies: a fixed part, and index, term and length of each entry. */
@@ -98,5 +102,8 @@ function check(
   high: number,
 ): void {
   if (Number.isSafeInteger(value) && value >= low && value <= high) return;
-  throw new LogError("bad-configuration", `${name} is ${value}; allowed are integers from ${low} to ${high}`);
+  throw new LogError(
+    "bad-configuration",
+    `${name} is ${value}; it must be an integer from ${low} to ${high}`,
+  );
 }

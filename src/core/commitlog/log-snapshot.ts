@@ -10,17 +10,17 @@ import { frameItemsMax } from "./limits.ts";
 import type { SessionRecord } from "./session-table.ts";
 import { ChunkWriter, chunkKinds, damagedSnapshot, openChunk, wholeFields } from "./snapshot-chunk.ts";
 
-/** What a commit log knows besides its sessions and its application. */
+/** A commit log's state, apart from its sessions and its program. */
 export interface GroupState {
   /** The last applied entry. */
   readonly end: LogEnd;
-  /** The version of the formats that all members write. */
+  /** The format version that all members write. */
   readonly format: number;
   /** The log's end before its first entry. */
   readonly start: LogEnd;
-  /** Who belongs to the group; undefined where the log names nobody. */
+  /** The members; undefined if the log has no configuration. */
   readonly members: MembersAt | undefined;
-  /** The body of the last configuration entry that is for others to read. */
+  /** The body of the last configuration entry that is not a `GroupChange`. */
   readonly configuration: Uint8Array | undefined;
 }
 
@@ -33,18 +33,21 @@ export interface LogSnapshot {
 /** What the program on a log adds to its snapshot. */
 export interface ProgramSnapshot<Chunks> {
   readonly outcomes: Chunks;
-  /** The program's own. */
+  /** The program's own chunks. */
   readonly state: Chunks;
 }
 
-/** Version 3 stands alone: it says how many indexes of each session are kept, so any limits open it. */
+/**
+ * Version 3 is self-describing: it records how many indexes each session has, so it can be read with any
+ * limits.
+ */
 const snapshotVersion = 3;
 /** "QLCS" */
 const snapshotMagic = 0x51_4c_43_53;
 /** A chunk of sessions is closed once it is this large; a session of 1,024 kept indexes adds 8 KiB at most. */
 const chunkBytes = 64 * 1_024;
 
-/** Puts a state into chunks, one for each step: what changes meanwhile is for `sessions` and `program` to leave out. */
+/** Encodes a state, one chunk per step. `sessions` and `program` must hide changes made in the meantime. */
 export function* writeSnapshot(
   state: GroupState,
   sessions: Iterator<SessionRecord, undefined>,
@@ -89,7 +92,7 @@ function* chunksOf(
   }
 }
 
-/** @throws LogError `damaged` unless the chunks are those of one whole snapshot, in order; `wrong-version`. */
+/** @throws LogError `damaged` unless the chunks form one complete snapshot, in order; `wrong-version`. */
 export function readSnapshot(chunks: Iterable<Uint8Array>): LogSnapshot {
   let state: GroupState | undefined;
   const sessions: SessionRecord[] = [];
@@ -97,10 +100,10 @@ export function readSnapshot(chunks: Iterable<Uint8Array>): LogSnapshot {
   let number = 0;
   let ended = false;
   for (const chunk of chunks) {
-    if (ended) throw damagedSnapshot("a snapshot goes on behind its end");
+    if (ended) throw damagedSnapshot("a snapshot has chunks after its end");
     const { kind, content } = openChunk(chunk, number);
     if ((number === 0) !== (kind === chunkKinds.head))
-      throw damagedSnapshot("a snapshot begins with its head");
+      throw damagedSnapshot("a snapshot must start with its only head chunk");
     number += 1;
     if (kind === chunkKinds.head) state = wholeFields(() => readHead(content));
     else if (kind === chunkKinds.sessions) {
@@ -112,7 +115,7 @@ export function readSnapshot(chunks: Iterable<Uint8Array>): LogSnapshot {
       part.push(content.raw(content.remaining));
     } else if (kind === chunkKinds.end) {
       ended = wholeFields(() => content.u32()) === sessions.length;
-      if (!ended) throw damagedSnapshot("a snapshot has other sessions than it says");
+      if (!ended) throw damagedSnapshot("a snapshot's session count is wrong");
     } else throw damagedSnapshot(`a snapshot has a chunk of kind ${kind}`);
   }
   if (state === undefined || !ended) throw damagedSnapshot("a snapshot ends before its last chunk");

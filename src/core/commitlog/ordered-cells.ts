@@ -1,26 +1,26 @@
-/** A key with its value, between its neighbours in the order in which keys were added. */
+/** A key and its value, in a doubly linked list in insertion order. */
 export interface Cell<T> {
   readonly key: string;
   value: T;
-  /** For the one who walks over the cells: the number of the last walk that has no more to do with this one. */
+  /** For iterators: the number of the last iteration that is done with this cell. */
   passed: number;
-  /** A cell that went keeps the neighbour that it had: whoever stands on it finds the way on from there. */
+  /** A removed cell keeps its predecessor, so that an iterator positioned on it can continue. */
   before: Cell<T> | undefined;
   after: Cell<T> | undefined;
   gone: boolean;
 }
 
-/** Keys of a part, on average, before another part is made. */
+/** The average number of keys per bucket at which another bucket is split. */
 const partKeys = 1_024;
 
 /**
- * Keys in the order in which they were added. A Map with a million of them stands still for some hundred milliseconds each time it
- * grows or shrinks; here the keys lie in many small Maps, of which one at a time is divided.
+ * An insertion-ordered map. A `Map` with a million keys stalls for hundreds of milliseconds whenever it is
+ * resized. This one spreads its keys over many small Maps, and splits one at a time.
  * Source: W. Litwin, Linear Hashing (VLDB 1980).
  */
 export class OrderedCells<T> {
   private readonly parts: Map<string, Cell<T>>[] = [new Map<string, Cell<T>>()];
-  /** Twice as many parts as this are under way; those before `divided` have their keys in two by now. */
+  /** The number of buckets when this round of doubling began. Those before `splitCount` have been split. */
   private half = 1;
   private divided = 0;
   private first: Cell<T> | undefined;
@@ -31,7 +31,7 @@ export class OrderedCells<T> {
     return this.partOf(key).get(key);
   }
 
-  /** @param key is not there yet. */
+  /** @param key must be absent. */
   add(key: string, value: T, passed: number): void {
     const cell: Cell<T> = { key, value, passed, before: this.last, after: undefined, gone: false };
     if (this.last === undefined) this.first = cell;
@@ -53,7 +53,7 @@ export class OrderedCells<T> {
     this.size -= 1;
   }
 
-  /** The cell behind one, which may have gone meanwhile; the first one of all when there is none given. */
+  /** The cell after `cell`, which may have been removed since; the first cell if `cell` is undefined. */
   next(cell: Cell<T> | undefined): Cell<T> | undefined {
     let from = cell;
     while (from?.gone === true) from = from.before;

@@ -5,27 +5,29 @@ import type { OutcomeLimits } from "./limits.ts";
 import { defaultOutcomeLimits, outcomeBytesMax } from "./limits.ts";
 import { damagedSnapshot, wholeFields } from "./snapshot-chunk.ts";
 
-/** What whoever waits for these outcomes is told instead, when one of them is not known; undefined when all are. */
+/** The error to return if one of these outcomes is unknown; undefined if all are known. */
 export function unknownOutcome(
   indexes: readonly number[],
   outcomes: readonly (Uint8Array | undefined)[] = [],
 ): LogError | undefined {
   const at = outcomes.indexOf(undefined);
   if (at === -1) return undefined;
-  const why = `it was sent again too late, or its outcome has more than ${outcomeBytesMax} bytes`;
-  const text = `the command at ${indexes[at]} was carried out, but its outcome is not known: ${why}`;
+  const why = `it was retried too late, or its outcome exceeds ${outcomeBytesMax} bytes`;
+  const text = `the command at ${indexes[at]} was applied, but its outcome is not known: ${why}`;
   return new LogError("outcome-unknown", text, { retry: "never" });
 }
 
-/** Room for the outcomes of a block: the largest one fits into an empty block. */
+/** The size of a block. The largest outcome fits into an empty one. */
 const blockBytes = outcomeBytesMax;
 const blockOutcomesMax = 1_024;
-/** Stands for the length of an outcome that was too large to be kept. */
+/** The encoded length of an outcome that was too large to keep. */
 const tooLarge = 0xffff_ffff;
 
-/** Outcomes of commands that follow each other, packed: an array for each one would take several times its bytes. */
+/**
+ * The packed outcomes of consecutive commands. A separate array for each would take several times the memory.
+ */
 interface Block {
-  /** Those of the commands, ascending. */
+  /** The commands' indexes, ascending. */
   readonly indexes: number[];
   /** Where each outcome begins in `bytes`; -1 for one that was too large. */
   readonly starts: number[];
@@ -34,15 +36,15 @@ interface Block {
 }
 
 /**
- * What came of the latest commands, for those who send one again: its first outcome is the only one. Old ones are forgotten a
- * block at a time. Nothing is kept of an empty outcome, so a program without outcomes costs nothing.
+ * Caches the outcomes of the latest commands, so that a retry gets the outcome of the first attempt. Old ones
+ * are evicted a block at a time. Empty outcomes are not stored, so a program without outcomes costs nothing.
  */
 export class Outcomes {
   private readonly limits: OutcomeLimits;
   private readonly perBlock: number;
   private readonly blocks: Block[] = [];
   private count = 0;
-  /** What came of the commands up to here is not known any more. */
+  /** Outcomes up to this index are no longer known. */
   private forgottenTo = -1;
 
   constructor(limits: OutcomeLimits = defaultOutcomeLimits) {
@@ -50,7 +52,7 @@ export class Outcomes {
     this.perBlock = Math.min(blockOutcomesMax, Math.ceil(limits.keptOutcomesMax / 8));
   }
 
-  /** Takes a copy of the outcome of the command at `index`, which is behind all others. */
+  /** Stores a copy of the outcome at `index`, which must be higher than all earlier ones. */
   keep(index: number, outcome: Uint8Array): void {
     if (outcome.length === 0) return;
     const fits = outcome.length <= outcomeBytesMax;
@@ -81,12 +83,12 @@ export class Outcomes {
     return block;
   }
 
-  /** The commands up to `index` were applied, and nobody told what came of them. */
+  /** The commands up to `index` were applied, but their outcomes are unknown. */
   forget(index: number): void {
     this.forgottenTo = Math.max(this.forgottenTo, index);
   }
 
-  /** What came of the applied command at `index`, as a view; undefined when that is not kept any more. */
+  /** A view of the outcome of the applied command at `index`; undefined if it is no longer kept. */
   at(index: number): Uint8Array | undefined {
     if (index <= this.forgottenTo) return undefined;
     const block = this.blocks.findLast(({ indexes }) => (indexes[0] as number) <= index);
@@ -97,13 +99,13 @@ export class Outcomes {
     return starts[place] === -1 ? undefined : bytes.subarray(starts[place], endOf(block, place));
   }
 
-  /** Everything as of this call, in pieces; what is kept or forgotten meanwhile does not show. */
+  /** A point-in-time copy, in chunks. Later changes do not affect it. */
   snapshot(): Iterator<Uint8Array, undefined> {
     const blocks = this.blocks.map((block) => ({ block, count: block.indexes.length }));
     return pieces(this.forgottenTo, blocks);
   }
 
-  /** @throws LogError `damaged` unless the pieces are those of a snapshot. */
+  /** @throws LogError `damaged` unless the chunks form a valid snapshot. */
   static from(limits: OutcomeLimits | undefined, snapshot: readonly Uint8Array[]): Outcomes {
     const outcomes = new Outcomes(limits);
     for (const piece of snapshot) {
@@ -147,14 +149,14 @@ function* pieces(
   return undefined;
 }
 
-/** Where the outcome at a place of its block ends: at the beginning of the next one. */
+/** The end of the outcome in a slot, which is the start of the next one. */
 function endOf({ starts, used }: Block, place: number): number {
   for (let next = place + 1; next < starts.length; next++)
     if (starts[next] !== -1) return starts[next] as number;
   return used;
 }
 
-/** The first place whose index is not below `index`. */
+/** The first slot whose index is not below `index`. */
 function placeOf(indexes: readonly number[], index: number): number {
   let [low, high] = [0, indexes.length];
   while (low < high) {

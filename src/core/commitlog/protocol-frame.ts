@@ -13,14 +13,14 @@ import { frameItemsMax } from "./limits.ts";
 const frameMagic = 0x51_43;
 const frameVersion = 1;
 export const frameHeaderBytes = 8;
-/** Where type and request id stand in a frame, for whoever looks at no more of it. */
+/** Offsets of the type and the request id, for code that reads nothing else of a frame. */
 export const frameTypeAt = 3;
 export const requestIdAt = 4;
 
 export const idBytesMax = 64;
 export const addressBytesMax = 256;
 
-/** Type names by the number that stands in the header. */
+/** Builds the table from type number to type name. */
 export function inverse<T extends string>(types: { readonly [type in T]: number }): (T | undefined)[] {
   const names = new Array<T | undefined>(256).fill(undefined);
   for (const [name, number] of Object.entries(types)) names[number as number] = name as T;
@@ -45,14 +45,17 @@ export function openFrame<T>(
   if (version !== frameVersion) throw new LogError("wrong-version", `a frame of version ${version}`);
   const number = r.u8();
   const type = types[number];
-  if (type === undefined) throw malformed(`no type ${number} in this direction`);
+  if (type === undefined) throw malformed(`unknown frame type ${number} in this direction`);
   return { r, type, requestId: r.u32() };
 }
 
-/** A count of things of at least `bytesMin` each, which what is left of the frame can hold. */
+/**
+ * Reads an item count, and checks that the rest of the frame can hold that many items of at least `bytesMin`
+ * each.
+ */
 export function counted(r: ByteReader, bytesMin: number): number {
   const count = r.u32();
-  if (count > frameItemsMax) throw malformed(`${count} items, where ${frameItemsMax} are allowed`);
+  if (count > frameItemsMax) throw malformed(`${count} items exceed the limit of ${frameItemsMax}`);
   if (count * bytesMin > r.remaining) throw malformed(`${count} items in ${r.remaining} bytes`);
   return count;
 }
@@ -65,7 +68,8 @@ export function view(r: ByteReader): Uint8Array {
 
 export function oneOf<T>(all: readonly T[], number: number): T {
   const one = all[number];
-  if (one === undefined) throw malformed(`no value ${number} among ${all.length}`);
+  if (one === undefined)
+    throw malformed(`value ${number} is out of range for an enumeration of ${all.length}`);
   return one;
 }
 

@@ -7,17 +7,20 @@ import type { Intake, Role, Standing } from "../io/trace.ts";
 import type { Member, MembersChange } from "../raft/members.ts";
 
 /**
- * What clients and nodes say to each other over a connection of the service "client". A client opens with a hello and
- * sends nothing else before the answer. Requests of one connection are taken in order; answers carry the request's id
- * and come in any order. A connection serves the one group named in its hello.
+ * The protocol between clients and nodes, on connections of the "client" service. A client starts with a
+ * hello and waits for the response. A connection's requests are processed in order; responses carry the
+ * request id and may arrive in any order. A connection serves the one group named in its hello.
  */
 export const clientVersionMin = 1;
 /**
- * 2: a status tells a full disk from a read-only node. 3: `index-below-start`, which is `index-out-of-range` to others.
- * 4: an append to a program is answered with the outcomes too. 5: a hello is answered with the group's nodes, too.
+ * Protocol versions:
+ * - 2: the status distinguishes a full disk from a read-only node.
+ * - 3: adds `index-below-start`; older clients get `index-out-of-range`.
+ * - 4: the response to an append includes the program's outcomes.
+ * - 5: the response to a hello lists the group's nodes.
  */
 export const clientVersionMax = 5;
-/** What a client asks for that knows its nodes. */
+/** The highest version requested by a client that does not discover nodes. */
 export const clientVersionKnowing = 4;
 
 export type ClientRequest =
@@ -50,14 +53,14 @@ export type ClientResponse =
   | Pong
   | Fault;
 
-/** The first frame of a client. Its layout is that of version 1 for ever. */
+/** A client's first frame. It keeps the layout of version 1 in all versions. */
 export interface ClientHello {
   readonly type: "client-hello";
   readonly requestId: number;
   readonly versionLow: number;
   readonly versionHigh: number;
   readonly group: GroupId;
-  /** The cluster that the client means, as 32 hex digits; empty for any. */
+  /** The cluster that the client expects, as 32 hex digits; empty for any. */
   readonly cluster: string;
   /** For logs; may be empty. */
   readonly name: string;
@@ -85,7 +88,7 @@ export interface Get {
   readonly type: "get";
   readonly requestId: number;
   readonly index: number;
-  /** False: answered from what the node knows to be committed, however old. */
+  /** If false, the node responds from its own committed state, which may be stale. */
   readonly linearizable: boolean;
 }
 
@@ -94,13 +97,14 @@ export interface Tail {
   readonly requestId: number;
   readonly from: number;
   readonly entriesMax: number;
-  /** Body bytes; one larger entry is sent all the same. */
+  /** Body bytes. A single larger entry is still sent. */
   readonly bytesMax: number;
-  /** How long the node may wait for the first entry before it answers with none. */
+  /** How long the node may wait for the first entry before it returns an empty response. */
   readonly waitMicros: Micros;
   /**
-   * False: that there is nothing yet is told as the node knows it. One that hears of nothing new (it is failed or damaged, or
-   * knows no leader) answers `unavailable` instead, and the tail goes on elsewhere.
+   * If false, an empty response reflects only the node's own view. A node that is not receiving new entries
+   * (it has failed, is corrupt, or has no leader) responds with `unavailable` instead, and the tail moves to
+   * another node.
    */
   readonly linearizable: boolean;
 }
@@ -121,27 +125,27 @@ export interface TransferLeadership {
   readonly to: NodeId;
 }
 
-/** Of the node that is asked: whether it takes no entries of clients. Lasts until its process ends. */
+/** Makes the receiving node read-only or writable, until its process exits. */
 export interface SetReadOnly {
   readonly type: "set-read-only";
   readonly requestId: number;
   readonly readOnly: boolean;
 }
 
-/** Entries before an index may go. Since version 3. */
+/** Allows the entries before an index to be deleted. Since version 3. */
 export interface Trim {
   readonly type: "trim";
   readonly requestId: number;
   readonly before: number;
 }
 
-/** Who belongs to the group. The leader knows the most of them. */
+/** Lists the group's members. The leader has the most complete information. */
 export interface Members {
   readonly type: "members";
   readonly requestId: number;
 }
 
-/** Adds a member or removes one. Answered, as `members` is, once that is committed. */
+/** Adds or removes a member. The response is that of `members`, sent once the change is committed. */
 export interface ChangeMembers {
   readonly type: "change-members";
   readonly requestId: number;
@@ -153,7 +157,7 @@ export interface Ping {
   readonly requestId: number;
 }
 
-/** What a node takes from one client. */
+/** The limits that a node imposes on one client. */
 export interface ServerLimits {
   readonly entryBodyBytesMax: number;
   readonly appendEntriesMax: number;
@@ -169,7 +173,7 @@ export interface ServerHello {
   readonly group: GroupId;
   /** 32 hex digits; empty until the group is bootstrapped. */
   readonly cluster: string;
-  /** The incarnation of the node's directory. */
+  /** The id of the node's directory. */
   readonly incarnation: string;
   /** The leader that the node knows of; empty when it knows none. */
   readonly leader: NodeId | "";
@@ -197,12 +201,15 @@ export interface IndexRun {
   readonly term: number;
 }
 
-/** Every entry of the append is committed, in the order of its bodies; several runs when a retry found some there already. */
+/**
+ * All entries of the append are committed. The runs are in the order of its bodies; there are several if a
+ * retry found some entries already in the log.
+ */
 export interface Appended {
   readonly type: "appended";
   readonly requestId: number;
   readonly runs: readonly IndexRun[];
-  /** What a program made of each entry; undefined for one whose outcome is not known any more. Decoded ones are views. */
+  /** The program's outcome for each entry; undefined if it is no longer known. Decoded ones are views. */
   readonly outcomes?: readonly (Uint8Array | undefined)[];
 }
 
@@ -223,7 +230,7 @@ export interface EntryFound {
 export interface Entries {
   readonly type: "entries";
   readonly requestId: number;
-  /** Where the next tail goes on. */
+  /** The index for the next tail request. */
   readonly next: number;
   readonly commitIndex: number;
   readonly entries: readonly LogEntry[];
@@ -248,15 +255,15 @@ export interface NodeStatus {
   readonly chainCrc: number;
   /** Entries between the commit index and what the node has applied. */
   readonly lag: number;
-  /** Whether its intake is "read-only": an operator wants it so. */
+  /** Whether `intake` is "read-only", as set by an operator. */
   readonly readOnly: boolean;
   /**
-   * Whether the node may take clients' entries and has room for them; what a failed disk means is the standing's matter. A
-   * node of version 1 tells all three as "read-only".
+   * The write mode: whether the node accepts client entries and has space for them. A failed disk is reported
+   * in `standing` instead. A version 1 node reports all three cases as "read-only".
    */
   readonly intake: Intake;
   readonly voters: readonly NodeId[];
-  /** 0 where a node is no process. */
+  /** 0 for a simulated node. */
   readonly pid: number;
 }
 
@@ -276,20 +283,20 @@ export interface ReadOnlySet {
   readonly requestId: number;
 }
 
-/** Where the log begins now: behind the latest snapshot before the index that was asked for. */
+/** The log's new start: after the latest snapshot before the requested index. */
 export interface Trimmed {
   readonly type: "trimmed";
   readonly requestId: number;
   readonly first: number;
 }
 
-/** A member as the node that answers sees it. */
+/** A member, as the responding node sees it. */
 export interface MemberStatus extends Member {
-  /** The directory that has answered as this member lately; "" for none. */
+  /** The id of the directory that has recently responded as this member; "" if there is none. */
   readonly answers: string;
-  /** Entries that the leader has and it has not; -1 where that is not known. */
+  /** How many entries it is behind the leader; -1 if unknown. */
   readonly lag: number;
-  /** Why it has no vote, for people; "" when it has one. */
+  /** A human-readable reason why it is not voting; "" if it is. */
   readonly reason: string;
 }
 
@@ -305,22 +312,22 @@ export interface Pong {
   readonly requestId: number;
 }
 
-/** The request failed. Answering a hello (requestId of the hello), it is the last frame of the connection. */
+/** The request failed. In response to a hello, this is the connection's last frame. */
 export interface Fault {
   readonly type: "fault";
   readonly requestId: number;
   readonly code: FaultCode;
   readonly retry: Retry;
-  /** For people, at most 256 characters. */
+  /** Human-readable, at most 256 characters. */
   readonly message: string;
   /** The leader that the node knows of; empty when it knows none. */
   readonly leader: NodeId | "";
   readonly leaderAddress: Address;
-  /** With `index-below-start`: where the log begins. */
+  /** For `index-below-start`: the first index of the log. */
   readonly firstIndex?: number;
 }
 
-/** Who leads, as a node knows it; both empty when it knows none. */
+/** The leader as a node knows it. Both fields are empty if it knows none. */
 export interface LeaderHint {
   readonly leader: NodeId | "";
   readonly leaderAddress: Address;
@@ -339,7 +346,7 @@ export function errorOf(fault: Fault): LogError {
   return new LogError(fault.code, fault.message, { retry: fault.retry, firstIndex: fault.firstIndex });
 }
 
-/** What a node tells of itself when it is greeted. */
+/** What a node reports about itself in the handshake. */
 export interface ServerIdentity extends LeaderHint {
   readonly node: NodeId;
   readonly group: GroupId;
@@ -349,7 +356,7 @@ export interface ServerIdentity extends LeaderHint {
   readonly nodes?: readonly NodeAddress[];
 }
 
-/** Answers a hello: with a hello of the highest version that both speak, or with a fault that names the mismatch. */
+/** Responds to a hello with the highest common version, or with a fault that describes the mismatch. */
 export function answerHello(hello: ClientHello, self: ServerIdentity): ServerHello | Fault {
   const refuse = (code: FaultCode, message: string): Fault =>
     faultOf(hello.requestId, new LogError(code, message), self);
@@ -368,8 +375,8 @@ export function answerHello(hello: ClientHello, self: ServerIdentity): ServerHel
 }
 
 /**
- * Whether a node's cluster is another one than the client means. Empty is any of them for a client, and none for a node that is not
- * bootstrapped yet, which contradicts nobody.
+ * Whether a node's cluster differs from the one that the client expects. An empty value matches anything: the
+ * client accepts any cluster, or the node is not bootstrapped yet.
  */
 export function isOtherCluster(wanted: string, own: string): boolean {
   return wanted !== own && wanted !== "" && own !== "";

@@ -20,7 +20,7 @@ const nameBytesMax = 256;
 const tokenBytesMax = 4_096;
 const changes: readonly MembersChange["kind"][] = ["add", "remove"];
 
-/** The number that stands for each type of request in a frame. */
+/** The wire number of each request type. */
 export const requestTypes: { readonly [type in ClientRequest["type"]]: number } = {
   "client-hello": 1,
   "open-session": 2,
@@ -38,7 +38,7 @@ export const requestTypes: { readonly [type in ClientRequest["type"]]: number } 
 };
 const requestOf: readonly (ClientRequest["type"] | undefined)[] = inverse(requestTypes);
 
-/** Puts one whole frame. */
+/** Encodes one complete frame. */
 export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
   header(w, requestTypes[m.type], m.requestId);
   switch (m.type) {
@@ -137,7 +137,7 @@ function decodeChange(r: ByteReader): MembersChange {
   const changed = node(r);
   const address = r.ascii(addressBytesMax);
   if ((kind === "add") !== (address !== ""))
-    throw malformed("a new member has an address, a removed one none");
+    throw malformed("adding a member needs an address, and removing one must not have one");
   return kind === "add" ? { kind, node: changed, address } : { kind, node: changed };
 }
 
@@ -165,7 +165,7 @@ function decodeAppend(r: ByteReader, requestId: number): Append {
   const count = counted(r, 4);
   if (count === 0) throw malformed("an append without an entry");
   if ((session === 0) !== (firstSequence === 0))
-    throw malformed("a session without a sequence, or the other way");
+    throw malformed("session and sequence must both be set, or both be 0");
   if (firstSequence + count > Number.MAX_SAFE_INTEGER) throw malformed("sequences above 2^53 - 1");
   const bodies = new Array<Uint8Array>(count);
   for (let i = 0; i < count; i++) bodies[i] = view(r);

@@ -38,7 +38,7 @@ const votersMax = 64;
 
 const roles: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
 const standings: readonly Standing[] = ["member", "wiped", "damaged", "failed"];
-/** In version 1 a flag: open, or anything else. */
+/** Version 1 has only a flag: open or not. */
 const intakes: readonly Intake[] = ["open", "read-only", "full"];
 const retries: readonly Retry[] = ["now", "later", "never", "unknown"];
 
@@ -59,7 +59,7 @@ const responseTypes: { readonly [type in ClientResponse["type"]]: number } = {
 };
 const responseOf: readonly (ClientResponse["type"] | undefined)[] = inverse(responseTypes);
 
-/** Puts one whole frame, as a client of that version of the protocol reads it. */
+/** Encodes one complete frame in the given protocol version. */
 export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number = clientVersionMax): void {
   header(w, responseTypes[m.type], m.requestId);
   switch (m.type) {
@@ -100,7 +100,7 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
   }
 }
 
-/** Outcomes stand behind the runs, where there are any: every append to a plain log is answered as in version 1. */
+/** Outcomes, if any, follow the runs. The response for a plain log is the same as in version 1. */
 function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended, version: number): void {
   w.u32(runs.length);
   for (const run of runs) w.u64(run.first).u32(run.count).u64(run.term);
@@ -211,7 +211,7 @@ function decodeServerHello(r: ByteReader, requestId: number): ServerHello {
 
 function nodesOf(r: ByteReader): NodeAddress[] {
   const count = r.u16();
-  if (count > votersMax) throw malformed(`${count} nodes, where ${votersMax} are allowed`);
+  if (count > votersMax) throw malformed(`${count} nodes exceed the limit of ${votersMax}`);
   const nodes: NodeAddress[] = [];
   for (let i = 0; i < count; i++) nodes.push({ node: node(r), address: r.ascii(addressBytesMax) });
   return nodes;
@@ -219,7 +219,7 @@ function nodesOf(r: ByteReader): NodeAddress[] {
 
 function decodeMembers(r: ByteReader): MemberStatus[] {
   const count = r.u16();
-  if (count > votersMax) throw malformed(`${count} members, where ${votersMax} are allowed`);
+  if (count > votersMax) throw malformed(`${count} members exceed the limit of ${votersMax}`);
   const members: MemberStatus[] = [];
   for (let i = 0; i < count; i++) {
     const member = { node: node(r), address: r.ascii(addressBytesMax), directory: r.ascii(idBytesMax) };
@@ -236,7 +236,7 @@ function decodeAppended(r: ByteReader, requestId: number): Appended {
   }
   if (r.remaining === 0) return { type: "appended", requestId, runs };
   const count = counted(r, 5);
-  if (count === 0) throw malformed("outcomes of nothing");
+  if (count === 0) throw malformed("an empty list of outcomes");
   const outcomes = new Array<Uint8Array | undefined>(count);
   for (let i = 0; i < count; i++) {
     const known = r.flag();
@@ -269,7 +269,7 @@ function decodeStatus(r: ByteReader): NodeStatus {
   };
   const intake = oneOf(intakes, r.u8());
   const count = r.u16();
-  if (count > votersMax) throw malformed(`${count} voters, where ${votersMax} are allowed`);
+  if (count > votersMax) throw malformed(`${count} voters exceed the limit of ${votersMax}`);
   const voters: NodeId[] = [];
   for (let i = 0; i < count; i++) voters.push(node(r));
   return { ...head, role, standing, ...log, readOnly: intake === "read-only", intake, voters, pid: r.u32() };

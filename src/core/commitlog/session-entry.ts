@@ -6,11 +6,11 @@ import { sessionsCeiling } from "./limits.ts";
 const bodyBytes = 4;
 
 /**
- * The body of an entry that opens a session: the `sessionsMax` of the leader that proposes it, 4 bytes, big-endian.
+ * The body of an entry that opens a session: the proposing leader's `sessionsMax`, as 4 big-endian bytes.
  *
- * Which sessions live decides what an append of one means, so it has to follow from the log alone. A node's own number
- * would not: an operator may change it between two starts, or on one node before the other, and the same log would then
- * evict others than it did before, or than it does elsewhere.
+ * The set of live sessions decides what an append means, so it must follow from the log alone. A local
+ * setting would break that: an operator may change it across a restart or on one node first, and the same log
+ * would then evict different sessions.
  */
 export function openingBody(sessionsMax: number): Uint8Array {
   const body = new Uint8Array(bodyBytes);
@@ -19,12 +19,12 @@ export function openingBody(sessionsMax: number): Uint8Array {
 }
 
 /**
- * How many sessions an entry that opens one leaves open.
+ * The session limit that a session-opening entry sets.
  *
- * No leader of this build writes anything but four bytes within the bounds. Whatever else stands in a log must still mean
- * the same on every node, and stop none: a number out of bounds is the nearest within, and a body of another length, which
- * tells no number at all, evicts nobody, for a session that lives too long does no harm to anybody's appends.
- * @param own the node's own limit, which stands for the number where the body is empty: logs of earlier builds.
+ * This version writes only four bytes with a value in range. Anything else must still mean the same on every
+ * node, and must not stop any. A value out of range is clamped. A body of another length evicts no session,
+ * because a session that lives too long is harmless.
+ * @param localLimit this node's limit, used for the empty bodies that earlier versions wrote.
  */
 export function sessionsMaxOf(entry: Entry, own: number): number {
   const body = bodyOf(entry);

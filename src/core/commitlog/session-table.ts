@@ -3,9 +3,9 @@ import { LogError } from "../base/errors.ts";
 import type { SessionLimits } from "./limits.ts";
 import { sessionsCeiling } from "./limits.ts";
 
-/** How an append of a session stands to what the session appended before. */
+/** How an append's sequence relates to its session's earlier appends. */
 export type Standing =
-  /** The next of its session. */
+  /** The next sequence of its session. */
   | { readonly kind: "fresh" }
   /** Appended before, at `index`. */
   | { readonly kind: "duplicate"; readonly index: number }
@@ -20,44 +20,49 @@ const nobody: readonly number[] = [];
 const ringSlotsMin = 8;
 
 interface Session {
-  /** The table that may write this object; another one that shares it copies it first. */
+  /** The table that may modify this object. Any other table that shares it must copy it first. */
   owner: object;
   /** The session's last sequence; sequences start at 1. */
   lastSequence: number;
-  /** Index of its last entry, the opening one at first: the smallest of all is evicted first. */
+  /**
+   * The index of its last entry, initially the opening one. The session with the smallest is evicted first.
+   */
   lastIndex: number;
   /** The index of sequence s at s % length; grows up to inFlightMax slots. */
   ring: Float64Array;
 }
 
-/** A session as a snapshot holds it. */
+/** A session as stored in a snapshot. */
 export interface SessionRecord {
   readonly id: number;
   readonly lastSequence: number;
   readonly lastIndex: number;
-  /** Those of the latest sequences, oldest first. */
+  /** The indexes of the latest sequences, oldest first. */
   readonly indexes: readonly number[];
 }
 
-/** A snapshot under way: sessions leave the front of the table when they are used, and it comes to them from there. */
+/**
+ * A snapshot in progress. It iterates from the front of the table, while sessions move to the back when they
+ * are used.
+ */
 interface Writing {
   readonly sessions: Iterator<[number, Session]>;
-  /** Of the table when the snapshot began. */
+  /** The table's last index when the snapshot began. */
   readonly lastIndex: number;
-  /** Sessions whose last use is not later were given. */
+  /** Sessions last used at or before this index have been emitted. */
   given: number;
-  /** What was used or evicted before the snapshot came to it, as it was. */
+  /** The old state of sessions that were used or evicted before the snapshot reached them. */
   readonly aside: [number, Session][];
 }
 
 /**
- * The sessions of a commit log as of one place in the log, and the indexes of the last `inFlightMax` sequences of each.
- * A function of the entries before that place alone: eviction follows the log, never a clock.
- * Source: dissertation §6.3, "the session tracks the latest serial number processed for the client, along with the
- * associated response"; several in flight, as that section allows.
+ * A commit log's sessions as of one index, with the indexes of each session's last `inFlightMax` sequences.
+ * It depends only on the entries up to that index: eviction follows the log, never a clock.
+ * Source: dissertation §6.3, "the session tracks the latest serial number processed for the client, along
+ * with the associated response"; several in flight, as that section allows.
  */
 export class SessionTable {
-  /** How many sessions there may be is not among them: each entry that opens one says it. */
+  /** Excludes the session limit, which each session-opening entry carries. */
   private readonly limits: Pick<SessionLimits, "inFlightMax">;
   /** In the order of lastIndex: a session moves to the end when it is used. */
   private sessions: Map<number, Session>;
@@ -87,14 +92,14 @@ export class SessionTable {
   }
 
   /**
-   * Opens the session whose entry is at `index`, which becomes its id, and leaves `sessionsMax` open at most.
-   * @returns the sessions that were evicted, in the order of their last use: several where the limit was lowered.
+   * Opens a session whose id is `index`, and evicts sessions until at most `sessionsMax` remain.
+   * @returns the evicted sessions, least recently used first. There are several if the limit was lowered.
    */
   open(index: number, sessionsMax: number): readonly number[] {
     // Records use 0 for "no session". Every leader starts its term with a no-op, so index 0 never opens a session.
     assert(index >= 1, "a session's id is at least 1");
     assert(index > this.lastIndex, "sessions are opened and used in log order");
-    assert(sessionsMax >= 1, "a session that is opened has room itself");
+    assert(sessionsMax >= 1, "the session limit is at least 1");
     this.lastIndex = index;
     const session = { owner: this.owner, lastSequence: 0, lastIndex: index, ring: new Float64Array(0) };
     this.sessions.set(index, session);
@@ -110,13 +115,13 @@ export class SessionTable {
     return evicted;
   }
 
-  /** Says how sequence `sequence` (from 1) of a session stands; changes nothing. */
+  /** Classifies a session's `sequence` (from 1). Changes nothing. */
   admit(session: number, sequence: number): Standing {
     const found = this.sessions.get(session);
     if (found === undefined) return expired;
     if (sequence > found.lastSequence) return sequence === found.lastSequence + 1 ? fresh : gap;
     if (sequence <= found.lastSequence - this.limits.inFlightMax || sequence < 1) return tooOld;
-    // It was kept under a smaller limit than today's: no session's entry is at index 0.
+    // An empty slot: the index was dropped under an earlier, smaller limit. No session entry has index 0.
     const index = found.ring[sequence % found.ring.length] as number;
     return index === 0 ? tooOld : { kind: "duplicate", index };
   }
@@ -144,13 +149,13 @@ export class SessionTable {
     return true;
   }
 
-  /** A table of its own with the same content. The sessions are shared until either table writes one. */
+  /** A copy-on-write clone: sessions are shared until either table modifies one. */
   clone(): SessionTable {
     const copy = new SessionTable(this.limits);
     copy.sessions = new Map(this.sessions);
     copy.newest = this.newest;
     copy.lastIndex = this.lastIndex;
-    // What both share now belongs to neither.
+    // Neither table owns the shared sessions now.
     this.owner = {};
     return copy;
   }
@@ -159,14 +164,14 @@ export class SessionTable {
     return { ...session, owner: this.owner, ring: session.ring.slice() };
   }
 
-  /** Sessions by last use, the one to be evicted first in front. */
+  /** Session ids, least recently used first. */
   ids(): Iterable<number> {
     return this.sessions.keys();
   }
 
   /**
-   * Every session as of this call, each once and in no order, while the table goes on changing: nothing is copied but what
-   * changes before its turn. One at a time; a second call ends the first.
+   * A point-in-time view of all sessions, in no particular order, while the table keeps changing. Only
+   * sessions that change before they are emitted are copied. One at a time: a second call ends the first.
    */
   snapshot(): Iterator<SessionRecord, undefined> {
     const writing: Writing = {
@@ -176,7 +181,7 @@ export class SessionTable {
       aside: [],
     };
     this.writing = writing;
-    // From now on whoever writes a session copies it first.
+    // From now on, a session is copied before it is modified.
     this.owner = {};
     const end = (): IteratorResult<SessionRecord, undefined> => {
       if (this.writing === writing) this.writing = undefined;
@@ -209,8 +214,8 @@ export class SessionTable {
   }
 
   /**
-   * The table that holds these sessions and no others.
-   * @throws LogError `damaged` when no log makes such a table.
+   * Builds a table from a snapshot's sessions.
+   * @throws LogError `damaged` if no log could have produced them.
    */
   static from(limits: Pick<SessionLimits, "inFlightMax">, records: readonly SessionRecord[]): SessionTable {
     const table = new SessionTable(limits);
@@ -245,7 +250,7 @@ function nextOf(writing: Writing): [number, Session] | undefined {
   const aside = writing.aside.pop();
   if (aside !== undefined || writing.given === writing.lastIndex) return aside;
   const next = writing.sessions.next();
-  // Behind the first that was used since the snapshot began come only others like it.
+  // All sessions after the first one used since the snapshot began were also used since then.
   if (next.done === true || next.value[1].lastIndex > writing.lastIndex) {
     writing.given = writing.lastIndex;
     return undefined;

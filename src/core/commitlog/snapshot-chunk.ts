@@ -2,18 +2,18 @@ import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { LogError } from "../base/errors.ts";
 
-/** What a chunk of a snapshot holds. */
+/** The kinds of snapshot chunk. */
 export const chunkKinds = { head: 1, sessions: 2, application: 3, end: 4, outcomes: 5 } as const;
 
-/** Behind a chunk's content stand its number and the checksum of both. */
+/** A chunk's content is followed by its number and a checksum of both. */
 const sealBytes = 8;
 
-/** Puts the chunks of one snapshot, each numbered and with a checksum. */
+/** Encodes the chunks of one snapshot, each with a number and a checksum. */
 export class ChunkWriter {
   private number = 0;
   private readonly writer: ByteWriter;
 
-  /** @param blockBytes what most chunks fit into. */
+  /** @param blockBytes a size that most chunks fit into. */
   constructor(blockBytes: number) {
     this.writer = new ByteWriter(blockBytes);
   }
@@ -36,11 +36,11 @@ export interface Chunk {
   readonly content: ByteReader;
 }
 
-/** @throws LogError damaged unless it is the chunk of that number, whole. */
+/** @throws LogError damaged unless the chunk is intact and has this number. */
 export function openChunk(chunk: Uint8Array, number: number): Chunk {
-  if (chunk.length <= sealBytes) throw damagedSnapshot(`chunk ${number} of a snapshot is cut short`);
+  if (chunk.length <= sealBytes) throw damagedSnapshot(`chunk ${number} of a snapshot is truncated`);
   const seal = new ByteReader(chunk, chunk.length - sealBytes);
-  if (seal.u32() !== number) throw damagedSnapshot(`chunk ${number} of a snapshot is out of place`);
+  if (seal.u32() !== number) throw damagedSnapshot(`chunk ${number} of a snapshot is out of order`);
   if (seal.u32() !== crc32c(chunk, 0, chunk.length - 4))
     throw damagedSnapshot(`chunk ${number} of a snapshot has a wrong checksum`);
   const content = new ByteReader(chunk, 0, chunk.length - sealBytes);
@@ -51,7 +51,7 @@ export function damagedSnapshot(message: string, cause?: unknown): LogError {
   return new LogError("damaged", message, cause === undefined ? undefined : { cause });
 }
 
-/** Reads fields that a checksum has vouched for. @throws LogError damaged where they end too early. */
+/** Decodes fields whose checksum is valid. @throws LogError damaged if they are incomplete. */
 export function wholeFields<T>(read: () => T): T {
   try {
     return read();

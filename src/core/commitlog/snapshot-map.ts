@@ -4,21 +4,24 @@ import { OrderedCells } from "./ordered-cells.ts";
 
 interface Snapshot<V> {
   readonly number: number;
-  /** The last cell that it came to. */
+  /** The last cell visited. */
   at: Cell<V> | undefined;
-  /** Keys that are still to be given. */
+  /** The number of keys not yet emitted. */
   left: number;
-  /** What changed or went before the snapshot came to it, as it was when the snapshot began. */
+  /** The old values of keys that were changed or deleted before the snapshot reached them. */
   readonly aside: [string, V][];
 }
 
-/** So many cells that changed are passed by for one value that is given: each has put one aside, so one is always there. */
+/**
+ * The most changed cells to skip per emitted value. Each of them has preserved a value, so there is always
+ * one to emit.
+ */
 const passedMax = 64;
 
 /**
- * A map that can be written out while it changes: a snapshot gives every key with the value that it had when the snapshot
- * began, however long the writing takes. Nothing is copied at once; a value that is replaced before the snapshot has come
- * to it is put aside for it.
+ * A map that can be snapshotted while it changes. A snapshot yields every key with the value that it had when
+ * the snapshot began, however long that takes. Nothing is copied up front: an old value is preserved only if
+ * it is replaced before the snapshot reaches it.
  *
  * Replace values, or call `beforeEdit` before changing one in place.
  */
@@ -46,7 +49,7 @@ export class SnapshotMap<V> {
     cell.value = value;
   }
 
-  /** Puts a copy of the value aside if a snapshot in progress still needs it. */
+  /** Preserves a copy of the value if a snapshot in progress still needs it. */
   beforeEdit(key: string, copy: (value: V) => V): void {
     const cell = this.snapshotting === undefined ? undefined : this.cells.get(key);
     if (cell !== undefined) this.putAside(cell, copy);
@@ -58,13 +61,13 @@ export class SnapshotMap<V> {
     if (cell === undefined) return false;
     this.putAside(cell);
     const { snapshotting } = this;
-    // Nobody looks for the way on from a cell that went long ago.
+    // Move the cursor back, so that it never rests on a removed cell.
     if (snapshotting?.at === cell) snapshotting.at = cell.before;
     this.cells.remove(cell);
     return true;
   }
 
-  /** In the order in which they were added. */
+  /** In insertion order. */
   *keys(): IterableIterator<string> {
     for (const [key] of this.entries()) yield key;
   }
@@ -75,8 +78,8 @@ export class SnapshotMap<V> {
   }
 
   /**
-   * Every key and its value as of this call, each once. One snapshot at a time: it ends when it has given all, or by
-   * `return`, which `for ... of` calls when it is left early.
+   * Yields every key and its value as of this call, once each. One snapshot at a time: it ends when it is
+   * exhausted, or on `return`, which `for ... of` calls on an early exit.
    */
   snapshot(): IterableIterator<[string, V]> {
     assert(this.snapshotting === undefined, "a map is written out by one snapshot at a time");
@@ -108,10 +111,10 @@ export class SnapshotMap<V> {
   private nextOf(snapshot: Snapshot<V>): [string, V] | undefined {
     if (snapshot.left === 0) return undefined;
     snapshot.left -= 1;
-    // What is aside is all that is left: the cells behind were added since.
+    // Stop once only preserved values remain: the later cells were added after the snapshot began.
     for (let passed = 0; passed < passedMax && snapshot.aside.length <= snapshot.left; passed++) {
       const cell = this.cells.next(snapshot.at);
-      assert(cell !== undefined, "a key that is still to be given is aside, or in its place");
+      assert(cell !== undefined, "a key that the snapshot has not emitted is preserved or still in the map");
       snapshot.at = cell;
       if (cell.passed === snapshot.number) continue;
       cell.passed = snapshot.number;

@@ -1,22 +1,25 @@
 import type { Entry } from "../base/entry.ts";
 
 /**
- * A replicated state machine: what committed entries are applied to, equal on every node that applied equally many.
- * It is told nothing but entries, so its state is a function of the log: no clock, no chance, no configuration of the node.
+ * A replicated state machine. Committed entries are its only input, so nodes that have applied the same
+ * entries have the same state. It must not use a clock, randomness or node configuration.
  */
 export interface StateMachine {
   /** The index of the last entry applied; -1 before the first. */
   readonly appliedIndex: number;
   /**
-   * Applies committed entries; the first one follows `appliedIndex`, the others follow each other.
-   * @throws AssertionError when they do not.
+   * Applies consecutive committed entries, starting right after `appliedIndex`.
+   * @throws AssertionError if they are not in that order.
    */
   apply(entries: readonly Entry[]): void;
-  /** The state as of this call, in chunks of bounded size, whatever is applied between two of them. One at a time. */
+  /**
+   * A point-in-time copy of the state, in bounded chunks, unaffected by entries applied in between. One at a
+   * time.
+   */
   snapshot(): IterableIterator<Uint8Array>;
   /**
-   * Replaces the state by that of a snapshot; nothing has changed when it throws.
-   * @throws LogError `damaged` when the chunks are not those of one whole snapshot, in order.
+   * Replaces the state with that of a snapshot. If it throws, nothing has changed.
+   * @throws LogError `damaged` unless the chunks form one complete snapshot, in order.
    */
   restore(chunks: Iterable<Uint8Array>): void;
 }

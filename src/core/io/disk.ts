@@ -1,6 +1,6 @@
 import type { Done } from "../base/task.ts";
 
-/** What a disk can answer. `io` is a failed read, write or sync; after one, nothing may be assumed of the file. */
+/** Disk error codes. `io` is a failed read, write or sync, after which the file's state is unknown. */
 export type DiskFaultCode = "missing" | "exists" | "full" | "io" | "locked";
 
 export class DiskFault extends Error {
@@ -13,31 +13,34 @@ export class DiskFault extends Error {
   }
 }
 
-/** A full disk refused a write; what is there is as it was. */
+/** Whether a write failed because the disk is full. Existing data is unaffected. */
 export function isFull(error: unknown): error is DiskFault {
   return error instanceof DiskFault && error.code === "full";
 }
 
 /**
- * An open file. Calls are submitted at once and completed later through `done`, never inside the call, in any order
- * unless said otherwise; errors are `DiskFault`s.
+ * An open file. Calls are submitted immediately and complete later through `done`, never synchronously, and
+ * in any order unless stated otherwise. Errors are `DiskFault`s.
  *
- * What is durable: bytes of a write are certain to survive a crash once a `sync` that was submitted after the write
- * completed has itself completed. Until then any 512-byte sector of it may hold old or new content, each by itself,
- * and the file's length may be old or new. The file itself survives only once its directory was synced after it was made.
- * A failed sync leaves the file in an unknown state: it is never synced again as if nothing had happened.
+ * Durability: a write is guaranteed to survive a crash once a `sync` submitted after its completion has
+ * completed. Until then, each of its 512-byte sectors may independently hold old or new content, and the file
+ * length may be old or new. A new file survives only once its directory has been synced. A failed sync leaves
+ * the file in an unknown state, so it must not simply be retried.
  */
 export interface DiskFile {
   /**
-   * Reads up to `length` bytes; fewer come back only at the end of the file. The caller may keep the bytes, which no later
-   * write changes, and leaves them unchanged itself.
+   * Reads up to `length` bytes; a short read occurs only at the end of the file. The caller may retain the
+   * bytes, which later writes do not affect, but must not modify them.
    */
   read(offset: number, length: number, done: Done<Uint8Array>): void;
-  /** Writes all the parts behind each other at `offset`, extending the file if need be. The caller leaves them unchanged until `done`. */
+  /**
+   * Writes the parts contiguously at `offset`, extending the file if needed. The caller must not modify them
+   * until `done`.
+   */
   write(offset: number, parts: readonly Uint8Array[], done: Done<void>): void;
   /**
-   * A write that is durable once it completes, with the length that it gives the file: as if a sync of these bytes alone
-   * followed it, at less cost. What was written elsewhere in the file waits for its own sync.
+   * A write that is durable on completion, including the new file length. It is cheaper than a write and a
+   * sync, but does not make other writes to the file durable.
    */
   writeSynced(offset: number, parts: readonly Uint8Array[], done: Done<void>): void;
   /** fdatasync: content and length. */
@@ -48,32 +51,38 @@ export interface DiskFile {
   close(done: Done<void>): void;
 }
 
-/** Keeps a second process out of a directory for as long as this process lives and does not release it. */
+/** Locks other processes out of a directory until it is released or this process exits. */
 export interface DiskLock {
   release(done: Done<void>): void;
 }
 
 /**
- * A file system. Paths are relative to the node's root, with `/` between names. Making, renaming and removing a file
- * is durable once its directory is synced (`syncDirectory`) after the call completed; until then a crash may undo it.
+ * A file system. Paths are relative to the node's root and separated by `/`. Creating, renaming or removing a
+ * file is durable only after a subsequent `syncDirectory`; until then a crash may undo it.
  */
 export interface Disk {
-  /** Makes the directory and its parents, and syncs each parent; one that exists is fine. */
+  /** Creates the directory and its parents, and syncs each parent. Succeeds if it already exists. */
   makeDirectory(path: string, done: Done<void>): void;
   /** Names in a directory, sorted by code unit. `missing` when there is no such directory. */
   list(path: string, done: Done<readonly string[]>): void;
-  /** `existing` refuses a missing file, `new` refuses an existing one. Files open for reading and writing. */
+  /**
+   * `existing` fails if the file is missing, `new` if it exists. Files are opened for reading and writing.
+   */
   open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void;
   rename(from: string, to: string, done: Done<void>): void;
   remove(path: string, done: Done<void>): void;
   syncDirectory(path: string, done: Done<void>): void;
   /**
-   * Calls `lost` once, with a `missing`, when a file that was opened after this call is no longer found under its name: somebody
-   * else removed or replaced the file or a directory above it, or covered it with another file system. Writes to such a file
-   * succeed, and are lost with the process. It is noticed within five seconds where a whole directory is gone, and later
-   * where it is one of thousands of files. What this port renames, removes or closes is not lost.
+   * Calls `lost` once, with a `missing` fault, when a file opened after this call can no longer be found at
+   * its path: another process removed or replaced it or a parent directory, or mounted a file system over it.
+   * Writes to such a file succeed but are lost when the process exits. Loss of a whole directory is detected
+   * within five seconds; one file among thousands takes longer. Files renamed, removed or closed through this
+   * port do not count as lost.
    */
   watch(lost: (fault: DiskFault) => void): void;
-  /** `locked` when another process holds it. The lock goes with the process: a killed process never holds one. */
+  /**
+   * Fails with `locked` if another process holds the lock. The lock is released when its process exits or is
+   * killed.
+   */
   lock(directory: string, done: Done<DiskLock>): void;
 }

@@ -2,46 +2,54 @@ import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 
 /**
- * Shared metadata: a tree of znodes with ZooKeeper's data model and guarantees. Ledgers, streams and proxies keep there
- * what all of them must agree on.
+ * Shared metadata: a tree of znodes with ZooKeeper's data model and guarantees. Ledgers, streams and proxies
+ * use it for state that they must agree on.
  *
- * - Writes of all clients have one order; each is on a majority of disks before it is answered.
- * - Calls of one client take effect in the order in which they were made.
- * - Reads give what this client's own writes and earlier reads have seen, or newer. Others may have written since: `sync`
- *   first where that matters, or make the write that follows conditional on the version that was read.
- * - A session is a hint, never a lock. Its owner may be cut off while others already see it as ended. What must be
- *   exclusive is fenced by a version or by a ledger.
+ * - Writes are totally ordered, and each is on a majority of disks before it is acknowledged.
+ * - A client's calls take effect in FIFO order.
+ * - Reads are at least as recent as this client's earlier reads and writes, but may be stale. Where that
+ *   matters, call `sync` first, or make the following write conditional on the version read.
+ * - A session is a hint, never a lock: it can expire while its owner is partitioned and unaware. Anything
+ *   exclusive must be fenced by a version or a ledger.
  */
 export interface Metadata {
-  /** @returns by `done` the path as it was made: a sequential one ends with ten digits. `no-node` without its parent. */
+  /**
+   * Passes the created path to `done`; a sequential path ends in ten digits. Fails with `no-node` if the
+   * parent is missing.
+   */
   create(path: string, data: Uint8Array, kind: NodeKind, done: Done<string>): void;
   get(path: string, done: Done<Znode>, watch?: Watch): void;
-  /** By `done` undefined where there is no such node; a watch is set either way. */
+  /** Passes undefined to `done` if the node does not exist. The watch is set either way. */
   exists(path: string, done: Done<ZnodeStat | undefined>, watch?: Watch): void;
   /** The names of the children, sorted by code unit. */
   children(path: string, done: Done<readonly string[]>, watch?: Watch): void;
-  /** @param version the one that the node must have; `anyVersion` for whichever. */
+  /** @param version the expected version, or `anyVersion`. */
   set(path: string, data: Uint8Array, version: number, done: Done<ZnodeStat>): void;
   remove(path: string, version: number, done: Done<void>): void;
-  /** All or nothing; each operation sees those before it. The fault names the first one that was refused. */
+  /**
+   * Atomic; each operation sees the effects of earlier ones. A fault identifies the first operation that
+   * failed.
+   */
   multi(operations: readonly MetadataOperation[], done: Done<readonly MetadataResult[]>): void;
-  /** Completed once this client's reads see everything that was written before the call, by anybody. */
+  /** Completes once this client's reads reflect every write, by any client, that preceded the call. */
   sync(path: string, done: Done<void>): void;
   /**
-   * Until when nobody else can have seen this client's session end, by the monotonic clock. An owner of something
-   * ephemeral stops acting as one when this has passed, before it hears of it.
+   * The monotonic time before which no other client can have seen this session expire. The owner of an
+   * ephemeral node must stop acting as its owner at that time, without waiting to be notified.
    */
   leaseUntil(): Micros;
-  /** Told of each change, in a turn of its own. @returns ends it. */
+  /** Calls `listener` on each state change, in a separate turn. @returns a function that unsubscribes. */
   onSession(listener: (state: SessionState) => void): () => void;
-  /** Ends the session: its ephemerals go at once. Calls that wait are told `closed`. */
+  /** Closes the session, which deletes its ephemeral nodes immediately. Pending calls fail with `closed`. */
   close(done: Done<void>): void;
 }
 
 /**
- * - `connected`: a server answers.
- * - `suspended`: none does. The session may still live: ephemerals and watches are kept if it is resumed in time.
- * - `expired`: it is over. Its ephemerals are gone, every watch was told `session-ended`; a new session begins by itself.
+ * - `connected`: a server is responding.
+ * - `suspended`: no server is responding. Ephemeral nodes and watches survive if the session is resumed in
+ *   time.
+ * - `expired`: ephemeral nodes are deleted and every watch has received `session-ended`. A new session starts
+ *   automatically.
  */
 export type SessionState = "connected" | "suspended" | "expired";
 
@@ -50,15 +58,15 @@ export type NodeKind = "persistent" | "ephemeral" | "persistent-sequential" | "e
 export const anyVersion = -1;
 
 export interface ZnodeStat {
-  /** How often the data was set; 0 after the create. */
+  /** The number of data changes; 0 after creation. */
   readonly version: number;
-  /** How often children were created or deleted. */
+  /** The number of child creations and deletions. */
   readonly childrenVersion: number;
   readonly childrenCount: number;
-  /** The transaction that created the node: tells it from one that had the path before. */
+  /** The zxid that created the node. Distinguishes it from an earlier node at the same path. */
   readonly createdIn: bigint;
   readonly modifiedIn: bigint;
-  /** The session that an ephemeral node lives with; 0 for any other. */
+  /** The session that owns an ephemeral node; 0 for other nodes. */
   readonly ephemeralOwner: bigint;
   /** Milliseconds since the Unix epoch, by the leader's clock. */
   readonly createdAt: number;
@@ -81,7 +89,7 @@ export type MetadataOperation =
   | { readonly type: "remove"; readonly path: string; readonly version: number }
   | { readonly type: "check"; readonly path: string; readonly version: number };
 
-/** What came of one operation of a multi: the path of a create, the stat of a set. */
+/** The result of one operation in a multi: the path for a create, the stat for a set. */
 export type MetadataResult =
   | { readonly type: "create"; readonly path: string }
   | { readonly type: "set"; readonly stat: ZnodeStat }
@@ -89,8 +97,8 @@ export type MetadataResult =
   | { readonly type: "check" };
 
 /**
- * One change, then the watch is spent: whoever wants to hear more reads again with a new one, and so misses nothing but
- * what was overtaken. It is told before this client can read what changed.
+ * A one-shot watch. To keep watching, read again with a new one; only intermediate states can be missed. The
+ * watch fires before this client can read the change.
  */
 export type Watch = (event: WatchEvent) => void;
 
@@ -109,16 +117,16 @@ export type MetadataFaultCode =
   | "bad-arguments"
   /** More than `metadataBytesMax`; nothing was sent. */
   | "too-large"
-  /** More than `metadataCallsMax` calls wait for their answer; nothing was sent. */
+  /** More than `metadataCallsMax` calls are in flight; nothing was sent. */
   | "busy"
-  /** The answer was lost: a write may have taken effect, and may still do so. */
+  /** The response was lost: a write may have taken effect, or may still do so. */
   | "connection-lost"
   | "session-expired"
   | "closed"
-  /** Any other, as the server names it. */
+  /** Any other error from the server. */
   | "refused";
 
-/** The data of one call at most, so that an Apache server takes it with its default limits. */
+/** The maximum data size of one call, chosen to fit Apache ZooKeeper's default limits. */
 export const metadataBytesMax: number = 512 * 1_024;
 
 export const metadataCallsMax = 10_000;
@@ -127,7 +135,7 @@ export class MetadataFault extends Error {
   override readonly name = "MetadataFault";
   readonly code: MetadataFaultCode;
   readonly path: string;
-  /** Of a multi: the first operation that was refused, from 0; else -1. */
+  /** For a multi, the index of the first failed operation; otherwise -1. */
   readonly operation: number;
 
   constructor(code: MetadataFaultCode, path: string, operation = -1, cause?: unknown) {

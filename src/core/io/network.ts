@@ -5,39 +5,40 @@ export type Address = string;
 export type Service = "peer-control" | "peer-bulk" | "client";
 
 /**
- * Why a connection ended. `refused` and `reset` tell of a process that is gone, `timeout` and `closed` do not; `no-host`
- * says that the address names no machine.
+ * Why a connection closed. `refused` and `reset` imply that the remote process is gone; `timeout` and
+ * `closed` do not. `no-host` means that the address does not resolve.
  */
 export type CloseReason = "refused" | "reset" | "timeout" | "closed" | "protocol" | "no-host";
 
 /** One side of a connection. */
 export interface Connection {
   /**
-   * Queues a frame. The bytes belong to the connection from here on.
-   * @param rest more of the frame, in pieces that nobody changes any more: they may go to other connections too.
-   * @returns false when the bounded buffer is full: the frame was NOT taken; `drained` follows once there is room.
+   * Queues a frame. The connection takes ownership of the bytes.
+   * @param rest further parts of the frame. They must be immutable, and may be shared with other connections.
+   * @returns false if the send buffer is full. The frame was NOT queued; `drained` fires when there is space.
    */
   send(frame: Uint8Array, rest?: readonly Uint8Array[]): boolean;
   /** Bytes queued and not yet handed to the network. */
   queuedBytes(): number;
   /**
-   * Ends the connection once the frames that were taken have left; neither `frame` nor `closed` is called on this side
-   * afterwards. Of a dialled connection that is not up yet nothing leaves any more.
+   * Closes the connection after flushing queued frames. Neither `frame` nor `closed` fires on this side
+   * afterwards. An outbound connection that is not yet established discards its queue.
    */
   close(): void;
 }
 
-/** What happens on a connection. Each call is a turn of its own and never made inside a call into the port. */
+/** Connection events. Each is delivered in a separate turn, never synchronously from a call into the port. */
 export interface ConnectionEvents {
-  /** The dialled connection is up. Not called on the accepting side. */
+  /** The outbound connection is established. Not called on the accepting side. */
   opened(): void;
   /**
-   * A whole frame. On a stream, frames arrive in order and once, or the connection breaks; on a datagram link
-   * (the peer services) a frame may also be lost, doubled or reordered. The bytes belong to the receiver.
+   * A complete frame. On a stream, frames arrive in order and exactly once, or the connection breaks. On a
+   * datagram link (the peer services), frames may be lost, duplicated or reordered. The receiver owns the
+   * bytes.
    */
   frame(frame: Uint8Array): void;
   drained(): void;
-  /** The last event. A dialled connection that never opened ends with this one too. */
+  /** The last event. Also fires for an outbound connection that never opened. */
   closed(reason: CloseReason): void;
 }
 
@@ -45,13 +46,17 @@ export interface Listener {
   close(): void;
 }
 
-/** Frames larger than this break the connection with `protocol`; both worlds enforce it before allocating. */
+/**
+ * Larger frames close the connection with `protocol`. Production and the simulator both check this before
+ * allocating.
+ */
 export const frameBytesMax: number = 8 * 1_024 * 1_024;
 
 export interface Network {
   /**
-   * Accepts connections of every service at one address.
-   * @param accept gives the events of the accepted side; `done` tells once that listening began or why it cannot.
+   * Accepts connections for all services at one address.
+   * @param accept returns the event handlers for an accepted connection.
+   * @param done is called once, when listening has started or failed.
    */
   listen(
     address: Address,

@@ -1,13 +1,13 @@
 /**
- * Chance, drawn by name: the same (stream, key) always gives the same number within one world, so that leaving out one
- * draw never shifts another. Keys are counters that the caller keeps.
+ * Keyed randomness: within one run, the same (stream, key) always yields the same number, so omitting one
+ * call does not affect any other. Keys are counters that the caller maintains.
  */
 export interface Random {
   /** @returns an integer in [0, 2^32). */
   draw(stream: string, key: number): number;
 }
 
-/** Maps a draw onto the integers of [low, high]. Integers only: no float may decide anything. */
+/** Maps a random value to an integer in [low, high]. Uses no floating point, to stay deterministic. */
 export function between(draw: number, low: number, high: number): number {
   return low + (draw % (high - low + 1));
 }

@@ -2,15 +2,21 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 
-/** Version of this vocabulary; it grows when an event changes its meaning. */
+/** The version of the event schema. Incremented when an event changes its meaning. */
 export const traceVersion = 1;
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
-/** How far a node may take part. `wiped` and `damaged` nodes neither vote nor lead. */
+/**
+ * The node state, which limits its participation. `wiped` and `damaged` (corrupt) nodes neither vote nor
+ * lead.
+ */
 export type Standing = "member" | "wiped" | "damaged" | "failed";
 
-/** Whether a node takes entries of clients: an operator may have made it `read-only`, its disk may be `full`. */
+/**
+ * The write mode: whether a node accepts client entries. An operator may set `read-only`; `full` means the
+ * disk is full.
+ */
 export type Intake = "open" | "read-only" | "full";
 
 interface At {
@@ -18,7 +24,7 @@ interface At {
   readonly group: GroupId;
 }
 
-/** A group opened its directory: what the disk gave back. */
+/** A group opened its data directory and recovered this state. */
 export interface RecoveredEvent extends At {
   readonly kind: "recovered";
   readonly standing: Standing;
@@ -27,13 +33,13 @@ export interface RecoveredEvent extends At {
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly chainCrc: number;
-  /** Bytes of a torn tail that were cut. */
+  /** Bytes truncated from a torn tail. */
   readonly tornBytes: number;
-  /** The incarnation of the directory. */
+  /** The directory id. */
   readonly directory?: string;
-  /** The last entry that the state holds from a snapshot; left out where there is none. */
+  /** The last index covered by the restored snapshot; omitted if there is none. */
   readonly restoredIndex?: number;
-  /** The first entry that was read, where a checkpoint spared the start the others. */
+  /** The first index read, if a checkpoint let recovery skip earlier entries. */
   readonly readFrom?: number;
 }
 
@@ -47,19 +53,21 @@ export interface RoleEvent extends At {
   readonly reason: string;
 }
 
-/** A granted vote (its own included) is asserted: the answer leaves, or the candidate counts it. */
+/** A granted vote took effect: the response was sent, or the candidate counted its own vote. */
 export interface VoteEvent extends At {
   readonly kind: "vote";
   readonly term: number;
   readonly candidate: NodeId;
 }
 
-/** A vote was not given. */
+/** A vote request was rejected. */
 export interface VoteRefusedEvent extends At {
   readonly kind: "vote-refused";
   readonly term: number;
   readonly candidate: NodeId;
-  /** `log`: the candidate's log is not as complete as the own (Raft §5.4.1). `other`: any other rule. */
+  /**
+   * `log`: the candidate's log is less up to date than the voter's (Raft §5.4.1). `other`: any other rule.
+   */
   readonly why: "log" | "other";
 }
 
@@ -77,20 +85,23 @@ export interface AppendEvent extends At {
   readonly entries: readonly Entry[];
 }
 
-/** The log was cut: `from` and everything after it is gone. */
+/** The log was truncated: `from` and all later entries were removed. */
 export interface TruncateEvent extends At {
   readonly kind: "truncate";
   readonly from: number;
 }
 
-/** A node writes its state as of `index` beside the log; `written` once that is on the disk, whole and with its name. */
+/** A node is writing a snapshot as of `index`. `written` means that it is durable under its final name. */
 export interface SnapshotEvent extends At {
   readonly kind: "snapshot";
   readonly change: "begun" | "written" | "given-up";
   readonly index: number;
 }
 
-/** A leader's snapshot took the place of the state, and of the log where that did not hold its last entry. */
+/**
+ * A snapshot from the leader replaced the state, and also the log unless that contained the snapshot's last
+ * entry.
+ */
 export interface RestoredEvent extends At {
   readonly kind: "restored";
   readonly index: number;
@@ -99,17 +110,17 @@ export interface RestoredEvent extends At {
   readonly replaced: boolean;
 }
 
-/** The log begins at `first` for everybody: a committed entry says so. */
+/** A committed entry moved the start of the log to `first` on all nodes. */
 export interface StartEvent extends At {
   readonly kind: "start";
   readonly first: number;
 }
 
-/** The node obeys the members that the entry at `index` names; -1 for those of the configuration. */
+/** The node adopted the configuration in the entry at `index`; -1 means the static configuration. */
 export interface MembersEvent extends At {
   readonly kind: "members";
   readonly index: number;
-  /** Names of those that vote, sorted. */
+  /** The voters' names, sorted. */
   readonly voters: readonly NodeId[];
 }
 
@@ -119,7 +130,7 @@ export interface SyncEvent extends At {
   readonly index: number;
 }
 
-/** The node asserts to the leader of `term` that it holds everything up to `index`, durably. */
+/** The node acknowledged to the leader of `term` that all entries up to `index` are durable. */
 export interface MatchEvent extends At {
   readonly kind: "match";
   readonly term: number;
@@ -147,7 +158,7 @@ export interface ReadEvent extends At {
   readonly index: number;
 }
 
-/** A leader that steps down leaves linearizable reads without their confirmation. */
+/** A leader stepped down with linearizable reads still unconfirmed. */
 export interface ReadsAbortedEvent extends At {
   readonly kind: "reads-aborted";
   readonly term: number;
@@ -168,7 +179,7 @@ export interface DuplicateEvent extends At {
   readonly index: number;
 }
 
-/** A call of a client or a peer was refused. */
+/** A request from a client or peer was rejected. */
 export interface RefuseEvent extends At {
   readonly kind: "refuse";
   readonly code: FaultCode;
@@ -182,7 +193,10 @@ export interface TransferEvent extends At {
   readonly change: "begun" | "sent" | "done" | "failed";
 }
 
-/** A record that may have been acknowledged cannot be read; `mended` when a peer's copy took its place. */
+/**
+ * A record that may have been acknowledged is corrupt. `mended`: repaired from a peer's copy. `cut`:
+ * truncated.
+ */
 export interface DamageEvent extends At {
   readonly kind: "damage";
   readonly from: number;
@@ -190,22 +204,22 @@ export interface DamageEvent extends At {
   readonly change: "found" | "mended" | "cut";
 }
 
-/** The node's standing changed: bootstrapped, found wiped, mended, failed. */
+/** The node state changed: the node bootstrapped, was found wiped, was repaired, or failed. */
 export interface StandingEvent extends At {
   readonly kind: "standing";
   readonly standing: Standing;
   readonly reason: string;
 }
 
-/** Whether the node takes clients' entries has changed. Not told at a start that finds it `open`. */
+/** The write mode changed. Not emitted at startup if the mode is `open`. */
 export interface IntakeEvent extends At {
   readonly kind: "intake";
   readonly intake: Intake;
-  /** Bytes that entries of clients may still take on the disk; Number.MAX_SAFE_INTEGER while that has no bound. */
+  /** Disk space left for client entries, in bytes; Number.MAX_SAFE_INTEGER if unlimited. */
   readonly room: number;
 }
 
-/** What waits at a node and is bounded, each by a limit of its own. */
+/** A node's bounded queues. Each has its own limit. */
 export type Backlog =
   | "tails"
   | "reads"
@@ -218,45 +232,45 @@ export type Backlog =
   | "connection-answer-bytes";
 
 /**
- * More waits than ever since the process began, or since the leader, connection or replica that it waits for did. Told
- * only where the hot path is.
+ * A queue reached a new maximum for its process, leader, connection or replica. Emitted only for detailed
+ * traces.
  */
 export interface BacklogEvent extends At {
   readonly kind: "backlog";
   readonly what: Backlog;
   readonly size: number;
-  /** What was added last: the one that may be larger than the bound by itself. */
+  /** The size of the latest item, which by itself may exceed the limit. */
   readonly last: number;
 }
 
-/** A disk refused or failed an operation. */
+/** A disk operation failed. */
 export interface DiskEvent extends At {
   readonly kind: "disk";
   readonly code: string;
   readonly operation: string;
 }
 
-/** Peers made contact, or one was turned away. */
+/** A peer connected or was rejected. */
 export interface PeerEvent extends At {
   readonly kind: "peer";
-  /** Empty only where nobody introduced himself. */
+  /** Empty if the peer did not identify itself. */
   readonly peer: NodeId | "";
-  /** `surplus`: one connection was closed, since there were too many of its kind. */
+  /** `surplus`: a connection was closed because there were too many of its kind. */
   readonly change: "connected" | "incarnation-changed" | "refused" | "surplus";
   readonly reason: string;
 }
 
-/** The node ended a client's connection. */
+/** The node closed a client's connection. */
 export interface ClientEvent extends At {
   readonly kind: "client";
-  /** As the client calls itself; may be empty. */
+  /** The name that the client reported; may be empty. */
   readonly name: string;
-  /** `unread`: more answers waited for it than the node keeps. */
+  /** `unread`: its unread responses exceeded the node's buffer limit. */
   readonly change: "unread";
   readonly reason: string;
 }
 
-/** Something that the world did to a node: the simulator's faults, and a crash or a start. */
+/** An external event: a fault injected by the simulator, a crash, or a start. */
 export interface FaultEvent {
   readonly kind: "fault";
   readonly node: NodeId | "";
@@ -298,11 +312,14 @@ export type TraceEvent =
 
 export type TraceKind = TraceEvent["kind"];
 
-/** Where core tells what happens. Checkers, the trace hash, reports, logs and metrics all hang on it. */
+/** The sink for core's events. Checkers, the trace hash, reports, logs and metrics all consume it. */
 export interface Trace {
-  /** Whether anyone listens to events of the hot path (append, sync, match, commit, apply): an object is built only then. */
+  /**
+   * Whether hot-path events (append, sync, match, commit, apply) are wanted. If not, core does not allocate
+   * them.
+   */
   readonly detailed: boolean;
-  /** Whether entries are told one by one that are applied while a log is opened: else nothing is told of them. */
+  /** Whether to emit events for the entries that are applied during recovery. */
   readonly gapless?: boolean;
   emit(event: TraceEvent): void;
 }

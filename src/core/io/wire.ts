@@ -2,33 +2,33 @@ import type { Done } from "../base/task.ts";
 import type { Address, CloseReason, Connection, Listener } from "./network.ts";
 
 /**
- * The port for protocols that others defined: ZooKeeper's, BookKeeper's, RocketMQ's. Each frame follows its length (32
- * bits, big-endian), there is no greeting, and a connection ends as TCP ends it. A connection is a stream in both
- * worlds: frames arrive in order and once, or it breaks. The calls of the port are turns of their own, never made
- * inside a call into it.
+ * The port for third-party protocols: ZooKeeper, BookKeeper and RocketMQ. Frames have a 32-bit big-endian
+ * length prefix, there is no handshake, and connections close as in TCP. In production and in simulation,
+ * frames arrive in order and exactly once, or the connection breaks. Events are delivered in separate turns,
+ * never synchronously.
  */
 export interface WireProtocol {
   /** For logs, and for the simulator's faults: lower-case letters, digits and dashes. */
   readonly name: string;
-  /** A longer frame breaks the connection with `protocol`, before any memory is taken for it. */
+  /** A longer frame closes the connection with `protocol`, before memory is allocated for it. */
   readonly frameBytesMax: number;
-  /** The same for the first frame that a server gets: until then it knows nothing of the client. */
+  /** The limit for the first frame that a server receives, while the client is still unknown. */
   readonly firstFrameBytesMax: number;
-  /** The same for frames that a server sends, where they may be longer than those that it takes. */
+  /** The limit for frames that a server sends, if it differs from the limit for those it receives. */
   readonly answerBytesMax?: number;
   /**
-   * Words of four ASCII letters that may come in place of the first frame, without a length (ZooKeeper's `ruok`). The
-   * server answers with bare text and closes.
+   * Four-letter commands that a client may send instead of the first frame, without a length prefix
+   * (ZooKeeper's `ruok`). The server responds with plain text and closes the connection.
    */
   readonly words?: readonly string[];
 }
 
 /** The other end of a connection. */
 export interface RemoteEnd {
-  /** Its IP address; on the dialling side the host that was dialled. */
+  /** Its IP address or, for an outbound connection, the host as given. */
   readonly host: string;
   readonly port: number;
-  /** Whether it is on this machine, reached by an address that no other machine reaches. */
+  /** Whether it is connected through a loopback address. */
   readonly isLoopback: boolean;
 }
 
@@ -38,12 +38,12 @@ export interface RemoteEnd {
  */
 export type Permission = "read" | "append" | "admin" | "node";
 
-/** One side of a connection. `send`, `queuedBytes` and `close` are those of every connection. */
+/** One side of a connection. `send`, `queuedBytes` and `close` are inherited from `Connection`. */
 export interface WireConnection extends Connection {
   readonly remote: RemoteEnd;
   /**
-   * No frame is delivered until `resume`, not even one that is already here. Soon the other end cannot send any more
-   * either. That the connection broke may be reported only after `resume`.
+   * Stops delivering frames until `resume`, including those already received. Backpressure soon blocks the
+   * sender. A broken connection may be reported only after `resume`.
    */
   pause(): void;
   resume(): void;
@@ -54,59 +54,68 @@ export interface WireConnection extends Connection {
 }
 
 export interface DialledWire extends WireConnection {
-  /** Sends nothing more. Answers still arrive, until the other end closes. */
+  /** Half-closes the connection. Responses still arrive until the other end closes. */
   end(): void;
-  /** Sends a word in place of the first frame. The answer arrives as frames that are cut anywhere, and then `closed`. */
+  /**
+   * Sends a four-letter command instead of the first frame. The response arrives in arbitrary chunks,
+   * followed by `closed`.
+   */
   sendWord(word: string): void;
 }
 
 interface WireEvents {
-  /** A whole frame, without its length. It may be a part of a larger buffer: copy what is kept for long. */
+  /**
+   * A complete frame, without its length prefix. It may be a view into a larger buffer, so copy what you
+   * retain.
+   */
   frame(frame: Uint8Array): void;
-  /** After `send` answered false: there is room again. */
+  /** The send buffer has space again after `send` returned false. */
   drained(): void;
   /**
    * The last event.
-   * @param why more about `protocol`, for a log.
+   * @param why details of a `protocol` error, for logging.
    */
   closed(reason: CloseReason, why?: string): void;
 }
 
-/** What happens on a connection that was dialled. When the other end sends its FIN, the connection is `closed`. */
+/** Events of an outbound connection. A FIN from the other end is reported as `closed`. */
 export interface DialledEvents extends WireEvents {
   opened(): void;
 }
 
 /**
- * What happens on a connection that was accepted. An event that throws closes the connection with `protocol`; the
+ * Events of an accepted connection. If a handler throws, the connection is closed with `protocol`; the
  * process continues unless the exception `isFatal`.
  */
 export interface AcceptedEvents extends WireEvents {
   /**
-   * The client sends nothing more (FIN), but may still read. The server answers what it was asked and then calls
-   * `close`; nobody else does.
+   * The client half-closed the connection (FIN) and may still read. The server must answer pending requests
+   * and then call `close`; the port does not close it.
    */
   ended(): void;
-  /** One of the protocol's words came. From here on `send` writes its bytes without a length; `close` ends the answer. */
+  /**
+   * A four-letter command arrived. From now on `send` writes without a length prefix, and `close` ends the
+   * response.
+   */
   word?(word: string): void;
 }
 
 export interface WireListenOptions {
-  /** Port 0 takes a free one. A machine may listen on many ports. */
+  /** Port 0 picks a free port. A machine may listen on many ports. */
   readonly address: Address;
   readonly protocol: WireProtocol;
-  /** Further connections are closed at once. A connection counts until both ends have closed it. */
+  /** Further connections are closed immediately. A connection counts until both ends have closed it. */
   readonly connectionsMax: number;
-  /** Told of a connection that the port closed before `accept` saw it. */
+  /** Called for a connection that the port closed before passing it to `accept`. */
   readonly turnedAway?: (host: string, why: string) => void;
 }
 
 export interface WireNetwork {
   /**
-   * @param accept gives the events of a new connection, or undefined to close it at once (an address that may not
-   * connect, too many connections from one host).
-   * @param done is given the address with the port in use, or an error that says what to do.
-   * @returns its `close` ends the accepted connections too, and no event follows on them.
+   * @param accept returns the handlers for a new connection, or undefined to close it immediately (a
+   * forbidden address, or too many connections from one host).
+   * @param done receives the bound address, or an error with advice.
+   * @returns a listener whose `close` also closes the accepted connections, without further events.
    */
   listen(
     options: WireListenOptions,

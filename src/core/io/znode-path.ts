@@ -1,4 +1,7 @@
-/** Whether a znode may have this path. Source: observed, and ZooKeeper's Programmer's Guide, "Data model". */
+/**
+ * Whether this is a valid znode path. Source: observed behaviour, and ZooKeeper's Programmer's Guide, "Data
+ * model".
+ */
 export function isPath(path: string): boolean {
   if (!path.startsWith("/") || badCharacters.test(path)) return false;
   if (path === "/") return true;

@@ -5,7 +5,7 @@ import type { Member } from "../raft/members.ts";
 import type { GroupConfig, PeerAddress } from "./config.ts";
 import type { Replica } from "./replica.ts";
 
-/** The log of a group that was made anew may leave out where a member listens: then the configuration says it. */
+/** The log of a recreated group may omit a member's address. Fills it in from the static configuration. */
 export function withAddresses(
   members: readonly Member[],
   configured: readonly PeerAddress[],
@@ -17,14 +17,14 @@ export function withAddresses(
   });
 }
 
-/** The nodes of a group and where they listen: as the log names them, or else the configuration. */
+/** The group's nodes and their addresses, from the log or else from the static configuration. */
 export class AddressBook {
   private readonly self: NodeId;
   private readonly config: GroupConfig;
   private readonly known: () => Replica | undefined;
   private told: string;
 
-  /** @param known is undefined until the log is open. */
+  /** @param known returns undefined until the log is open. */
   constructor(self: NodeId, config: GroupConfig, known: () => Replica | undefined) {
     this.self = self;
     this.config = config;
@@ -37,7 +37,7 @@ export class AddressBook {
     return members === undefined ? this.config.peers : withAddresses(members, this.config.peers);
   }
 
-  /** The members without this node, and whoever may lead them, as far as this node knows. Sorted. */
+  /** The other members, and any unlisted node that may be their leader. Sorted. */
   get others(): readonly NodeId[] {
     const known = this.known();
     const peers = known?.opened.raft.view.peers ?? this.config.peers.map(({ node }) => node);
@@ -45,7 +45,7 @@ export class AddressBook {
     return [...new Set([...peers, ...strangers])].filter((node) => node !== this.self).sort();
   }
 
-  /** "" while it is not known. */
+  /** "" if unknown. */
   addressOf(node: NodeId | ""): Address {
     const named =
       this.nodes.find((peer) => peer.node === node) ?? this.config.peers.find((peer) => peer.node === node);
@@ -53,7 +53,10 @@ export class AddressBook {
     return this.known()?.membership.latest(node)?.listed?.address ?? "";
   }
 
-  /** Has the connections follow when nodes came, went or moved. In a turn of its own: one of those that end may have told of it. */
+  /**
+   * Calls `update` if nodes were added, removed or moved. It runs in a separate turn, because it may close
+   * the connection that reported the change.
+   */
   follow(clock: Clock, update: () => void): void {
     const text = this.text();
     if (text === this.told) return;

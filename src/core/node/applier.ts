@@ -17,9 +17,9 @@ export interface EntrySource {
 export interface ApplierEvents {
   /** These entries were applied, in order. */
   applied(entries: readonly Entry[]): void;
-  /** The disk could not give an entry; `retry` is to be called once it is mended. */
+  /** An entry could not be read from disk. Call `retry` once it is repaired. */
   blocked(index: number, error: Error): void;
-  /** The program on the log failed, and is given nothing more. */
+  /** The replicated program failed, and receives no more entries. */
   programFailed(error: LogError): void;
 }
 
@@ -35,7 +35,10 @@ export class Applier {
   private loading = false;
   private stopped = false;
 
-  /** @param entriesMax applied at once: what came of them has to be told before it is forgotten. */
+  /**
+   * @param entriesMax the most entries applied at once. Their results must be reported before they are
+   * evicted.
+   */
   constructor(machine: StateMachine, source: EntrySource, events: ApplierEvents, entriesMax: number) {
     this.machine = machine;
     this.source = source;
@@ -47,7 +50,7 @@ export class Applier {
     return this.machine.appliedIndex;
   }
 
-  /** Everything up to `index` is committed: apply what is at hand, load what is not. */
+  /** Everything up to `index` is committed: applies the entries in memory and loads the others. */
   commit(index: number): void {
     assert(index >= this.commitIndex, "the commit index never goes back");
     this.commitIndex = index;
@@ -74,12 +77,12 @@ export class Applier {
 
   private load(first: number): void {
     this.loading = true;
-    // What lies beyond may be cut while the disk reads; only what is committed now can never change.
+    // Later entries may be truncated during the read. Only those committed now cannot change.
     const limit = this.commitIndex;
     this.source.fromDisk(first, { last: limit, bytesMax: applyBytesMax }, (error, value) => {
       this.loading = false;
       if (this.stopped) return;
-      // A snapshot holds it meanwhile.
+      // A snapshot has covered these entries in the meantime.
       if (this.machine.appliedIndex >= first) return this.advance();
       if (error !== undefined || value.entries.length === 0) {
         return this.events.blocked(first, error ?? new Error("the entry is not on the disk yet"));
@@ -100,7 +103,7 @@ export class Applier {
     }
   }
 
-  /** @returns whether the program took them all. */
+  /** @returns false if the program failed. */
   private apply(entries: readonly Entry[]): boolean {
     try {
       this.machine.apply(entries);

@@ -3,22 +3,24 @@ import type { NodeId } from "../base/brand.ts";
 import type { Stage } from "../storage/identity.ts";
 
 /**
- * How an empty group comes to life, and how a voter that lost its disk is kept from voting again.
+ * Bootstraps a new group, and keeps a voter that lost its disk from voting again.
  *
- * A directory goes through stages, each synced before it is told:
- * 1. `empty`: nothing here yet.
- * 2. `adopted`: it has the cluster's uuid. The voter with the lowest id proposes one once every voter answered and
- *    every directory is empty or adopted; the others follow it under the same condition.
- * 3. `active`: every voter is known to have adopted. Only now may the node vote.
- * 4. `wiped`: an empty directory that met an active voter. Since `active` proves that every voter, this one too, had
- *    adopted, what was here is lost: it takes entries, and gets no vote before the log names it (`member-step.ts`).
+ * A directory goes through these stages. Each is synced before it is announced.
+ * 1. `empty`: newly created.
+ * 2. `adopted`: it has the cluster's uuid. The voter with the lowest id proposes one once all voters have
+ *    responded and are empty or adopted. The others adopt it under the same condition.
+ * 3. `active`: all voters are known to have adopted it. Only now may the node vote.
+ * 4. `wiped`: an empty directory that has seen an active voter. `active` proves that this voter had adopted
+ *    the uuid too, so its data is lost. It accepts entries, but gets no vote until a configuration entry
+ *    grants one (`member-step.ts`).
  *
- * A crash at any point resumes: an adopted node waits to hear that all have adopted, or that one is active.
+ * The protocol resumes after a crash at any point: an adopted node waits to hear that all have adopted, or
+ * that one is active.
  */
 export interface BootstrapPeer {
   readonly stage: Stage;
   readonly cluster: string;
-  /** The incarnation by which that voter, once active, knows this node; "" when it knows none. */
+  /** The directory id that this voter, once active, has on record for us; "" if it has none. */
   readonly knowsSelfAs: string;
 }
 
@@ -36,16 +38,16 @@ export interface BootstrapView {
   readonly stage: Stage;
   readonly cluster: string;
   readonly incarnation: string;
-  /** What each other voter said last; absent when it has not answered in this life. */
+  /** The latest hello from each other voter; absent if it has not responded since the last restart. */
   readonly heard: ReadonlyMap<NodeId, BootstrapPeer>;
-  /** The uuid to propose if it falls to this node. */
+  /** The uuid to propose if this node is the proposer. */
   readonly proposal: string;
   readonly force: boolean;
-  /** The node was added to a group that is there. */
+  /** The node is joining an existing group. */
   readonly join: boolean;
 }
 
-/** The next stage of this node's directory, from what is known now. Pure: the caller saves and announces. */
+/** Computes the directory's next stage. A pure function: the caller saves and announces the result. */
 export function bootstrapStep(view: BootstrapView): BootstrapStep {
   if (view.stage === "active" || view.stage === "wiped") return { change: "none", waitingFor: [] };
   const others = view.voters.filter((voter) => voter !== view.self);
@@ -64,7 +66,7 @@ function answeredFresh(peer: BootstrapPeer | undefined): boolean {
   return peer !== undefined && (peer.stage === "empty" || peer.stage === "adopted");
 }
 
-/** Two adopted clusters never merge: an operator has mixed directories up. */
+/** Two different clusters never merge. Seeing both means that an operator has mixed up directories. */
 function foreignCluster(view: BootstrapView, others: readonly NodeId[]): BootstrapStep | undefined {
   let known = view.cluster;
   for (const voter of others) {
@@ -80,7 +82,7 @@ function meetActive(view: BootstrapView, active: NodeId): BootstrapStep {
   const peer = view.heard.get(active);
   const cluster = peer?.cluster ?? "";
   assert(cluster !== "", "an active voter has a cluster");
-  // It knows this node by an earlier directory, which may have voted: what was in that one is lost.
+  // The peer knows us by an earlier directory, which may have voted and whose data is lost.
   const replaced = peer?.knowsSelfAs !== "" && peer?.knowsSelfAs !== view.incarnation;
   if (view.stage === "adopted") return replaced ? { change: "wiped", cluster } : { change: "activate" };
   return view.force ? { change: "adopt", cluster } : { change: "wiped", cluster };

@@ -6,29 +6,33 @@ import { outlineOf } from "../storage/outline.ts";
 import type { OpenedGroup } from "./open-group.ts";
 
 export interface CheckpointOptions {
-  /** One is due each time that the log has grown so much; 0 for never. */
+  /** A checkpoint is due each time the log has grown by this much; 0 disables them. */
   readonly bytes: number;
   readonly clock: Clock;
   readonly commitLog: CommitLog;
   readonly opened: OpenedGroup;
-  /** Whether a snapshot is being written: a state is written out once at a time. */
+  /** Whether a snapshot is being written. Only one copy of the state is written at a time. */
   isTaken(): boolean;
   failed(error: Error): void;
 }
 
-/** A large state is not to be written all the time: the log grows by so many times its size between two. */
+/**
+ * Limits write amplification: between two checkpoints, the log must grow by this multiple of the state's
+ * size.
+ */
 const stateTimes = 4;
 
 /**
- * Has a node write down where it stands now and then, so that its next start reads the end of the log only. Unlike snapshots these are no
- * matter of the group's: each node writes its own, when it likes, in a file that other builds need not know.
+ * Writes checkpoints periodically, so that the next start reads only the tail of the log. Unlike snapshots,
+ * they are local: each node writes its own, on its own schedule, in a file that other versions need not
+ * understand.
  */
 export class Checkpoints {
   private readonly options: CheckpointOptions;
-  /** Where the log ended when one was due last. */
+  /** The log position of the last checkpoint. */
   private lastPos: number;
   private stateBytes = 0;
-  /** What is being written. */
+  /** The chunks of the checkpoint being written. */
   private chunks: Iterator<Uint8Array> | undefined;
   private writing = false;
   private stopped = false;
@@ -39,7 +43,7 @@ export class Checkpoints {
     this.lastPos = options.opened.recovered.readFrom.pos;
   }
 
-  /** The state is that of the last applied entry, until this returns. */
+  /** Called after entries were applied. The state must not change until this returns. */
   applied(): void {
     const { bytes, commitLog, opened } = this.options;
     const { store } = opened;
@@ -47,7 +51,7 @@ export class Checkpoints {
     const step = Math.max(bytes, stateTimes * this.stateBytes);
     if (bytes === 0 || appliedEnd.pos - Math.max(this.lastPos, start.pos) < step) return;
     if (this.writing || this.stopped || this.options.isTaken()) return;
-    // What is to be left out next time has to be there.
+    // The entries that the next start will skip must be durable.
     if (store.durableIndex < appliedEnd.index || store.spare.full) return;
     this.lastPos = appliedEnd.pos;
     this.write();
@@ -76,7 +80,7 @@ export class Checkpoints {
     return {
       next: () => {
         if (this.chunks !== chunks)
-          throw new LogError("stopping", "a snapshot goes before, or the log is closing");
+          throw new LogError("stopping", "the checkpoint was cancelled by a snapshot or by shutdown");
         const next = chunks.next();
         if (next.done !== true) bytes += next.value.length;
         else this.stateBytes = bytes;
@@ -86,13 +90,13 @@ export class Checkpoints {
     };
   }
 
-  /** A snapshot is wanted: it goes before. */
+  /** Cancels a checkpoint that is being written: a snapshot has priority. */
   giveWay(): void {
     this.chunks?.return?.();
     this.chunks = undefined;
   }
 
-  /** @param done is told once nothing is written any more. */
+  /** @param done is called once no write is in progress. */
   stop(done: () => void): void {
     this.stopped = true;
     this.giveWay();

@@ -35,10 +35,10 @@ import type { ReadTurns } from "./read-pace.ts";
 import { loadsWithin, ReadPace } from "./read-pace.ts";
 import type { TailRequest } from "./reads.ts";
 
-/** Answers with what `make` builds, or with the fault. */
+/** Creates a callback that responds with the result of `make`, or with the fault. */
 type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
 
-/** Requests that add entries of a client to the log, or delete entries. */
+/** Requests that append or delete entries. */
 const writes: ReadonlySet<ClientRequest["type"]> = new Set(["append", "open-session", "trim"] as const);
 
 /** For a request whose handler threw. It may have taken effect before that. */
@@ -46,29 +46,29 @@ export function internalError(): LogError {
   return new LogError("outcome-unknown", "the node failed to handle the request; its log has the cause");
 }
 
-/** One client's connection: introduced once, then requests in and answers out, both bounded. */
+/** One client connection: a handshake, then requests and responses, both bounded. */
 export class ClientConnection implements ConnectionEvents {
   private readonly connection: Connection;
   private readonly config: NodeConfig;
   private readonly ports: NodePorts;
   private readonly groups: ReadonlyMap<GroupId, Group>;
   private readonly forget: () => void;
-  /** There may be many connections, and most answers are short. */
+  /** A small block size, because there may be many connections and most responses are short. */
   private readonly writer = new ByteWriter(1_024);
   private readonly helloTimer: Timer;
   private readonly turns: ReadTurns;
   private readonly pace: ReadPace;
   private group: Group | undefined;
-  /** Of the protocol, as the hello settled it. */
+  /** The protocol version negotiated in the handshake. */
   private version = clientVersionMin;
-  /** As the client calls itself. */
+  /** The name that the client reported. */
   private name = "";
-  /** The cluster that the client means; empty for any. */
+  /** The cluster that the client expects; empty for any. */
   private cluster = "";
   private closing = false;
   private open = true;
   private outstanding = 0;
-  /** Answers that the connection had no room for, in order. */
+  /** Responses that did not fit into the connection's send buffer, in order. */
   private readonly unsent: Uint8Array[] = [];
   private unsentBytes = 0;
   private readonly mostRequests = new HighWater();
@@ -107,7 +107,7 @@ export class ClientConnection implements ConnectionEvents {
     this.forget();
   }
 
-  /** Closes the connection, once what was answered has left it. */
+  /** Closes the connection after sending the pending responses. */
   end(): void {
     if (!this.open) return;
     if (this.unsent.length > 0) {
@@ -157,7 +157,7 @@ export class ClientConnection implements ConnectionEvents {
     }
     const { cluster } = this.group;
     if (isOtherCluster(this.cluster, cluster)) {
-      // The node belonged to none when it was greeted, and has joined another one since.
+      // The node had no cluster at the handshake, and has since joined a different one.
       this.answer(faultOf(request.requestId, wrongCluster(this.cluster, cluster)));
       return this.end();
     }
@@ -209,7 +209,7 @@ export class ClientConnection implements ConnectionEvents {
     return leader === "" ? noLeader : { leader, leaderAddress: group.addressOf(leader) };
   }
 
-  /** Answers exactly once, also if the request's handler throws, now or in a later turn. */
+  /** Responds exactly once, even if the request's handler throws, now or in a later turn. */
   private serve(group: Group, request: Exclude<ClientRequest, ClientHello>): void {
     const { requestId } = request;
     let isAnswered = false;
@@ -290,7 +290,7 @@ export class ClientConnection implements ConnectionEvents {
     const fault =
       error instanceof LogError ? error : new LogError("disk-error", error.message, { cause: error });
     const { code } = fault;
-    // These are answers as any other: a client looks for the leader, or for where the log begins and ends.
+    // These three are routine: a client is looking for the leader, or for the log's bounds.
     if (code !== "not-leader" && code !== "index-out-of-range" && code !== "index-below-start")
       this.ports.trace.emit({ kind: "refuse", node: this.config.self, group: group.group, code, peer: "" });
     return faultOf(requestId, fault, this.hint(group));
@@ -311,7 +311,10 @@ export class ClientConnection implements ConnectionEvents {
       this.traceBacklog("connection-answer-bytes", this.unsentBytes, frame.length);
   }
 
-  /** A client that never reads must not fill this node's memory: not with entries, which wait, and with nothing else. */
+  /**
+   * A client that never reads must not exhaust this node's memory. Reads of entries are throttled; this limit
+   * covers the rest.
+   */
   private giveUp(): void {
     const { group, name } = this;
     const reason = `${this.unsentBytes} bytes of answers that it does not read`;

@@ -15,7 +15,7 @@ import { defaultStoreLimits } from "../storage/options.ts";
 import type { Keeping } from "./keeping.ts";
 import { checkKeeping } from "./keeping.ts";
 
-/** One voter of a group and where it listens; `dLegerPeers` is a list of these. */
+/** A voter and its address. `dLegerPeers` is a list of these. */
 export interface PeerAddress {
   readonly node: NodeId;
   readonly address: Address;
@@ -29,62 +29,67 @@ export interface GroupConfig {
   readonly directory: string;
   /** Bootstraps an empty directory without waiting for every voter. */
   readonly forceBootstrap: boolean;
-  /** The node was added to a group that is there: it waits until that one takes it, and never makes one. */
+  /** The node is joining an existing group: it waits to be accepted, and never bootstraps one. */
   readonly join?: boolean;
-  /** What of the log may go; everything is kept without it. */
+  /** The retention settings. Without them, all entries are kept. */
   readonly keeping?: Keeping;
-  /** The program that lives on this group: a fresh one for each node. The plain log has none. */
+  /** The replicated program of this group, with a new instance for each node. A plain log has none. */
   readonly application?: Application;
   /** Set when only the nodes' own processes may write the log: why the frame protocol refuses appends, sessions and trims. */
   readonly whyClientsCannotWrite?: string;
 }
 
-/** Every limit and time of a node, by name. */
+/** A node's limits and timeouts. */
 export interface NodeLimits extends RaftLimits, StoreLimits {
   readonly reconnectDelayMin: Micros;
   readonly reconnectDelayMax: Micros;
   /** How often a hello is repeated until it is answered, and while a group is being bootstrapped. */
   readonly helloInterval: Micros;
-  /** How often a damaged node asks the next peer for a record. */
+  /** How often a node with corrupt records asks the next peer for copies. */
   readonly repairInterval: Micros;
-  /** A node writes a checkpoint each time that its log has grown so much: a start reads little more than that. 0 for none. */
+  /**
+   * A node writes a checkpoint each time its log has grown by this much, so a start reads little more than
+   * that. 0 disables them.
+   */
   readonly checkpointBytes: number;
-  /** A log without appends marks how far it is synced after this long. */
+  /** An idle log writes a sync marker after this long. */
   readonly idleMarkDelay: Micros;
-  /** How often a full disk is asked again whether it has room. */
+  /** How often to check a full disk for free space. */
   readonly roomInterval: Micros;
-  /** A tail without news is answered, empty, after at most this long. */
+  /** The longest that a tail request waits for new entries before it returns empty. */
   readonly tailWaitMax: Micros;
   /** Appends that were accepted from clients and not yet answered. */
   readonly pendingAppendsMax: number;
   readonly pendingAppendBytesMax: number;
   readonly tailsMax: number;
-  /** The leader's goes into the log and counts on every node. */
+  /** The leader's value is written to the log and applies on every node. */
   readonly sessionsMax: number;
   readonly sessionInFlightMax: number;
-  /** Client calls of one connection that are not yet answered; beyond, `pending-full`. */
+  /** In-flight requests per connection. More are rejected with `pending-full`. */
   readonly connectionRequestsMax: number;
-  /** Answers that a client does not read are kept up to here; beyond, its connection is closed. */
+  /** Unread responses buffered per connection. Beyond this, the connection is closed. */
   readonly connectionAnswerBytesMax: number;
   readonly connectionsMax: number;
-  /** A client that has not introduced itself by then is disconnected. */
+  /** A client that has not sent its hello within this time is disconnected. */
   readonly clientHelloTimeout: Micros;
 }
 
 export interface NodeConfig {
   readonly self: NodeId;
-  /** For the status; 0 where a node is no process. */
+  /** Reported in the status; 0 for a simulated node. */
   readonly processId: number;
   readonly listen: Address;
   readonly groups: readonly GroupConfig[];
-  /** The node takes no entries of clients: it follows, votes and serves reads, and leads only as a last resort. */
+  /**
+   * The node accepts no client entries. It follows, votes and serves reads, and leads only as a last resort.
+   */
   readonly readOnly: boolean;
   readonly limits: NodeLimits;
-  /** Bytes of peers' copies that are held while damage is mended; `repairBytesDefault` unless given. */
+  /** Memory for peers' copies during a repair. Default: `repairBytesDefault`. */
   readonly repairBytesMax?: number;
 }
 
-/** More gains nothing: a larger hole takes twice the messages, whatever the size of its pieces. */
+/** More would gain nothing: a larger range needs two passes, whatever the chunk size. */
 const repairBytesDefault = 4 * mebibyte;
 
 export function repairBytesMax(config: NodeConfig): number {
@@ -113,12 +118,12 @@ export const defaultLimits: NodeLimits = {
   clientHelloTimeout: 5 * second,
 };
 
-/** Group sizes that are supported: odd, so that a voter more always tolerates a failure more; two for a pair in migration. */
+/** Supported group sizes: odd, so that each step up tolerates one more failure, and two for migrations. */
 const votersAllowed: readonly number[] = [1, 2, 3, 5, 7];
 
-/** @throws LogError bad-configuration naming the first thing that is wrong. */
+/** @throws LogError bad-configuration, describing the first problem. */
 export function checkNodeConfig(config: NodeConfig): void {
-  if (config.groups.length === 0) throw bad("a node takes part in at least one group");
+  if (config.groups.length === 0) throw bad("a node needs at least one group");
   const names = new Set<string>();
   for (const group of config.groups) {
     if (names.has(group.group)) throw bad(`group ${group.group} is configured twice`);
@@ -131,25 +136,29 @@ export function checkNodeConfig(config: NodeConfig): void {
 function checkGroup(self: NodeId, group: GroupConfig): void {
   const ids = group.peers.map((peer) => peer.node);
   if (group.join !== true && !votersAllowed.includes(ids.length)) {
-    throw bad(`group ${group.group} has ${ids.length} voters; allowed are ${votersAllowed.join(", ")}`);
+    throw bad(
+      `group ${group.group} has ${ids.length} voters; supported sizes are ${votersAllowed.join(", ")}`,
+    );
   }
-  if (new Set(ids).size !== ids.length) throw bad(`group ${group.group} names a voter twice`);
+  if (new Set(ids).size !== ids.length) throw bad(`group ${group.group} lists a voter twice`);
   if (new Set(group.peers.map((peer) => peer.address)).size !== ids.length) {
-    throw bad(`group ${group.group} gives two voters one address`);
+    throw bad(`group ${group.group} has two voters with the same address`);
   }
   if (group.keeping !== undefined) checkKeeping(group.keeping);
-  if (!ids.includes(self)) throw bad(`node ${self} is no voter of group ${group.group} (${ids.join(", ")})`);
+  if (!ids.includes(self))
+    throw bad(`node ${self} is not a voter of group ${group.group} (${ids.join(", ")})`);
 }
 
 function checkLimits(limits: NodeLimits): void {
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 0)
-      throw bad(`${name} is ${value}; it must be a whole number from 0`);
+      throw bad(`${name} is ${value}; it must be a non-negative integer`);
   }
   if (limits.electionTimeoutMin > limits.electionTimeoutMax) {
     throw bad("electionTimeoutMin is above electionTimeoutMax");
   }
-  // Raft §5.6: broadcast time, far below the election timeout, or leaders are deposed for one late heartbeat.
+  // Raft §5.6: the broadcast time must be far below the election timeout, or one late heartbeat deposes the
+  // leader.
   if (limits.heartbeatInterval * 2 > limits.electionTimeoutMin) {
     throw bad("heartbeatInterval must be at most half of electionTimeoutMin");
   }
@@ -175,13 +184,13 @@ function bad(message: string): LogError {
   return new LogError("bad-configuration", message);
 }
 
-/** Voters sorted by code unit: the one order in which nodes are ever walked. */
+/** Voters sorted by code unit. Nodes are always iterated in this order. */
 export function sortedVoters(peers: readonly PeerAddress[]): NodeId[] {
   return peers.map((peer) => peer.node).sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
 /**
- * The commit log's limits of a node: what one client call may carry, and how many sessions there are.
+ * A node's commit log limits: the size of a client call, and the number of sessions.
  * @param program whether the entries are commands of a program.
  */
 export function commitLogLimits(limits: NodeLimits, program = false): CommitLogLimits {

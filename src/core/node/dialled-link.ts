@@ -12,9 +12,9 @@ import type { Hello } from "./peer-frame.ts";
 import { decodeHello, decodeRefusal, encodeHello, readFrameHeader } from "./peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 
-/** Hellos double as a probe: an open connection that answers none for this many check intervals is dialled anew. */
+/** Hellos double as probes. After this many unanswered ones, the link reconnects. */
 const unansweredMax = 3;
-/** A connection that is up is probed once in this many hello intervals. */
+/** An established connection is probed once per this many hello intervals. */
 const probeEvery = 10;
 
 export interface DialledOptions {
@@ -26,12 +26,15 @@ export interface DialledOptions {
   readonly groups: readonly LinkGroup[];
 }
 
-/** A connection that this node dialled: introduced group by group, probed, dialled anew with backoff. */
+/**
+ * An outbound peer connection. It performs a handshake for each group, probes the peer, and reconnects with
+ * backoff.
+ */
 export class DialledLink implements ConnectionEvents {
   readonly options: DialledOptions;
   private connection: Connection | undefined;
   private open = false;
-  /** The groups in which the other end is introduced too, and its directories. */
+  /** The groups whose handshake is complete, with the peer's directory id in each. */
   private readonly welcomed = new Map<GroupId, string>();
   private readonly refused = new Set<GroupId>();
   private attempts = 0;
@@ -85,7 +88,7 @@ export class DialledLink implements ConnectionEvents {
     return this.connection.send(frame, rest);
   }
 
-  /** The directory at the other end; undefined before it has introduced itself. */
+  /** The peer's directory id; undefined before the handshake. */
   reached(group: GroupId): string | undefined {
     return this.welcomed.get(group);
   }
@@ -104,21 +107,21 @@ export class DialledLink implements ConnectionEvents {
     const { type, group: id } = readFrameHeader(reader);
     const group = this.options.groups.find((candidate) => candidate.group === id);
     if (group === undefined)
-      throw new LogError("unknown-group", `an answer for group ${id}, which was not asked`);
+      throw new LogError("unknown-group", `a response for group ${id}, which this link does not serve`);
     if (type === "welcome") this.welcome(group, decodeHello(reader));
     else if (type === "refuse") {
       this.unanswered = 0;
       group.refusedBy(this.options.peer, decodeRefusal(reader));
       this.turnedAway(group);
     } else
-      throw new LogError("malformed-frame", `a frame of type ${type} on a connection that this node dialled`);
+      throw new LogError("malformed-frame", `an unexpected frame of type ${type} on an outbound connection`);
   }
 
   private welcome(group: LinkGroup, hello: Hello): void {
     if (hello.from !== this.options.peer) {
       throw new LogError(
         "unknown-node",
-        `${this.options.address} answers as ${hello.from}, not as ${this.options.peer}`,
+        `${this.options.address} identifies as ${hello.from}, not as ${this.options.peer}`,
       );
     }
     this.unanswered = 0;
@@ -135,8 +138,8 @@ export class DialledLink implements ConnectionEvents {
   }
 
   /**
-   * One of the two ends refuses the other for a group. When that is so for every group, the address may have led to another
-   * node than it does now: it is looked up and dialled again.
+   * One side rejected the other for a group. If that holds for all groups, the address may now resolve to a
+   * different node, so resolve it again and reconnect.
    */
   private turnedAway({ group }: LinkGroup): void {
     this.refused.add(group);
@@ -166,14 +169,14 @@ export class DialledLink implements ConnectionEvents {
     );
   }
 
-  /** The peer is there again, and has dialled this node: there is nothing more to wait for. */
+  /** The peer has connected to us, so it is back: skip the backoff. */
   hurry(): void {
     if (this.connection !== undefined || this.stopped || this.timer === undefined) return;
     this.timer.cancel();
     this.dial();
   }
 
-  /** Doubles from the least to the most, half of it by chance, so that peers do not dial in step. */
+  /** Exponential backoff with up to 50% jitter, so that peers do not reconnect in lockstep. */
   private delay(): Micros {
     const { reconnectDelayMin, reconnectDelayMax } = this.options.limits;
     let delay = reconnectDelayMin;

@@ -27,7 +27,7 @@ export interface EffectEvents {
   diverged(index: number): void;
   /** A peer needs a snapshot. */
   behind(peer: NodeId): void;
-  /** Entries that a peer needs were read here, or the first of them could not be. */
+  /** Entries for a peer were read from disk, or the first of them was unreadable. */
   loaded(peer: NodeId): void;
   loadFailed(peer: NodeId, index: number, error: Error): void;
 }
@@ -39,14 +39,14 @@ export interface EffectRunnerOptions {
   readonly ports: NodePorts;
   readonly raft: Raft;
   readonly store: LogStore;
-  /** What the directory remembers. */
+  /** The meta record found during recovery. */
   readonly recovered: Meta;
   send(to: NodeId, lane: Lane, frame: Uint8Array, rest: readonly Uint8Array[]): boolean;
-  /** The directory that answers for a peer, by its latest hello. */
+  /** A peer's directory id, from its latest hello. */
   directoryOf(peer: NodeId): string | undefined;
-  /** Whether what is sent to a peer now gets to this directory of it: two processes may answer by one name. */
+  /** Whether messages to a peer currently reach this directory. Two processes may use the same node name. */
   isReached(peer: NodeId, directory: string): boolean;
-  /** The peers' incarnations, saved beside every hard state. */
+  /** The peers' directory ids, saved with every hard state. */
   peers(): Meta["peers"];
   readonly events: EffectEvents;
 }
@@ -54,17 +54,20 @@ export interface EffectRunnerOptions {
 interface Addressed {
   readonly to: NodeId;
   readonly message: Message;
-  /** Of a vote: the directory that asked for it. Another one by the same name must not count it as its own. */
+  /** For a vote: the directory that requested it. Another one with the same node name must not count it. */
   readonly only: string | undefined;
 }
 
-/** Messages that may wait for a hard state; of more the oldest are dropped, as a network would: Raft repeats them. */
+/**
+ * Messages that may wait for a hard state save. Beyond this the oldest are dropped, as a network might: Raft
+ * retransmits.
+ */
 const heldMax = 4_096;
 
 /**
- * Steps a group's Raft machine and carries its effects out in order. The rule of the house: what a message asserts is
- * synced before it leaves. A message behind a `save` is held until term and vote are on the disk; entries are asserted
- * by the machine itself, only after `synced`.
+ * Drives a group's Raft state machine and executes its effects in order. The invariant: whatever a message
+ * asserts is synced before it is sent. A message emitted after a `save` is held until term and vote are
+ * durable. Raft itself acknowledges entries only after `synced`.
  */
 export class EffectRunner {
   readonly raft: Raft;
@@ -74,12 +77,12 @@ export class EffectRunner {
   private stepping = false;
   private stopped = false;
   private meta: Omit<Meta, "peers">;
-  /** Completions of saves, in order: hard states, and the peers' incarnations that are saved beside them. */
+  /** Pending saves, in order: of hard states, and of the peers' directory ids. */
   private readonly saves: { readonly hardState: boolean; readonly done: () => void }[] = [];
-  /** Hard states handed to the store, and how many of them are durable. */
+  /** The number of hard states submitted to the store, and of those that are durable. */
   private hardStates = 0;
   private hardStatesDurable = 0;
-  /** Messages that wait for the hard state they were emitted behind, in order. */
+  /** Messages waiting for a preceding hard state to become durable, in order. */
   private readonly held: (Addressed & { readonly behind: number })[] = [];
   private readonly writer = new ByteWriter();
   private lastSynced: number;
@@ -94,12 +97,12 @@ export class EffectRunner {
     this.raft = options.raft;
     const { term, votedFor } = options.raft.view;
     this.meta = { ...options.recovered, term, votedFor };
-    // The process before may have been killed before its log was idle.
+    // The previous process may have been killed before it wrote a sync marker.
     this.lastSynced = options.ports.clock.monotonic();
     this.armMark();
   }
 
-  /** One input of the machine; inputs that arise while effects are carried out wait for their turn. */
+  /** Feeds one event to Raft. Events that arise while effects are executing are queued. */
   step(event: RaftEvent): void {
     if (this.stopped) return;
     if (this.stepping) {
@@ -116,7 +119,7 @@ export class EffectRunner {
     while (next !== undefined && !this.stopped) {
       this.effects.length = 0;
       this.raft.step(next, this.effects);
-      // Effects run to their end before the next input, so they see the machine as it was when it emitted them.
+      // All effects run before the next event, so they see the state in which Raft emitted them.
       const effects = this.effects;
       for (let n = 0; n < effects.length; n++) this.run(effects[n] as Effect);
       next = this.waiting.shift();
@@ -186,7 +189,7 @@ export class EffectRunner {
     if (only !== undefined && !this.options.isReached(to, only)) return;
     const records = encodeHead(beginFrame(this.writer, "raft", group), message);
     const bulk = message.type === "append-entries" && message.entries.length > 0;
-    // A frame that is not taken is as a lost one: Raft sends it again.
+    // A frame that the link rejects counts as lost: Raft retransmits it.
     this.options.send(to, bulk ? "bulk" : "control", this.writer.finish(), records);
   }
 
@@ -206,8 +209,8 @@ export class EffectRunner {
   }
 
   /**
-   * The log differs from the leader's where it must not. The directory remembers it: a node that forgot would vote by a log
-   * that is known to be wrong somewhere, or lead with it.
+   * The log has diverged from the leader's. Persist that fact: after a restart, the node must not vote or
+   * lead with a log that is known to be wrong.
    */
   private diverged(index: number): void {
     if (this.meta.divergedAt === undefined) {
@@ -221,7 +224,7 @@ export class EffectRunner {
   saved(): void {
     if (this.stopped) return;
     const save = this.saves.shift();
-    assert(save !== undefined, "every save is answered once");
+    assert(save !== undefined, "every save completes exactly once");
     save.done();
   }
 
@@ -231,7 +234,7 @@ export class EffectRunner {
     this.hardStatesDurable += 1;
     while (this.held.length > 0 && (this.held[0]?.behind ?? 0) <= this.hardStatesDurable) {
       const next = this.held.shift();
-      // While it waited the node went on to a newer term: what it said in the old one matters to nobody now.
+      // Drop the message if the node has moved to a newer term in the meantime.
       if (next !== undefined && next.message.term >= this.raft.view.term) this.transmit(next);
     }
     if (this.hardStatesDurable < this.hardStates) return;
@@ -251,8 +254,8 @@ export class EffectRunner {
   }
 
   /**
-   * An idle log soon marks how far it is synced, so that a damaged last batch is told from a torn one; a busy one is
-   * left alone, for its next batch carries the mark.
+   * An idle log soon writes a sync marker, so that recovery can distinguish a corrupt last batch from a torn
+   * one. A busy log needs none, because its next batch header serves as one.
    */
   private armMark(): void {
     if (this.marking || this.stopped) return;
@@ -263,7 +266,7 @@ export class EffectRunner {
       if (this.stopped) return;
       if (clock.monotonic() - this.lastSynced < this.options.limits.idleMarkDelay) return this.armMark();
       if (this.options.store.markIdle()) return;
-      // It is being mended, say, of which nothing is told here.
+      // The store is busy with something that is not reported here, such as a repair. Try again later.
       this.lastSynced = clock.monotonic();
       this.armMark();
     });
@@ -292,7 +295,7 @@ export class EffectRunner {
 
   // ---- Transfer
 
-  /** @param done is told once: "ok", or why leadership stays. */
+  /** @param done is called once, with "ok" or the reason for the failure. */
   transfer(to: NodeId, done: (code: FaultCode | "ok") => void): void {
     this.transfers += 1;
     this.transferring.set(this.transfers, done);
@@ -307,7 +310,7 @@ export class EffectRunner {
 
   // ---- Time
 
-  /** One timer stands for all of the machine's deadlines; it is moved forward only, and fires early at worst. */
+  /** One timer covers all of Raft's deadlines. It is only ever moved earlier, so at worst it fires early. */
   private arm(): void {
     if (this.stopped) return;
     const deadline = this.raft.deadline();
@@ -327,7 +330,7 @@ export class EffectRunner {
   }
 }
 
-/** How far the message says that this node holds its leader's log. */
+/** The match index that a message acknowledges; -1 if none. */
 function matchOf(message: Message): number {
   if (message.type === "heartbeat-result") return message.matchIndex;
   return message.type === "append-entries-result" && message.accepted ? message.matchIndex : -1;

@@ -30,7 +30,7 @@ import type { GroupStatus } from "./status.ts";
 import { groupStatus, partsOf } from "./status.ts";
 
 /**
- * One group on one node, to its peers and its clients: opens the log, closes it, and hands what comes in to
+ * One group on one node, as seen by peers and clients. It opens and closes the log, and passes requests to
  * the replica.
  */
 export class Group implements LinkGroup {
@@ -49,7 +49,7 @@ export class Group implements LinkGroup {
   private readonly addresses: AddressBook;
   private stopping = false;
   private lost: DiskFault | undefined;
-  /** Told once the log that is being opened is open, or cannot be; undefined while none is. */
+  /** Called when opening the log succeeds or fails; undefined unless the log is being opened. */
   private opened: (() => void) | undefined;
 
   constructor(config: NodeConfig, groupConfig: GroupConfig, ports: NodePorts, links: () => PeerLinks) {
@@ -82,7 +82,7 @@ export class Group implements LinkGroup {
     return this.replica;
   }
 
-  /** Opens the directory, recovers the log and begins to take part. Whoever stops it meanwhile makes it fail. */
+  /** Opens the directory, recovers the log and joins the group. Fails if `stop` is called in the meantime. */
   start(done: (error: Error | undefined) => void): void {
     let replica: Replica | undefined;
     const { trace } = this.ports;
@@ -106,7 +106,7 @@ export class Group implements LinkGroup {
       spaceChanged: (): void => this.intake.update(),
       saved: (): void => replica?.runner.saved(),
       failed: (error: Error, operation: string): void => this.health.diskFailed(error, operation),
-      // Met on the way to something else, or for a peer: whoever asked may not be the one to tell.
+      // Any read may find corruption, including one for a peer, and its caller may not report it.
       damaged: (range: DamagedRange): void => this.health.damageFound(range),
     };
     this.opened = () => undefined;
@@ -168,7 +168,7 @@ export class Group implements LinkGroup {
       ...(restored.index >= 0 && { restoredIndex: restored.index }),
       ...(readFrom.index > start.index && { readFrom: readFrom.index + 1 }),
     });
-    // Nobody counts before its directory was compared with the one that the group knows.
+    // No peer counts until its directory id has been checked against the one on record.
     for (const peer of this.others) runner.step({ type: "peer-counts", now: this.now, peer, counts: false });
     this.participate(this.health.standing === "member");
     this.intake.update();
@@ -179,7 +179,7 @@ export class Group implements LinkGroup {
     keeper.start();
   }
 
-  /** Files of the node's directory were taken away under it, maybe before its log was open. */
+  /** Files were removed from the node's directory externally, possibly before the log was open. */
   filesLost(fault: DiskFault): void {
     this.lost = fault;
     if (this.replica !== undefined && !this.stopping) this.health.filesLost(fault);
@@ -190,7 +190,7 @@ export class Group implements LinkGroup {
     this.replica?.participate(this.stopping ? "none" : fully ? "full" : learning);
   }
 
-  /** Hands leadership over if this node has it, then closes the log. */
+  /** Transfers leadership if this node has it, then closes the log. */
   stop(done: () => void): void {
     const { replica } = this;
     if (this.opened !== undefined) {
@@ -260,7 +260,7 @@ export class Group implements LinkGroup {
     });
   }
 
-  // ---- Calls of clients; each answers exactly once through `done`
+  // ---- Client calls. Each invokes `done` exactly once
 
   append(batch: AppendBatch, done: Done<Appended>): void {
     if (this.serving(done)) this.live.leadership.append(batch, done);
@@ -284,7 +284,7 @@ export class Group implements LinkGroup {
     this.live.reads.tail({ ...request, wait }, done, gate);
   }
 
-  /** Gives up a tail that waits for its entry, by the `done` that it came with: it is answered as `cancelled`. */
+  /** Cancels a waiting tail, identified by its `done` callback, which receives `cancelled`. */
   cancelTail(done: Done<TailAnswer>): void {
     this.replica?.reads.cancelTail(done);
   }
@@ -301,12 +301,12 @@ export class Group implements LinkGroup {
     if (this.serving(done)) this.live.keeper.trimBefore(before, done);
   }
 
-  /** Told the members as this node sees them; after a change once that is committed. */
+  /** Reports the members as this node sees them. With a change, waits until it is committed. */
   members(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
     if (this.serving(done)) this.live.tellMembers(change, done);
   }
 
-  /** Lasts until the process ends; a restart asks the configuration. */
+  /** Lasts until the process exits. After a restart, the configuration applies. */
   setReadOnly(readOnly: boolean, done: Done<void>): void {
     this.intake.setReadOnly(readOnly);
     if (this.serving(done)) done(undefined, undefined);
@@ -372,7 +372,7 @@ export class Group implements LinkGroup {
 
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void {
     if (this.stopping || this.health.standing === "failed") return;
-    // What was said by another directory of that name, before or after, is not what this one vouches for.
+    // Ignore frames from another directory with the same node name.
     if (!this.live.membership.isLatest(hello)) return;
     this.messages.take(this.live, hello.from, type, reader);
   }

@@ -18,13 +18,13 @@ export interface HealthOptions {
   readonly repairInterval: Micros;
   damage(): readonly DamagedRange[];
   readonly repair: RepairOptions;
-  /** Whether the directory is that of a voter that was never lost. */
+  /** Whether this directory is a voter's and was never lost. */
   active(): boolean;
-  /** The node may take part fully, or only listen; told again when what is damaged has changed. */
+  /** Sets whether the node participates fully or only follows. Also called when the corrupt ranges change. */
   participate(fully: boolean): void;
-  /** What could not be read before may be readable now. */
+  /** Retries reads that failed and may now succeed. */
   retryReads(): void;
-  /** Damaged records are known from copies: of their terms no more than bounds were. */
+  /** Passes on copies of corrupt records, for which only bounds of the terms were known. */
   learn(records: readonly Entry[]): void;
 }
 
@@ -35,9 +35,10 @@ function divergence(index: number): string {
 }
 
 /**
- * How far a node may take part. Wiped, damaged and failed nodes neither vote nor lead; damage is mended from peers,
- * never cut; a disk that failed a write or a sync is not trusted again in this life, and a log that differs from its
- * leader's never. Neither is one that cannot read for good what it must: it would lead, and answer nobody.
+ * Decides the node state (`Standing`). Wiped, corrupt and failed nodes neither vote nor lead. Corruption is
+ * repaired from peers, never truncated. After a failed write or sync, the node is failed until it restarts;
+ * after its log has diverged, permanently. A node whose required reads keep failing is failed too: otherwise
+ * it could lead without serving anything.
  */
 export class Health {
   readonly repair: Repair;
@@ -67,18 +68,20 @@ export class Health {
     return this.why;
   }
 
-  /** What a status says of it. A failure tells more than how far the reading was. */
+  /** The fields for the status report. A failure takes precedence over recovery progress. */
   get told(): Pick<StatusParts, "standing" | "reason" | "opening"> {
     const opening = this.current === "failed" ? undefined : this.reading;
     return { standing: this.current, reason: this.why, opening };
   }
 
-  /** The log is being read, before the node takes part. */
+  /** Records recovery progress. */
   opening(readBytes: number, bytes: number): void {
     this.reading = { readBytes, bytes };
   }
 
-  /** Why nothing is read here: of a log that differs from its leader's nobody can say what in it is the group's. */
+  /**
+   * Why requests are rejected: after a divergence, it is unknown which of the log's entries are the group's.
+   */
   get refusal(): LogError | undefined {
     return this.divergedAt === undefined
       ? undefined
@@ -90,8 +93,8 @@ export class Health {
   }
 
   /**
-   * The standing with which a directory begins.
-   * @param named whether its log names the members.
+   * Sets the initial node state after recovery.
+   * @param hasConfiguration whether the log contains a configuration entry.
    */
   begin({ damage, meta }: Pick<Recovered, "damage" | "meta">, named = false): void {
     this.reads.clear();
@@ -109,7 +112,7 @@ export class Health {
 
   set(standing: Standing, reason: string): void {
     if (this.current === "failed") return;
-    // Damage that grows or shrinks changes what the node may vouch for.
+    // A change in the corrupt ranges changes what the node may acknowledge.
     if (this.current === standing) return this.options.participate(standing === "member");
     this.current = standing;
     this.why = reason;
@@ -117,7 +120,7 @@ export class Health {
     this.options.participate(standing === "member");
   }
 
-  /** The directory reached another stage of its life. */
+  /** The directory reached another bootstrap stage. */
   stageChanged(reason: string): void {
     if (this.current === "damaged" || this.current === "failed") return;
     this.why = reason;
@@ -126,8 +129,8 @@ export class Health {
   }
 
   /**
-   * The log names other members. A directory without a vote takes entries as one that was emptied.
-   * @param removed why the node belongs to the group no more; undefined where it does.
+   * The configuration changed. A learner has the same state as a wiped node.
+   * @param removed why the node is no longer a member; undefined if it is one.
    */
   votesChanged(removed: string | undefined): void {
     if (this.current === "damaged" || this.current === "failed") return;
@@ -135,24 +138,24 @@ export class Health {
     else this.set("wiped", removed ?? withoutVote);
   }
 
-  /** A log that differs from the leader's is not mended by a restart: the directory remembers it. */
+  /** A restart does not clear a divergence: it is recorded on disk. */
   diverged(index: number): void {
     this.divergedAt = index;
     this.set("failed", divergence(index));
   }
 
-  /** After a failed write or sync nothing more may be acknowledged here: what the file holds is unknown. */
+  /** After a failed write or sync the file's content is unknown, so nothing more may be acknowledged. */
   diskFailed(error: Error, operation: string): void {
     this.tellDisk(error, operation);
     this.set("failed", `${operation} failed: ${error.message}`);
   }
 
-  /** Files of the log were taken away under the node: its writes succeed, and are lost with its process. */
+  /** Log files were removed externally. Writes to them still succeed, but are lost when the process exits. */
   filesLost(fault: DiskFault): void {
     const reason = `${fault.message}: what the log held is lost when this process ends`;
     this.tellDisk(fault, "find its files");
     this.set("failed", reason);
-    // What failed for that reason before tells less.
+    // This is the root cause, so it replaces the reason of any earlier failure.
     this.why = reason;
   }
 
@@ -161,16 +164,19 @@ export class Health {
     this.options.ports.trace.emit({ kind: "disk", ...this.at, code, operation });
   }
 
-  /** What a reader of the log's own could read: the applier, or the loading of entries for a peer. */
+  /** An internal read succeeded: by the applier, or to load entries for a peer. */
   readWorked(reader: string): void {
     this.reads.worked(reader);
   }
 
-  /** An entry that must be there could not be read. @param reader one that asks until it gets it; "" for a client's read. */
+  /**
+   * An entry that must exist was unreadable. @param reader names an internal reader that retries; "" for a
+   * client's read.
+   */
   readFailed(index: number, error: Error, reader: string): void {
     if (this.stopped || (error instanceof LogError && error.code === "index-below-start")) return;
     if (error instanceof LogError && error.code === "damaged") {
-      // Repair goes on until nothing is damaged: what it works on needs no second telling.
+      // A running repair covers all corrupt ranges, so do not report this one again.
       if (this.current === "damaged") this.arm();
       else this.damageFound({ first: index, last: index });
       return;
@@ -182,7 +188,10 @@ export class Health {
     clock.at(now + this.options.repairInterval, () => this.options.retryReads());
   }
 
-  /** As after a failed write another leads, clients go elsewhere, and the operator is told. */
+  /**
+   * Fails the node, as after a failed write: another node takes over, clients move, and the operator is
+   * alerted.
+   */
   private unreadable(index: number, error: Error): void {
     this.tellDisk(error, "read");
     this.set("failed", `entry ${index} cannot be read, however often it was tried: ${error.message}`);
@@ -196,7 +205,7 @@ export class Health {
     this.arm();
   }
 
-  /** Damage that was found may be gone, or none of this node's concern any more. */
+  /** Checks again whether the corruption is gone or obsolete. */
   look(): void {
     if (this.current === "damaged") this.arm();
   }
@@ -211,7 +220,7 @@ export class Health {
   private tick(): void {
     this.armed = false;
     if (this.stopped || this.current === "failed") return;
-    // A leader's conflicting entries may have cut what was damaged: it was never committed.
+    // The leader's conflicting entries may have truncated the corrupt ones, which were then never committed.
     if (this.options.damage().length === 0) return this.healed("the damaged records were cut");
     this.repair.ask();
     this.arm();
@@ -227,7 +236,7 @@ export class Health {
     this.healed("every damaged record was mended");
   }
 
-  /** Nothing is damaged any more. */
+  /** No corruption remains. */
   private healed(reason: string): void {
     if (this.current === "failed") return;
     if (this.current === "damaged") this.set(this.options.active() ? "member" : "wiped", reason);

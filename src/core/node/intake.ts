@@ -9,22 +9,25 @@ export interface IntakeOptions {
   readonly node: NodeId;
   readonly group: GroupId;
   readonly ports: NodePorts;
-  /** Room for less than this, one full message of a leader, is none. */
+  /** With less free space than this, one full AppendEntries, the disk counts as full. */
   readonly roomMin: number;
-  /** How often a full disk is asked again. */
+  /** How often to check a full disk for free space. */
   readonly roomInterval: Micros;
   /** Undefined while the log is not open. */
   store(): Pick<LogStore, "lookForRoom"> | undefined;
-  /** Bytes that entries of clients may still take on the disk; Number.MAX_SAFE_INTEGER for no bound. */
+  /** Bytes available for client entries; Number.MAX_SAFE_INTEGER if unlimited. */
   room(): number;
-  /** Whether an entry of the leader's, which may be larger than that, found no room. */
+  /** Whether an entry from the leader, which may be larger than that, was dropped for lack of space. */
   refused(): boolean;
-  /** What Raft was told last. */
+  /** The write mode that Raft currently has. */
   told(): Intake;
   tell(intake: Intake): void;
 }
 
-/** Decides whether entries of clients can be taken here: not when an operator wants it so, nor on a full disk. */
+/**
+ * Decides the write mode (`Intake`): client entries are rejected if an operator set the node read-only or the
+ * disk is full.
+ */
 export class IntakeGate {
   private readonly options: IntakeOptions;
   private readOnly: boolean;
@@ -36,27 +39,27 @@ export class IntakeGate {
     this.options = options;
   }
 
-  /** An operator's wish; it lasts until the process ends. */
+  /** An operator's setting. It lasts until the process exits. */
   setReadOnly(readOnly: boolean): void {
     this.readOnly = readOnly;
     this.update();
   }
 
-  /** Something may have changed: the disk's room, or the wish. */
+  /** Recomputes the write mode after the free space or the setting changed. */
   update(): void {
     const { node, group, ports, store, told, tell } = this.options;
     if (store() === undefined || this.stopped) return;
     const room = this.options.room();
     if (room !== Number.MAX_SAFE_INTEGER) this.awaitRoom();
     const full = room < this.options.roomMin || this.options.refused();
-    // A full disk is told in any case: the leader has to know who could store an entry.
+    // `full` takes precedence over `read-only`: the leader must know which nodes can store entries.
     const intake = full ? "full" : this.readOnly ? "read-only" : "open";
     if (intake === told()) return;
     ports.trace.emit({ kind: "intake", node, group, intake, room });
     tell(intake);
   }
 
-  /** A full disk is asked again from time to time; the store tells what came of it by `update`. */
+  /** Polls a full disk. The store reports the result through `update`. */
   private awaitRoom(): void {
     if (this.timer !== undefined) return;
     const { ports, roomInterval, store } = this.options;

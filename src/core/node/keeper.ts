@@ -24,38 +24,41 @@ export interface KeeperOptions {
   readonly store: LogStore;
   /** Whether this node leads, and has applied the whole log. */
   leads(): boolean;
-  /** Appends an entry of the group's own; told once it is applied. */
+  /** Appends a configuration entry. Calls `done` once it is applied. */
   propose(content: EntryContent, done: Done<unknown>): void;
-  /** What is damaged up to an entry need not be mended any more. */
+  /** Corruption up to `end` no longer needs repair. */
   forget(end: LogEnd): void;
-  /** What a peer is fetching: nothing behind it may go. */
+  /** The snapshot that a peer is fetching. The entries after it must be kept. */
   held(): SnapshotFile | undefined;
-  /** Nobody else writes the state out from now on. */
+  /** Cancels a checkpoint that is being written: a snapshot has priority. */
   alone(): void;
-  /** A snapshot could not be written, named or removed. */
+  /** A snapshot could not be written, renamed or removed. */
   failed(error: Error): void;
   tell(change: "begun" | "written" | "given-up", index: number): void;
-  /** The log begins behind `before` for everybody from now on. */
+  /** The log now starts after `before` on all nodes. */
   startMoved(before: LogEnd): void;
-  /** The version of the directory's formats. */
+  /** The directory's format version. */
   format(): number;
-  /** Whether every other member has said that it reads a version. */
+  /** Whether all other members have announced support for a format version. */
   allRead(version: number): boolean;
-  /** Writes the directory's version. `refused` is told when a full disk has no room for it. */
+  /** Saves the directory's format version. Calls `refused` if the disk is full. */
   saveFormat(version: number, refused: () => void): void;
 }
 
-/** How often a trim that an operator asked for looks how far it is. */
+/** How often an operator's trim request checks its progress. */
 const lookInterval: Micros = 20 * millisecond;
 /** Trim requests that may wait at one time. */
 const trimRequestsMax = 1_024;
 
 /**
- * Takes snapshots and lets the log's oldest entries go. The order keeps every node able to restart, and to help another:
- * 1. all members say that they read the new formats, and a committed entry switches the group to them;
- * 2. a `point` entry has every node write its state as of that entry;
- * 3. once the leader's own snapshot is synced, and its clock says so, a `start` entry moves the log's start behind it;
- * 4. each node then drops older snapshots, and the segments that its latest snapshot up to the start makes needless.
+ * Takes snapshots and deletes the log's oldest entries. This order keeps every node able to restart and to
+ * catch up others:
+ * 1. All members announce support for the new format, and a committed entry switches the group to it.
+ * 2. A snapshot marker (a `point` entry) makes every node write its state as of that entry.
+ * 3. Once the leader's snapshot is synced and retention allows it, a `start` entry moves the log's start past
+ *    the marker.
+ * 4. Each node deletes older snapshots, and the segments covered by its latest snapshot at or before the
+ *    start.
  */
 export class Keeper {
   private readonly options: KeeperOptions;
@@ -63,18 +66,18 @@ export class Keeper {
   private timer: Timer | undefined;
   private writing = false;
   private proposing = false;
-  /** What was written last, a snapshot or the directory's version, did not fit on the disk. */
+  /** The last write, of a snapshot or the format version, failed because the disk was full. */
   private lacksRoom = false;
   private stopped = false;
-  /** The latest snapshot that this leader asked for. */
+  /** The latest snapshot that this leader requested. */
   private asked: KeptPoint = { end: emptyLogEnd, at: 0 };
-  /** The log's size when the leader last looked whether anything is to go. */
+  /** The log's size at the last retention check. */
   private lookedAt = 0;
-  /** The entry before the log's first one, as it was last told. */
+  /** The index before the log's first entry, as last reported. */
   private startIndex = -1;
-  /** Waits until the log itself is durable up to an index. */
+  /** A snapshot that is waiting for the log to be durable up to `index`. */
   private ready: { readonly index: number; readonly done: Done<void> } | undefined;
-  /** Told once no snapshot is being written. */
+  /** Called once no snapshot is being written. */
   private idle: (() => void) | undefined;
   /** The requests that wait for each trim in progress, by its index. */
   private readonly trims = new Map<number, Done<number>[]>();
@@ -135,15 +138,16 @@ export class Keeper {
 
   private propose(change: GroupChange): void {
     this.proposing = true;
-    // What was refused is decided again by the clock.
+    // If the proposal is rejected, the next periodic check tries again.
     this.options.propose(changeContent(change), () => {
       this.proposing = false;
     });
   }
 
   /**
-   * An operator lets the entries before an index go. The start moves behind the latest snapshot before that; where there is none yet,
-   * one is taken, which serves the next time at the latest. A request that is sent again joins the trim in progress.
+   * Handles an operator's request to delete the entries before an index. The start moves past the latest
+   * snapshot before that index. If there is none, one is taken, which a later trim can use if this one
+   * cannot. A retried request joins the trim in progress.
    */
   trimBefore(before: number, done: Done<number>): void {
     if (this.trimRequests >= trimRequestsMax)
@@ -199,11 +203,11 @@ export class Keeper {
 
   // ---- On every node
 
-  /** In the middle of `apply`: the state is that of a `point` entry. */
+  /** Called from within `apply`, when the state is exactly that at a snapshot marker. */
   point(at: Micros): void {
     const { commitLog, store } = this.options;
     const end = commitLog.appliedEnd;
-    // A node that is slow, or reads its log again, goes without this one.
+    // A node that is still writing the previous snapshot, or replaying its log, skips this one.
     if (this.writing || this.stopped || this.options.format() < trimmedFormatVersion) return;
     if (store.snapshots.all.some((one) => one.end.index >= end.index)) return;
     this.writing = true;
@@ -217,7 +221,7 @@ export class Keeper {
       store.spare.takeBack();
       if (error !== undefined) this.options.failed(error);
       this.options.tell(error === undefined ? "written" : "given-up", end.index);
-      // Without it the log begins where it did, and the next one is tried in its turn.
+      // After a failure the log keeps its start, and the next marker triggers another attempt.
       this.writing = false;
       this.idle?.();
       if (!this.stopped) this.trim();
@@ -234,7 +238,10 @@ export class Keeper {
     };
   }
 
-  /** A leader may apply what its own disk does not hold yet: no snapshot may be ahead of the log beside it. */
+  /**
+   * A leader may apply entries that its own disk has not synced, but a snapshot must never be ahead of the
+   * local log.
+   */
   private whenDurable({ index }: LogEnd, done: Done<void>): void {
     this.ready = { index, done };
     this.options.clock.soon(() => this.synced());
@@ -272,15 +279,19 @@ export class Keeper {
     return this.writing;
   }
 
-  /** The latest snapshot up to the log's start: with every entry behind it, it stands for the whole log. */
+  /**
+   * The latest snapshot at or before the log's start. Together with the later entries, it represents the
+   * whole log.
+   */
   get base(): SnapshotFile | undefined {
     const { commitLog, store } = this.options;
     return store.snapshots.all.findLast(({ end }) => end.index <= commitLog.start.index);
   }
 
   /**
-   * What a follower gets that is behind the log's first entry. A leader that has just started may not know yet how far the start had
-   * moved, and needs that follower to find out: any snapshot that is left holds committed entries only.
+   * The snapshot for a follower that is behind the log's start. A leader that has just restarted may not know
+   * the start yet, and may need that follower to commit and find out. Any remaining snapshot is safe, as all
+   * cover only committed entries.
    */
   get offered(): SnapshotFile | undefined {
     return this.base ?? this.options.store.snapshots.all[0];
@@ -288,7 +299,7 @@ export class Keeper {
 
   private trim(): void {
     const { commitLog, store, held } = this.options;
-    // Nobody asks for these records any more, whole or not.
+    // These records will never be read again, so their corruption does not matter.
     this.options.forget(commitLog.start);
     const base = held() ?? this.base;
     if (base === undefined || this.options.format() < trimmedFormatVersion) return;
@@ -298,7 +309,7 @@ export class Keeper {
     store.trim(base.end.index);
   }
 
-  /** @param done is told once nothing is written any more. */
+  /** @param done is called once no write is in progress. */
   stop(done: () => void): void {
     this.stopped = true;
     this.timer?.cancel();

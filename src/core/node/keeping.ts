@@ -4,34 +4,34 @@ import type { Micros } from "../base/units.ts";
 import { mebibyte, second } from "../base/units.ts";
 
 /**
- * What of a group's log is kept, and how long. The oldest entries go once they are older than `ageMax`, or once the log takes
- * more than `bytesMax`; with neither, nothing goes by itself. A group without this setting keeps everything, and to the formats
- * of the first release.
+ * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or
+ * once the log exceeds `bytesMax`. With neither, nothing is deleted automatically. A group without these
+ * settings keeps all entries and stays in the first release's format.
  */
 export interface Keeping {
   readonly ageMax?: Micros;
   readonly bytesMax?: number;
-  /** So many bytes of log lie between two snapshots, at least. */
+  /** The minimum log growth between two snapshots. */
   readonly snapshotBytes?: number;
-  /** How often the leader looks whether anything is to go. */
+  /** How often the leader checks retention. */
   readonly interval?: Micros;
 }
 
-/** For a group whose program is all that counts: its log goes behind each snapshot. */
+/** For a group of which only the program's state matters: the log is trimmed after each snapshot. */
 export const stateOnly: Keeping = { bytesMax: 0 };
 
 const defaultSnapshotBytes = 64 * mebibyte;
 const defaultInterval: Micros = 10 * second;
-/** The start moves from snapshot to snapshot: so many of them divide what is kept. */
+/** The start moves from snapshot to snapshot, so the retention window is divided into this many steps. */
 const parts = 8;
 
-/** A snapshot, or the end of the log, for the leader's decision. */
+/** A snapshot or the end of the log, with its time. */
 export interface KeptPoint {
   readonly end: LogEnd;
   readonly at: Micros;
 }
 
-/** What the leader decides by its clock. */
+/** The leader's retention decisions, based on its own clock. */
 export class KeepingRules {
   private readonly keeping: Keeping;
 
@@ -43,24 +43,24 @@ export class KeepingRules {
     return this.keeping.interval ?? defaultInterval;
   }
 
-  /** Whether anything may ever go by itself. */
+  /** Whether entries are ever deleted automatically. */
   get isAnythingToGo(): boolean {
     return this.keeping.ageMax !== undefined || this.keeping.bytesMax !== undefined;
   }
 
-  /** So many bytes of log lie between two snapshots where the log's size is what counts. */
+  /** The log growth between two snapshots under size-based retention. */
   private get stepBytes(): number {
     const { bytesMax, snapshotBytes = defaultSnapshotBytes } = this.keeping;
     return bytesMax === undefined ? Number.POSITIVE_INFINITY : Math.max(snapshotBytes, bytesMax / parts);
   }
 
-  /** Whether the leader looks before its time: a log that grows fast would pass `bytesMax` by far. */
+  /** Whether to check before the interval is over, because a fast-growing log would overshoot `bytesMax`. */
   isLookDue(grownBytes: number, snapshotBytes: number): boolean {
-    // Large snapshots are not to be written all the time.
+    // Avoid writing large snapshots too often.
     return grownBytes >= Math.max(this.stepBytes / 4, snapshotBytes);
   }
 
-  /** Whether a snapshot is due of a log that ends at `now`, the last one being `last`. */
+  /** Whether a snapshot is due, given the previous one and the current end of the log. */
   isPointDue(last: KeptPoint, now: KeptPoint): boolean {
     const { ageMax, snapshotBytes = defaultSnapshotBytes } = this.keeping;
     const bytes = now.end.pos - last.end.pos;
@@ -69,7 +69,7 @@ export class KeepingRules {
     return ageMax !== undefined && bytes >= snapshotBytes && Math.abs(now.at - last.at) >= ageMax / parts;
   }
 
-  /** Whether the entries up to a snapshot are to go. */
+  /** Whether the entries up to a snapshot have expired. */
   mayGo(snapshot: KeptPoint, now: KeptPoint): boolean {
     const { ageMax, bytesMax } = this.keeping;
     if (ageMax !== undefined && now.at - snapshot.at >= ageMax) return true;
@@ -81,6 +81,6 @@ export class KeepingRules {
 export function checkKeeping(keeping: Keeping): void {
   for (const [name, value] of Object.entries(keeping)) {
     if (Number.isSafeInteger(value) && value >= 0) continue;
-    throw new LogError("bad-configuration", `keeping.${name} is ${value}; it must be a whole number from 0`);
+    throw new LogError("bad-configuration", `keeping.${name} is ${value}; it must be a non-negative integer`);
   }
 }

@@ -28,7 +28,7 @@ export interface LeadershipOptions {
   termAt(index: number): number | undefined;
 }
 
-/** What a node does for clients while it leads: admits their appends, proposes them, answers once they are applied. */
+/** The leader's client write path: it admits appends, proposes them, and responds once they are applied. */
 export class Leadership implements Proposer {
   private readonly options: LeadershipOptions;
   private readonly proposals: Proposals;
@@ -59,7 +59,7 @@ export class Leadership implements Proposer {
     this.proposals.submit(batch, done);
   }
 
-  /** The id of a new session: the index of the entry that opens it. */
+  /** Opens a session. Its id is the index of the entry that opens it. */
   openSession(done: Done<number>): void {
     this.proposals.submit(undefined, (error, appended) => {
       if (error !== undefined) done(error, 0);
@@ -67,7 +67,7 @@ export class Leadership implements Proposer {
     });
   }
 
-  /** Appends an entry that changes the group itself. */
+  /** Appends a configuration entry. */
   configure(content: EntryContent, done: Done<Appended>): void {
     this.proposals.configure(content, done);
   }
@@ -91,7 +91,10 @@ export class Leadership implements Proposer {
     this.proposals.refused(request, code);
   }
 
-  /** A leader admits appends once its own no-op is applied: the sessions are then those of the whole log. */
+  /**
+   * A leader admits appends once its no-op is applied, because only then does the session table reflect the
+   * whole log.
+   */
   private becomeReady(): void {
     const { view } = this.options;
     if (this.gate !== undefined || view.role !== "leader") return;

@@ -15,37 +15,50 @@ import type { NodePorts } from "./ports.ts";
 export type Lane = "control" | "bulk";
 const lanes: readonly Lane[] = ["control", "bulk"];
 
-/** What a group gives to the links of its process and gets from them. */
+/** The interface between a group and its process's peer links. */
 export interface LinkGroup {
   readonly group: GroupId;
-  /** The other nodes of the group that this one speaks to, sorted. They change with the members. */
+  /** The nodes that this one communicates with, sorted. They change with the membership. */
   readonly others: readonly NodeId[];
-  /** Where a node of the group listens; "" while that is not known. */
+  /** A node's address; "" if unknown. */
   addressOf(node: NodeId): Address;
   hello(): Hello;
-  /** Whether the hello must be repeated even on connections that are up: the group is not yet bootstrapped. */
+  /**
+   * Whether to repeat the hello on established connections too, because the group is not yet bootstrapped.
+   */
   announcing(): boolean;
-  /** A peer introduced itself. A refusal turns it away by name. */
+  /** Handles a peer's hello. Returns a refusal to reject the peer. */
   heard(hello: Hello): Refusal | undefined;
-  /** A frame of a peer that introduced itself by `hello`, `reader` at its body. Throws LogError when it is malformed. */
+  /**
+   * Handles a frame from the peer that sent `hello`; `reader` is at the body. Throws LogError if it is
+   * malformed.
+   */
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void;
   peerUp(peer: NodeId): void;
   /** Its process is probably gone: the connection was reset or refused. */
   peerLost(peer: NodeId): void;
   refusedBy(peer: NodeId, refusal: Refusal): void;
   refused(peer: string, refusal: Refusal): void;
-  /** A connection was closed, since there were too many of its kind; `peer` is empty when nobody introduced itself on it. */
+  /**
+   * A connection was closed because there were too many of its kind. `peer` is empty if it had sent no hello.
+   */
   surplus(peer: NodeId | "", reason: string): void;
 }
 
-/** Connections of one lane that a peer may have here: the live one, and some of whose end this node has not heard. */
+/**
+ * Inbound connections per peer and lane: the live one, and a few dead ones that this node has not noticed
+ * yet.
+ */
 const linksOfALaneMax = 4;
-/** Connections on which no peer has introduced itself yet. */
+/** Inbound connections that have not sent a hello yet. */
 const strangersMax = 64;
-/** Between two looks at no links at all. */
+/** The check interval when there are no links. */
 const aloneInterval: Micros = second;
 
-/** The connections of one process to the others and from them. A message travels on the connection that its sender dialled. */
+/**
+ * A process's inbound and outbound peer connections. Each message is sent on its sender's outbound
+ * connection.
+ */
 export class PeerLinks {
   private readonly ports: NodePorts;
   private readonly limits: NodeLimits;
@@ -82,7 +95,7 @@ export class PeerLinks {
     return { control: link("control"), bulk: link("bulk") };
   }
 
-  /** The members of a group are others, or listen elsewhere: connections are made and ended. */
+  /** Opens and closes connections after a group's members or their addresses changed. */
   update(): void {
     if (this.stopped) return;
     const wanted = new Map<NodeId, { address: Address; groups: LinkGroup[] }>();
@@ -124,23 +137,28 @@ export class PeerLinks {
     this.timer = clock.at(clock.monotonic() + time, () => this.tick());
   }
 
-  /** The group's own standing changed: tell every peer at once. */
+  /** The group's hello changed: send it to every peer immediately. */
   announce(group: LinkGroup): void {
     for (const links of this.dialled.values()) for (const lane of lanes) links[lane].announce(group);
   }
 
-  /** @returns false when the frame was not taken: no connection, not yet introduced, or its buffer is full. */
+  /**
+   * @returns false if the frame was dropped: there is no connection, the handshake is incomplete, or the
+   * buffer is full.
+   */
   send(to: NodeId, group: GroupId, lane: Lane, frame: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
     const links = this.dialled.get(to);
     return links?.[lane].send(group, frame, rest) ?? false;
   }
 
-  /** The directory that answers for a peer at the other end of what this node dialled; undefined while none has. */
+  /**
+   * The directory id at the other end of our outbound connection to a peer; undefined before the handshake.
+   */
   reached(peer: NodeId, group: GroupId, lane: Lane): string | undefined {
     return this.dialled.get(peer)?.[lane].reached(group);
   }
 
-  /** The events of a connection that a peer dialled. */
+  /** Returns the event handlers for an inbound connection. */
   accept(connection: Connection, service: Service): ConnectionEvents {
     const link = new AcceptedLink(connection, service, this.hub);
     this.accepted.add(link);
@@ -156,14 +174,14 @@ export class PeerLinks {
     if (links !== undefined) for (const lane of lanes) links[lane].hurry();
   }
 
-  /** A peer that was cut off dials anew, and this end may hear of the old connection's end much later. */
+  /** A peer reconnects after a partition, and we may notice much later that its old connection is dead. */
   private limitLane({ peer, service }: AcceptedLink): void {
     const same = [...this.accepted].filter((link) => link.peer === peer && link.service === service);
     if (same.length > linksOfALaneMax)
       this.closeOldest(same, `more than ${linksOfALaneMax} of one peer (${service})`);
   }
 
-  /** Links stand in the order in which they came. */
+  /** Links are in order of arrival. */
   private closeOldest([oldest]: readonly AcceptedLink[], reason: string): void {
     if (oldest === undefined) return;
     for (const group of this.groups.values()) group.surplus(oldest.peer ?? "", reason);
@@ -179,18 +197,18 @@ export class PeerLinks {
   }
 }
 
-/** What accepted links tell of themselves. */
+/** The callbacks of inbound links. */
 interface LinkHub {
   readonly groups: ReadonlyMap<GroupId, LinkGroup>;
-  /** A peer has introduced itself on the link for the first time. */
+  /** The link completed its first handshake. */
   introduced(link: AcceptedLink): void;
   forget(link: AcceptedLink): void;
 }
 
-/** A connection that a peer dialled. Frames count only once the peer has introduced itself for their group. */
+/** An inbound connection. Frames for a group are accepted only after the handshake for that group. */
 class AcceptedLink implements ConnectionEvents {
   readonly service: Service;
-  /** Who introduced itself on it. */
+  /** The peer, known after the first handshake. */
   peer: NodeId | undefined = undefined;
   private readonly connection: Connection;
   private readonly hub: LinkHub;
@@ -235,7 +253,7 @@ class AcceptedLink implements ConnectionEvents {
     }
     if (type === "hello") return this.introduce(group, decodeHello(reader));
     const hello = this.introduced.get(id);
-    // On a datagram link a frame may overtake the hello, or the hello be lost: the frame is then as good as lost.
+    // On a datagram link, the hello may be lost or arrive after this frame. Treat the frame as lost.
     if (hello === undefined) return;
     if (type === "welcome" || type === "refuse") {
       throw new LogError("malformed-frame", `a frame of type ${type} from ${hello.from}`);
@@ -248,7 +266,7 @@ class AcceptedLink implements ConnectionEvents {
     if (before !== undefined && (before.from !== hello.from || before.incarnation !== hello.incarnation)) {
       throw new LogError(
         "unknown-node",
-        `a connection introduced as ${before.from} and then as ${hello.from}`,
+        `a connection identified itself as ${before.from} and then as ${hello.from}`,
       );
     }
     const refusal = group.heard(hello);

@@ -3,10 +3,15 @@ import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 
-/** A directory that has said nothing for so long answers no more: whoever lives introduces itself every second. */
+/**
+ * A directory that has been silent for this long is considered gone: a live node sends a hello every second.
+ */
 const silentAfter: Micros = 3 * second;
 
-/** When each directory was heard last that answers by the name of a node: there may be two, or one that wants nothing of this node. */
+/**
+ * Tracks when each directory that uses a node's name was last heard, to detect duplicates. Also tracks recent
+ * rejections by peers.
+ */
 export class Lives {
   private readonly clock: Pick<Clock, "monotonic">;
   private readonly heardAt = new Map<NodeId, Map<string, Micros>>();
@@ -24,12 +29,14 @@ export class Lives {
     heard.set(directory, now);
   }
 
-  /** Whoever has the node's address turned this node away. */
+  /** The process at the node's address rejected our hello. */
   refused(node: NodeId, reason: string): void {
     this.refusals.set(node, { reason, at: this.clock.monotonic() });
   }
 
-  /** Why this node was turned away within the last seconds; it asks again and again. */
+  /**
+   * Why the node rejected us in the last few seconds, if it did. Hellos are repeated, so this stays current.
+   */
   refusalBy(node: NodeId): string | undefined {
     const refusal = this.refusals.get(node);
     return refusal !== undefined && this.clock.monotonic() - refusal.at < silentAfter
@@ -37,7 +44,7 @@ export class Lives {
       : undefined;
   }
 
-  /** Another directory than this one that has answered as the node within the last seconds. */
+  /** Another directory that has used the same node name in the last few seconds, if any. */
   rivalOf(node: NodeId, directory: string): string | undefined {
     const now = this.clock.monotonic();
     for (const [one, at] of this.heardAt.get(node) ?? [])

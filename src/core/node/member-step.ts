@@ -4,35 +4,35 @@ import { majority } from "../base/quorum.ts";
 import type { Member, MembersChange } from "../raft/members.ts";
 import { membersMax } from "../raft/members.ts";
 
-/** What a leader knows of a node that answers as a member. */
+/** What the leader knows about the process that responds for a member. */
 export interface Answering {
-  /** The directory that answered last. */
+  /** The id of the directory that responded last. */
   readonly directory: string;
-  /** It has answered this leader within an election timeout. */
+  /** It has responded to this leader within an election timeout. */
   readonly live: boolean;
-  /** It holds the latest list, and nearly the whole log. */
+  /** It has the latest configuration and nearly the whole log. */
   readonly caughtUp: boolean;
-  /** Another directory that has answered by the same name within the last seconds. */
+  /** Another directory that has used the same node name in the last few seconds. */
   readonly rival: string | undefined;
 }
 
 export interface MembersView {
-  /** The leader, who has its vote. */
+  /** The leader, which is a voter. */
   readonly self: NodeId;
-  /** The latest list in the log, sorted by node. */
+  /** The latest configuration in the log, sorted by node. */
   readonly members: readonly Member[];
   readonly answers: ReadonlyMap<NodeId, Answering>;
-  /** Why those turned the leader away that do not answer as members. */
+  /** Why members rejected the leader's hello. */
   readonly refusals?: ReadonlyMap<NodeId, string>;
 }
 
 /**
- * The next list that the leader proposes so that every member has its vote, undefined while none is due. A directory that took another's
- * place gets its vote by two lists: the old one loses its vote, then the new one gets it. Nothing of this is kept outside the log, so
- * any leader goes on where another one ended.
+ * The next configuration on the way to making every member a voter; undefined if no change is due. A replaced
+ * directory takes two steps: the old one is demoted, then the new one is promoted. All state is in the log,
+ * so any leader can continue where another stopped.
  */
 export function nextMembers(view: MembersView): readonly Member[] | undefined {
-  // A vote is given before another one is taken: as few as possible are missing at a time.
+  // Promote before demoting, so that as few voters as possible are missing at a time.
   const inOrder = [...view.members].sort((a, b) => Number(a.directory !== "") - Number(b.directory !== ""));
   for (const member of inOrder) {
     const next = judge(view, member);
@@ -41,7 +41,7 @@ export function nextMembers(view: MembersView): readonly Member[] | undefined {
   return undefined;
 }
 
-/** Why a member has no vote, or its directory has not, or does not use it; "" when all is well. */
+/** Why a member is not an active voter; "" if it is one. */
 export function whyNoVote(view: MembersView, member: Member): string {
   const next = judge(view, member);
   return typeof next === "string" ? next : "it is about to get its vote";
@@ -63,7 +63,10 @@ function judge(view: MembersView, member: Member): readonly Member[] | string {
   return mayFollow(view, next) ? next : "too few of the other voters answer";
 }
 
-/** Whether a majority of the voters of both lists answers: what the entry needs, and what is to go on after it. */
+/**
+ * Whether both configurations have a live majority: the entry needs both to commit, and the group needs the
+ * new one afterwards.
+ */
 function mayFollow(view: MembersView, next: readonly Member[]): boolean {
   return [view.members, next].every((members) => {
     const voters = members.filter(({ directory }) => directory !== "");
@@ -76,8 +79,8 @@ function mayFollow(view: MembersView, next: readonly Member[]): boolean {
 }
 
 /**
- * The list that an operator asks for; the present one when there is nothing to change.
- * @throws LogError `bad-configuration` or `no-quorum`, which the same call does not mend.
+ * Applies an operator's change. Returns the current list if nothing changes.
+ * @throws LogError `bad-configuration` or `no-quorum`; neither is retryable.
  */
 export function changedMembers(view: MembersView, change: MembersChange): readonly Member[] {
   const { node } = change;
@@ -93,7 +96,7 @@ export function changedMembers(view: MembersView, change: MembersChange): readon
   }
   const { address } = change;
   if (known?.address === address) return view.members;
-  // Every member dials what the log names, also after a restart.
+  // Every member will connect to this address, also after a restart, so it must be valid.
   if (!isDialable(address))
     throw refusal(
       "bad-configuration",

@@ -21,16 +21,16 @@ export interface MembershipOptions {
   /** Sorted. */
   readonly voters: readonly NodeId[];
   readonly force: boolean;
-  /** The node was added to a group: it waits for that one, and makes none. */
+  /** The node is joining an existing group: it waits for that group and never bootstraps one. */
   readonly join: boolean;
   /** Where this node listens. */
   readonly address: Address;
-  /** Who votes, once the log names the members. */
+  /** The voters, once the log contains a configuration. */
   readonly log: Pick<RaftView, "members" | "membersIndex" | "listed" | "counts">;
   readonly identity: Identity;
   readonly meta: Meta;
   readonly store: LogStore;
-  /** Syncs the peers' incarnations beside term and vote. */
+  /** Syncs the peers' directory ids together with term and vote. */
   readonly savePeers: (peers: Meta["peers"], done: () => void) => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -40,27 +40,30 @@ export interface MembershipOptions {
 export interface MembershipEvents {
   /** The directory reached another stage. */
   stageChanged(stage: Stage, reason: string): void;
-  /** A peer introduced itself, by another directory or as one whose log names the members. */
+  /** A peer's hello has a new directory id or a new configuration index. */
   greeted(hello: Hello): void;
-  /** A peer introduced itself again. */
+  /** Any accepted hello arrived. */
   heard(): void;
-  /** Whether a peer's votes and acknowledgements count, while the log names no members. */
+  /** Whether a peer's votes and acknowledgements count, while the log has no configuration. */
   peerCounts(peer: NodeId, counts: boolean): void;
-  /** Something was learned that the peers are to hear. */
+  /** Our hello changed, and must be sent to the peers. */
   announce(): void;
-  /** Nothing more can be done by itself; an operator has to look. */
+  /** A conflict that only an operator can resolve. */
   conflict(reason: string): void;
   failed(error: Error): void;
 }
 
-/** An id of so many 32-bit words, in hex. */
+/** A random id of `words` 32-bit words, in hex. */
 export function drawId(random: Random, stream: string, words: number): string {
   let text = "";
   for (let key = 0; key < words; key++) text += random.draw(stream, key).toString(16).padStart(8, "0");
   return text;
 }
 
-/** Which directories make up the group: this one's stage, and the incarnations of the others, remembered and synced. */
+/**
+ * Tracks which directories make up the group: this one's bootstrap stage, and the peers' directory ids, which
+ * are pinned durably.
+ */
 export class Membership {
   private readonly options: MembershipOptions;
   private readonly events: MembershipEvents;
@@ -68,17 +71,17 @@ export class Membership {
   private meta: Meta;
   private readonly heardFrom = new Map<NodeId, Hello>();
   private readonly pins = new Map<NodeId, string>();
-  /** Pins that are durable: only those count. */
+  /** Peers whose votes count. A pin must be durable first. */
   private readonly counted = new Set<NodeId>();
   private saving = 0;
-  /** Which directories answered lately. */
+  /** Which directories have responded recently. */
   readonly lives: Lives;
   private conflictTold = false;
 
   constructor(options: MembershipOptions, events: MembershipEvents) {
     this.options = options;
     this.events = events;
-    // A directory that nothing was promised with takes the voters that it is asked to serve.
+    // A directory that is not bootstrapped yet adopts the configured voters.
     const kept = options.identity.voters.length === 0;
     this.identity = kept ? options.identity : { ...options.identity, voters: options.voters };
     this.meta = options.meta;
@@ -98,51 +101,52 @@ export class Membership {
     return this.identity.incarnation;
   }
 
-  /** The incarnations to be saved with every hard state. */
+  /** The peers' directory ids, saved with every hard state. */
   get peers(): Meta["peers"] {
     return this.meta.peers;
   }
 
-  /** Of the directory, and so the lowest that a peer must speak. */
+  /** The directory's format version, which is also the lowest that a peer must support. */
   get format(): number {
     return this.identity.formatVersion;
   }
 
-  /** Whether the directory has a vote, as far as this node knows. */
+  /** Whether this directory is a voter, as far as this node knows. */
   get votes(): boolean {
     return this.options.log.members === undefined ? this.stage === "active" : this.options.log.listed;
   }
 
-  /** The other members, or voters of the configuration. */
+  /** The other members, from the log or else from the static configuration. */
   private get others(): readonly NodeId[] {
     const { self, voters, log } = this.options;
     return (log.members?.map(({ node }) => node) ?? voters).filter((node) => node !== self);
   }
 
-  /** Whether every other member's latest hello says that it reads a version. */
+  /** Whether every other member's latest hello announces support for a version. */
   allRead(version: number): boolean {
     return this.others.every((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
   }
 
-  /** What a member's latest hello said. */
+  /** A member's latest hello. */
   latest(node: NodeId): Hello | undefined {
     return this.heardFrom.get(node);
   }
 
-  /** The directory of a voter as it was at first contact; undefined before that. */
+  /** A voter's directory id as of first contact; undefined before that. */
   pinned(node: NodeId): string | undefined {
     return this.pins.get(node);
   }
 
-  /** Nodes that spoke of a later list of members than this node has: one of them may lead. */
+  /** Nodes that announced a newer configuration than ours. One of them may be the leader. */
   strangers(): readonly Hello[] {
     const { log } = this.options;
     return [...this.heardFrom.values()].filter(({ listed }) => (listed?.index ?? -1) > log.membersIndex);
   }
 
   /**
-   * The group has come to another version, by a committed entry. Asked again with the next one when it cannot be saved now.
-   * @param refused is told when a full disk has no room for it.
+   * Saves the format version that a committed entry set. If it cannot be saved now, the caller retries with
+   * the next entry.
+   * @param refused is called if the disk is full.
    */
   saveFormat(formatVersion: number, refused: () => void): void {
     if (this.saving > 0 || formatVersion <= this.format) return;
@@ -171,7 +175,7 @@ export class Membership {
     };
   }
 
-  /** The directories that vote, by the log or by the pins. */
+  /** The voters' directory ids, from the log or from the pins. */
   private named(): Pick<Hello, "peers" | "listed"> {
     const { self, address, log } = this.options;
     if (log.members === undefined) return { peers: this.meta.peers };
@@ -180,7 +184,7 @@ export class Membership {
     return { peers, listed: { index: log.membersIndex, address } };
   }
 
-  /** Members that have not answered in this life. */
+  /** Members that have not responded since the last restart. */
   unheard(): NodeId[] {
     return this.others.filter((other) => !this.heardFrom.has(other));
   }
@@ -189,10 +193,11 @@ export class Membership {
     const refusal = this.refusal(hello);
     if (refusal !== undefined) return refusal;
     const before = this.heardFrom.get(hello.from);
-    // A late hello of the same directory never takes its stage back.
+    // A late hello from the same directory must not roll its stage back.
     const late = before?.incarnation === hello.incarnation && order[hello.stage] < order[before.stage];
     if (!late) this.heardFrom.set(hello.from, hello);
-    // One that speaks of later members than before may be the leader that a removed node is to answer.
+    // A peer that announces a newer configuration may be the leader, to which even a removed node must
+    // respond.
     if (before?.incarnation !== hello.incarnation || before.listed?.index !== hello.listed?.index)
       this.events.greeted(hello);
     this.lives.heard(hello.from, hello.incarnation);
@@ -233,7 +238,7 @@ export class Membership {
     return undefined;
   }
 
-  /** Whoever leads this node's cluster may be a member that this node has not heard of: it was away. */
+  /** A node of our cluster with a newer configuration may be a member that was added while we were down. */
   private mayKnow({ from, cluster, listed }: Hello): boolean {
     const { log, voters, join } = this.options;
     if (this.heardFrom.has(from) || voters.includes(from)) return true;
@@ -243,7 +248,10 @@ export class Membership {
     return named && cluster !== "" && (cluster === this.cluster || join);
   }
 
-  /** Architecture, "a voter that lost its disk may not vote again": peers remember its directory, synced, at first contact. */
+  /**
+   * A voter that lost its disk must not vote again, so each peer's directory id is pinned durably at first
+   * contact.
+   */
   private remember(hello: Hello): void {
     const { log } = this.options;
     if (log.members !== undefined)
@@ -261,14 +269,14 @@ export class Membership {
     else if (this.saving === 0) this.count(hello.from, true, "known");
   }
 
-  /** The log names other members. */
+  /** The log's configuration changed. */
   obey(): void {
     for (const hello of this.heardFrom.values()) this.remember(hello);
   }
 
   /**
-   * Members that the log names are committed. From now on the directory needs no list of voters from its configuration; and if it has a
-   * vote, it proves to empty ones that the group is made.
+   * The log's configuration is committed. The directory no longer needs the static voter list. If it is a
+   * voter, it becomes `active`, which proves to empty directories that the group exists.
    */
   settle(): void {
     const { stage, voters } = this.identity;
@@ -288,7 +296,9 @@ export class Membership {
     this.events.peerCounts(peer, counts);
   }
 
-  /** Whether the peer's directory is the one that was heard of last: who counts is decided by that one. */
+  /**
+   * Whether the hello is from the peer's most recently seen directory, which decides whether the peer counts.
+   */
   isLatest({ from, incarnation }: Hello): boolean {
     return this.heardFrom.get(from)?.incarnation === incarnation;
   }
@@ -302,7 +312,7 @@ export class Membership {
     this.options.savePeers(peers, () => {
       this.saving -= 1;
       done();
-      // Contacts made while this was being written wait for their own write.
+      // Peers that made contact during this write need a write of their own.
       for (const hello of this.heardFrom.values()) if (!this.counted.has(hello.from)) this.remember(hello);
     });
   }
@@ -312,7 +322,7 @@ export class Membership {
     if (this.saving > 0 || this.stage === "active" || this.stage === "wiped") return;
     const step = bootstrapStep({
       self: this.options.self,
-      // One that was added meets whoever has its address.
+      // A joining node considers every node that contacts it.
       voters: this.options.join ? [...this.heardFrom.keys()] : this.options.voters,
       stage: this.stage,
       cluster: this.cluster,
@@ -348,7 +358,7 @@ export class Membership {
   private activate(): void {
     assert(this.stage === "adopted", "a directory adopts its cluster before it is active");
     for (const hello of this.heardFrom.values()) {
-      // An active voter knows the directories that the group began with; what it says wins over later contacts.
+      // An active voter knows the group's original directories. Its pins take precedence over later contacts.
       if (hello.stage === "active")
         for (const peer of hello.peers) this.pinOther(peer.node, peer.incarnation);
     }
@@ -368,7 +378,7 @@ export class Membership {
     this.saving += 1;
     this.options.store.saveIdentity(identity, (error) => {
       this.saving -= 1;
-      // The next hello of a peer brings the same decision again; there may be room by then.
+      // The next hello triggers the same decision again, and there may be space by then.
       if (isFull(error)) return;
       if (error !== undefined) return this.events.failed(error);
       this.identity = identity;
@@ -390,7 +400,10 @@ export class Membership {
 
 const order: { readonly [stage in Stage]: number } = { empty: 0, adopted: 1, wiped: 2, active: 3 };
 
-/** What a stage means for the trace and the status. A directory that is not yet active counts as wiped: it has no vote. */
+/**
+ * Maps a stage to the node state for the trace and the status. A directory that is not yet active has no
+ * vote, so it counts as wiped.
+ */
 export function standingOf(stage: Stage): Standing {
   return stage === "active" ? "member" : "wiped";
 }

@@ -11,25 +11,25 @@ import type { NodePorts } from "./ports.ts";
 import { ReadTurns } from "./read-pace.ts";
 
 /**
- * A node: its groups, its connections to the other nodes, its clients. Both worlds run this class; the ports are the
- * only difference.
+ * A node: its groups, its peer connections and its clients. Production and the simulator run this same class
+ * with different ports.
  */
 export class Node {
   readonly config: NodeConfig;
   readonly groups: ReadonlyMap<GroupId, Group>;
   private readonly ports: NodePorts;
   private readonly links: PeerLinks;
-  /** What all clients read in one turn, however they come. */
+  /** The per-turn read budget, shared by the clients of all protocols. */
   readonly readTurns: ReadTurns;
   private readonly clients = new Set<ClientConnection>();
-  /** Places of clients that come by another protocol. */
+  /** Connection slots held by clients of other protocols. */
   private places = 0;
   private listener: Listener | undefined;
   private lock: DiskLock | undefined;
-  /** Who waits for the end. */
+  /** Callbacks waiting for the node to stop. */
   private readonly stops: (() => void)[] = [];
   private stopped = false;
-  /** Who waits for the start. */
+  /** The callback waiting for the node to start. */
   private starting: ((error: Error | undefined) => void) | undefined;
   private locking = false;
   private failure: Error | undefined;
@@ -50,10 +50,13 @@ export class Node {
     this.links = new PeerLinks(ports, config.limits, groups, addresses);
   }
 
-  /** Locks the directory, recovers every group, then listens and dials. Told once; on an error nothing is left open. */
+  /**
+   * Locks the directory, recovers every group, then listens and connects. Calls `done` once; on an error
+   * nothing is left open.
+   */
   start(done: (error: Error | undefined) => void): void {
     if (this.stopped || this.stops.length > 0) {
-      const text = `node ${this.config.self} was stopped, and does not start again`;
+      const text = `node ${this.config.self} was stopped and cannot be restarted`;
       return done(new LogError("stopping", text));
     }
     this.starting = done;
@@ -98,20 +101,20 @@ export class Node {
     return new LogError("stopping", `node ${this.config.self} was stopped before it had started`);
   }
 
-  /** The start failed: it is told so once nothing is left open. */
+  /** Startup failed. The error is reported once everything is closed. */
   private fail(error: Error): void {
     this.failure ??= error;
     this.stop(() => undefined);
   }
 
-  /** Connections of clients that are open. */
+  /** The number of open client connections. */
   get clientConnections(): number {
     return this.clients.size + this.places;
   }
 
   /**
-   * A place among the connections of clients, for one that comes by another protocol than frames.
-   * @returns gives it back; undefined when all are taken.
+   * Acquires a connection slot for a client of a protocol other than the frame protocol.
+   * @returns a function that releases the slot; undefined if all are taken.
    */
   takePlace(): (() => void) | undefined {
     if (this.clientConnections >= this.config.limits.connectionsMax) return undefined;
@@ -129,22 +132,25 @@ export class Node {
     const client = new ClientConnection(connection, config, ports, groups, readTurns, () =>
       this.clients.delete(client),
     );
-    // Beyond the limit the oldest silent ones are not searched for: the newcomer is closed, and its port tells it why.
+    // At the limit, close the new connection rather than evict an idle one. The port reports the reason.
     if (this.clientConnections >= this.config.limits.connectionsMax) client.abort();
     else this.clients.add(client);
     return client;
   }
 
-  /** Whether the node takes no entries of clients, in any of its groups, until its process ends. */
+  /** Makes all groups read-only or writable, until the process exits. */
   setReadOnly(readOnly: boolean): void {
     for (const group of this.groups.values()) group.setReadOnly(readOnly, () => undefined);
   }
 
-  /** Hands leadership over, answers what can be answered, closes the logs, then the connections. Whoever asks again waits too. */
+  /**
+   * Transfers leadership, completes what it can, closes the logs, then the connections. Repeated calls wait
+   * for the same shutdown.
+   */
   stop(done: () => void): void {
     if (this.stopped) return done();
     this.stops.push(done);
-    // What is being locked is let go once it is.
+    // If the lock is still being acquired, shutdown continues when that completes.
     if (this.stops.length === 1 && !this.locking) this.end();
   }
 

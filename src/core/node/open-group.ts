@@ -15,10 +15,10 @@ import { drawId } from "./membership.ts";
 import { PatientDisk } from "./patient-disk.ts";
 import type { NodePorts } from "./ports.ts";
 
-/** The last two are needed. A log that is read again after a cut tells some twice. */
+/** Only the last two are needed, but a log that is rescanned after a truncation reports some twice. */
 const listsMax = 8;
 
-/** A group's directory, opened and recovered, with the Raft machine that goes on from it. */
+/** A group's recovered directory, and the Raft state machine initialized from it. */
 export interface OpenedGroup {
   readonly identity: Identity;
   readonly recovered: Recovered;
@@ -26,7 +26,7 @@ export interface OpenedGroup {
   readonly raft: Raft;
 }
 
-/** @param applied the members as of what was restored and replayed. */
+/** @param applied returns the configuration in the restored and replayed state. */
 export function openGroup(
   config: NodeConfig,
   group: GroupConfig,

@@ -5,12 +5,12 @@ import type { Address, Connection, ConnectionEvents, Listener, Network, Service 
 
 type Accept = (connection: Connection, service: Service) => ConnectionEvents;
 
-/** Bytes on their way to one end. */
+/** The limit on bytes in flight in one direction. */
 const bufferBytesMax = 16 * mebibyte;
 
 /**
- * The network of a process that is a client of its own node too: such a connection stays in memory. A node that is alone
- * in its group needs no port at all.
+ * The network of a process that is also a client of its own node. Those connections stay in memory, so a
+ * single-node group needs no port.
  */
 export class OwnNetwork implements Network {
   private readonly own: Address;
@@ -18,7 +18,10 @@ export class OwnNetwork implements Network {
   private readonly network: Network | undefined;
   private accept: Accept | undefined;
 
-  /** @param network for everybody else; without it nobody else is reached, or reaches this node. */
+  /**
+   * @param network carries all other connections. Without it, the node is unreachable from outside and cannot
+   * connect out.
+   */
   constructor(own: Address, clock: Clock, network: Network | undefined) {
     this.own = own;
     this.clock = clock;

@@ -7,8 +7,8 @@ import { readPatiently } from "../storage/patient-read.ts";
 import { retrying } from "./read-patience.ts";
 
 /**
- * A log lists its directory before it makes or removes files there. It cannot do without, and a disk that is reset would end the node's
- * part in its group: so the names are asked for again until no disk is to be hoped for.
+ * Retries directory listings. A log must list its directory before creating or removing files, and a brief
+ * disk reset would otherwise fail the node. Gives up when the retry budget is spent.
  */
 export class PatientDisk implements Disk {
   private readonly disk: Disk;

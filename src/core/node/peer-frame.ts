@@ -13,29 +13,29 @@ import { stages } from "../storage/identity.ts";
 export const peerVersion = 1;
 export const peerVersionLowest = 1;
 /**
- * Whose directory may hold a log without its first entries. A member says so in its hello; once its group has come to that, it
- * speaks to no other any more. The frames are the same, and some kinds are new.
+ * The version that supports trimmed logs. A member announces it in its hello. Once the group has upgraded,
+ * older peers are rejected. The frame format is the same, with some new types.
  */
 export const trimmedPeerVersion = 2;
 const votersMax = 16;
 const addressBytesMax = 256;
 
-/** Opens a connection for one group, and tells how far its directory is. Repeated until answered. */
+/** The handshake for one group, including the sender's bootstrap stage. Repeated until answered. */
 export interface Hello {
   readonly from: NodeId;
   readonly versionLow: number;
   readonly versionHigh: number;
   /** 32 hex digits, or "" before the group has a cluster. */
   readonly cluster: string;
-  /** 16 hex digits: which directory this is. */
+  /** The directory id: 16 hex digits. */
   readonly incarnation: string;
   readonly stage: Stage;
   readonly entryBodyBytesMax: number;
-  /** Sorted. Nodes that name different voters would count different majorities: they refuse each other. */
+  /** Sorted. Nodes with different voter lists would count different majorities, so they reject each other. */
   readonly voters: readonly NodeId[];
-  /** The incarnations of the voters that an active node knows. */
+  /** The voters' directory ids, as known to an active node. */
   readonly peers: readonly { readonly node: NodeId; readonly incarnation: string }[];
-  /** Where the sender's log names the members: since which entry, and where the sender listens. */
+  /** If the sender's log contains a configuration: its index, and the sender's address. */
   readonly listed?: { readonly index: number; readonly address: Address };
 }
 
@@ -73,7 +73,9 @@ const typeNames: readonly (FrameType | undefined)[] = [
   "piece",
 ];
 
-/** What peers say once they have introduced themselves. The last three only once all of them know that a log may lose its front. */
+/**
+ * The frames that follow the handshake. The last three are sent only once all members support trimmed logs.
+ */
 export type GroupFrameType = Exclude<FrameType, "hello" | "welcome" | "refuse">;
 
 export function beginFrame(writer: ByteWriter, type: FrameType, group: GroupId): ByteWriter {
@@ -91,7 +93,7 @@ export function readFrameHeader(reader: ByteReader): { type: FrameType; group: G
   }
   const number = reader.u8();
   const type = typeNames[number];
-  if (type === undefined) throw new LogError("malformed-frame", `no peer frame has type ${number}`);
+  if (type === undefined) throw new LogError("malformed-frame", `unknown peer frame type ${number}`);
   return { type, group: readGroup(reader) };
 }
 
@@ -108,7 +110,7 @@ export function encodeHello(type: "hello" | "welcome", group: GroupId, hello: He
   for (const voter of hello.voters) scratch.ascii(voter);
   scratch.u8(hello.peers.length);
   for (const peer of hello.peers) scratch.ascii(peer.node).ascii(peer.incarnation);
-  // Whoever does not know of this does not speak to such a group.
+  // Versions that do not know this field never talk to such a group.
   if (hello.listed !== undefined) scratch.index(hello.listed.index).ascii(hello.listed.address);
   return scratch.finish();
 }
@@ -164,7 +166,7 @@ export function decodeRefusal(reader: ByteReader): Refusal {
   return { code, message };
 }
 
-/** Asks for a copy of records that are damaged here. */
+/** Requests copies of records that are corrupt here. */
 export function encodeFetch(group: GroupId, first: number, last: number): Uint8Array {
   return beginFrame(scratch, "fetch", group).index(first).index(last).finish();
 }
@@ -173,7 +175,7 @@ export function decodeFetch(reader: ByteReader): { first: number; last: number }
   const range = { first: reader.index(), last: reader.index() };
   reader.done();
   if (range.first < 0 || range.last < range.first)
-    throw new LogError("malformed-frame", "a fetch of no records");
+    throw new LogError("malformed-frame", "a fetch with an invalid range");
   return range;
 }
 
@@ -189,7 +191,7 @@ function readNode(reader: ByteReader): NodeId {
   return checked(() => nodeId(reader.ascii(64)));
 }
 
-/** Every frame names a group, mostly the one of the frame before: that name is not made and checked again. */
+/** The previous frame's group. Most frames repeat it, which saves decoding and validating the name. */
 let latest = "" as GroupId;
 
 function readGroup(reader: ByteReader): GroupId {
@@ -202,7 +204,7 @@ function checked<T>(read: () => T): T {
     return read();
   } catch (error) {
     if (error instanceof LogError) throw error;
-    throw new LogError("malformed-frame", error instanceof Error ? error.message : "a name that is none");
+    throw new LogError("malformed-frame", error instanceof Error ? error.message : "an invalid name");
   }
 }
 

@@ -14,13 +14,13 @@ export interface PeerMessagesOptions {
   readonly config: NodeConfig;
   now(): Micros;
   send(to: NodeId, frame: Uint8Array): void;
-  /** Copies of records that are damaged here. */
+  /** Copies of records that are corrupt here arrived. */
   received(copies: ReturnType<typeof decodeRecords>): void;
-  /** The disk has no room for what a leader sent. */
+  /** A leader's entries were dropped because the disk is full. */
   refused(): void;
 }
 
-/** What peers say to a group, once they have introduced themselves: to Raft, and about snapshots and damaged records. */
+/** Dispatches a group's peer frames after the handshake: Raft messages, snapshot transfer and repair. */
 export class PeerMessages {
   private readonly options: PeerMessagesOptions;
 
@@ -28,7 +28,7 @@ export class PeerMessages {
     this.options = options;
   }
 
-  /** @param reader at the body of the frame. @throws LogError when that is malformed. */
+  /** @param reader is at the frame's body. @throws LogError if that is malformed. */
   take(replica: Replica, from: NodeId, type: GroupFrameType, reader: ByteReader): void {
     if (type === "offer" || type === "want" || type === "piece")
       return replica.traffic.frame(from, type, reader);
@@ -44,9 +44,9 @@ export class PeerMessages {
   private answerFetch({ commitLog, opened, traffic }: Replica, from: NodeId, reader: ByteReader): void {
     const { group, config, send } = this.options;
     const range = decodeFetch(reader);
-    // Nobody needs those any more: what they came to is in a snapshot.
+    // Those records are obsolete: offer the snapshot that covers them.
     if (range.first <= commitLog.start.index && traffic.offer(from, range.first)) return;
-    // Half of what the peer may hold: it adds the answer to what is not yet a piece.
+    // Half of the peer's limit, because it adds the response to a partial chunk that it already holds.
     const bytesMax = Math.min(config.limits.messageBytesMax, repairBytesMax(config) / 2);
     answerFetch({ group, store: opened.store, bytesMax }, range, (records) => send(from, records));
   }

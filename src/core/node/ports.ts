@@ -4,7 +4,7 @@ import type { Network } from "../io/network.ts";
 import type { Random } from "../io/random.ts";
 import type { Trace } from "../io/trace.ts";
 
-/** Everything a node needs of its world. The simulator and production supply it; a node never asks for more. */
+/** A node's only dependencies on its environment, supplied by production or the simulator. */
 export interface NodePorts {
   readonly clock: Clock;
   readonly disk: Disk;

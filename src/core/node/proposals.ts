@@ -11,7 +11,10 @@ import type { Admission, AppendBatch } from "../commitlog/admission.ts";
 export interface Appended {
   readonly term: number;
   readonly indexes: readonly number[];
-  /** What came of each, where a program lives on the log; undefined for one that is not known any more. */
+  /**
+   * The program's result for each entry, if the group has a program; undefined for one that is no longer
+   * known.
+   */
   readonly outcomes?: readonly (Uint8Array | undefined)[];
 }
 
@@ -20,23 +23,23 @@ export interface ProposalLimits {
   readonly pendingAppendBytesMax: number;
 }
 
-/** What proposals need of their group. */
+/** What `Proposals` needs from its group. */
 export interface Proposer {
-  /** The gate of a leader that has applied its no-op; undefined while it has not. */
+  /** The leader's admission check; undefined until it has applied its no-op. */
   readonly admission: Admission | undefined;
-  /** Why nothing can be appended here; undefined at a leader with room for records of so many bytes. */
+  /** Why an append must be rejected; undefined at a leader with space for `bytes` of records. */
   refusal(bytes: number): LogError | undefined;
-  /** Hands contents to Raft, which answers with `proposed` or `refused`, inside this call. */
+  /** Passes contents to Raft, which synchronously calls `proposed` or `refused`. */
   propose(request: number, contents: readonly EntryContent[]): void;
-  /** The proposals of this turn are complete: they travel together. */
+  /** Sends this turn's proposals as one batch. */
   sendProposed(): void;
-  /** Asks for `flush` to be called at the end of the input that is already pending. */
+  /** Schedules `flush` after the pending input. */
   flushSoon(): void;
   termAt(index: number): number | undefined;
   outcomesOf(indexes: readonly number[]): Appended["outcomes"];
   readonly appliedIndex: number;
   duplicate(session: number, sequence: number, index: number): void;
-  /** More waits than ever. */
+  /** A queue reached a new maximum. */
   backlog(what: "appends" | "append-bytes", size: number, last: number): void;
 }
 
@@ -49,7 +52,7 @@ interface Submitted {
 
 /** An append whose entries are in the leader's log. */
 interface InLog {
-  /** It is answered once everything up to here is applied. */
+  /** The append completes once this index is applied. */
   readonly lastIndex: number;
   readonly indexes: readonly number[];
   readonly bytes: number;
@@ -57,16 +60,17 @@ interface InLog {
 }
 
 /**
- * Appends on their way: waiting for the leader to be ready, then in the log waiting to be committed and applied.
- * An answer leaves only then. Bounded in count and bytes: beyond, `pending-full`.
+ * In-flight appends. They first wait for the leader to be ready, then for their entries to be committed and
+ * applied; only then is the client answered. Bounded in count and bytes, beyond which appends fail with
+ * `pending-full`.
  */
 export class Proposals {
   private readonly limits: ProposalLimits;
   private readonly proposer: Proposer;
   private unproposed: Submitted[] = [];
-  /** Of the records of those: what a nearly full disk has room for must hold all of them. */
+  /** The record bytes of the unproposed appends. A nearly full disk must have space for all of them. */
   private unproposedBytes = 0;
-  /** In log order but for duplicates, which may lie anywhere. */
+  /** In log order, except for duplicates, which may be anywhere. */
   private inLog: InLog[] = [];
   private readonly mostAppends = new HighWater();
   private readonly mostBytes = new HighWater();
@@ -126,7 +130,10 @@ export class Proposals {
     if (this.unproposed.length > 0) this.proposer.flushSoon();
   }
 
-  /** An entry of the group's own, which no client waits for: a full disk takes it from its reserve, for it may be what gives room. */
+  /**
+   * Proposes a configuration entry. On a full disk it may use the reserve, because it may be what frees
+   * space.
+   */
   configure(content: EntryContent, done: Done<Appended>): void {
     if (this.proposer.admission === undefined || this.flushing)
       return fail(done, new LogError("leader-not-ready", "the leader has yet to apply its log"));
@@ -143,7 +150,7 @@ export class Proposals {
     this.requests += 1;
     this.current = { submitted, known };
     this.proposer.propose(this.requests, contents);
-    assert(this.current === undefined, "Raft answers a proposal in the step that takes it");
+    assert(this.current === undefined, "Raft accepts or rejects a proposal synchronously");
   }
 
   private takeUnproposed(): Submitted[] {
@@ -167,7 +174,7 @@ export class Proposals {
       });
     }
     if (contents.length === 0) return this.awaitApplied(submitted, known);
-    // While it waited the disk may have been found to be full.
+    // The disk may have filled up while the append was waiting.
     const refusal = this.proposer.refusal(recordBytesOf(submitted));
     if (refusal?.code === "disk-full") return this.refuse(submitted, refusal);
     this.proposeOne(submitted, known, contents);
@@ -178,13 +185,13 @@ export class Proposals {
     const current = this.take(request);
     const admission = required(
       this.proposer.admission,
-      "an append is proposed only through the leader's gate",
+      "an append is proposed only through the leader's admission check",
     );
     admission.appended(entries);
     this.awaitApplied(current.submitted, [...current.known, ...entries.map((entry) => entry.index)]);
   }
 
-  /** Raft refused the proposal: nothing was appended. */
+  /** Raft rejected the proposal: nothing was appended. */
   refused(request: number, code: FaultCode): void {
     this.refuse(this.take(request).submitted, new LogError(code, "the leader cannot take the append now"));
   }
@@ -203,7 +210,7 @@ export class Proposals {
     this.inLog.push(append);
   }
 
-  /** Everything up to `index` is applied: answer what waited for it. */
+  /** Everything up to `index` is applied: completes the appends that waited for it. */
   applied(index: number): void {
     let keep = 0;
     const { inLog } = this;
@@ -234,8 +241,8 @@ export class Proposals {
   }
 
   /**
-   * This node leads no more. What waited was never proposed; what is in the log may yet be committed by another
-   * leader or cut by it: only the client's session makes a retry safe.
+   * This node stepped down. Waiting appends were never proposed. Those in the log may still be committed or
+   * truncated by another leader, so only a session makes their retry safe.
    */
   abandon(code: FaultCode): void {
     const unproposed = this.takeUnproposed();
@@ -253,9 +260,9 @@ export class Proposals {
   }
 }
 
-/** What its records take on the disk at most. */
+/** An upper bound of the records' size on disk. */
 function recordBytesOf({ batch, bytes }: Pick<Submitted, "batch" | "bytes">): number {
-  // An entry that opens a session takes room too, with less in it than this.
+  // An entry that opens a session needs space too, and less than this.
   return bytes + Math.max(batch?.bodies.length ?? 0, 1) * recordOverheadBytes;
 }
 

@@ -2,29 +2,35 @@ import { entryBodyBytesMax } from "../base/entry.ts";
 import { mebibyte } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 
-/** Entries that are given to clients in one turn; more would keep heartbeats waiting, and a leader would be deposed. */
+/** Entry bytes served to clients per turn. More would delay heartbeats and could depose the leader. */
 const turnBytesMax = mebibyte;
 
-/** Reads of one client that wait for the disk; further ones wait for these. */
+/** Concurrent disk reads per client. Further reads queue. */
 const loadsMax = 4;
-/** An answer may hold one entry of the largest size; what is being read should fit twice among the unread answers. */
+/**
+ * A response may contain one entry of the maximum size. In-flight reads should fit twice into the limit for
+ * unread responses.
+ */
 const loadBytes = 2 * entryBodyBytesMax;
 
-/** Reads of one client that may be fetched at the same time, for one that may leave so many bytes of answers unread. */
+/** The number of concurrent reads for a client with this limit on unread responses. */
 export function loadsWithin(answerBytesMax: number): number {
   return Math.min(loadsMax, Math.max(1, Math.floor(answerBytesMax / loadBytes)));
 }
 
 /** Decides when entries are fetched. */
 export interface ReadGate {
-  /** Calls `load` now or later, which calls `loaded` once what it fetched has been answered. */
+  /** Calls `load` now or later. `load` must call `loaded` once it has responded. */
   admit(load: (loaded: () => void) => void): void;
 }
 
-/** For whoever paces his reads himself. */
+/** For callers that throttle their own reads. */
 export const openGate: ReadGate = { admit: (load) => load(() => undefined) };
 
-/** What all clients of a node read in one turn, together: who finds it spent goes on in a later one, each in his turn. */
+/**
+ * The read budget per turn, shared by all clients of a node. When it is spent, readers continue in later
+ * turns, in FIFO order.
+ */
 export class ReadTurns {
   private readonly clock: Clock;
   private spent = 0;
@@ -39,12 +45,12 @@ export class ReadTurns {
     return this.spent < turnBytesMax;
   }
 
-  /** Nothing gives it back but a new turn, which begins once somebody waits for it. */
+  /** The budget is refilled only in a new turn, which is scheduled when a reader waits. */
   spend(bytes: number): void {
     this.spent += bytes;
   }
 
-  /** Calls `go`, once, in a later turn. */
+  /** Calls `resume` once, in a later turn. */
   wait(go: () => void): void {
     this.waiting.push(go);
     this.schedule();
@@ -56,7 +62,7 @@ export class ReadTurns {
     this.clock.soon(() => {
       this.scheduled = false;
       this.spent = 0;
-      // Who waits again does so behind the others.
+      // A reader that waits again goes to the back of the queue.
       for (let left = this.waiting.length; left > 0 && this.hasRoom; left--) this.waiting.shift()?.();
       if (this.waiting.length > 0) this.schedule();
     });
@@ -65,16 +71,16 @@ export class ReadTurns {
 
 export interface PaceOptions {
   readonly turns: ReadTurns;
-  /** Entries that are fetched at the same time, for they come from the disk. */
+  /** The maximum number of concurrent disk reads. */
   readonly loadsMax: number;
-  /** Whether the client's connection takes more answers now. */
+  /** Whether the client's connection accepts more responses now. */
   takesMore(): boolean;
 }
 
 /**
- * The reads of one client: as long as it has not read what it was answered, and beyond what a turn may give, further
- * entries are not even fetched. Whoever pipelines reads so pays in time, and neither in this node's memory nor in its
- * heartbeats.
+ * Throttles one client's reads. No entries are fetched while the client has unread responses or the turn's
+ * budget is spent. A client that pipelines reads therefore just waits longer, and costs the node neither
+ * memory nor heartbeats.
  */
 export class ReadPace implements ReadGate {
   private readonly options: PaceOptions;
@@ -92,9 +98,9 @@ export class ReadPace implements ReadGate {
     this.pump();
   }
 
-  /** Something may have changed: the connection has room again, or a read was answered. */
+  /** Starts queued reads. Called when the connection has drained or a read has completed. */
   pump(): void {
-    // What is in memory is answered within `load`, which comes here again.
+    // In-memory entries are served synchronously within `load`, which re-enters this method.
     if (this.pumping || this.waits) return;
     this.pumping = true;
     const { turns, loadsMax } = this.options;
@@ -116,7 +122,7 @@ export class ReadPace implements ReadGate {
     this.pumping = false;
   }
 
-  /** Forgets what waits: nobody is there to be answered. */
+  /** Drops the queued reads, because the client is gone. */
   clear(): void {
     this.parked.length = 0;
   }

@@ -5,23 +5,26 @@ import { DiskFault } from "../io/disk.ts";
 import type { Unread } from "../storage/patient-read.ts";
 
 /**
- * A disk that is reset, or a path to it that is changed, answers again within a second or two; what cannot be read for longer
- * is lost. By then the timers that read again have tried the applier's entry 25 times, and a follower's 16 times.
+ * A disk responds again within a second or two after a reset or a path failover. Data that is unreadable for
+ * longer is lost. By then the applier has tried its entry 25 times, and the loader for a follower 16 times.
  */
 const patience: Micros = 5 * second;
-/** Fewer failures than this are chance, however far apart: a process may have stood still between two. */
+/** Fewer failures prove nothing, however far apart they are: the process may have been paused between two. */
 const failuresMin = 10;
 
-/** Tells a place of the log that cannot be read any more from a read that failed: each of those who read asks for it again and again. */
+/**
+ * Distinguishes a permanently unreadable record from a transient read error, by tracking each reader's
+ * retries.
+ */
 export class ReadPatience {
   private readonly readers = new Map<string, { readonly since: Micros; failures: number }>();
 
-  /** What `reader` wanted was read: whatever failed before was passing. */
+  /** The reader succeeded, so its earlier failures were transient. */
   worked(reader: string): void {
     if (this.readers.size > 0) this.readers.delete(reader);
   }
 
-  /** @returns whether the reader has failed for so long that no disk is to be hoped for. */
+  /** @returns whether the reader has failed for so long that the error is considered permanent. */
   failed(reader: string, error: Error, now: Micros): boolean {
     if (!(error instanceof DiskFault) || error.code !== "io") return false;
     const known = this.readers.get(reader) ?? { since: now, failures: 0 };
@@ -35,7 +38,7 @@ export class ReadPatience {
   }
 }
 
-/** For what one operation has to read: it is read again at this distance for as long as patience lasts. */
+/** An error handler for one operation's reads: retries at this interval until the budget is spent. */
 export function retrying(clock: Clock, interval: Micros): Unread {
   const patience = new ReadPatience();
   return (error, again) => {

@@ -22,41 +22,41 @@ export interface TailRequest {
   readonly from: number;
   readonly entriesMax: number;
   readonly bytesMax: number;
-  /** How long to wait for the first entry; 0 answers at once. */
+  /** How long to wait for the first entry; 0 returns immediately. */
   readonly wait: Micros;
   /**
-   * True: "nothing yet" is told only once a majority has confirmed it. False: as this node knows it, which may be a little
-   * old; a node that hears of nothing new tells nobody so.
+   * If true, an empty result is returned only after a majority has confirmed it. If false, it reflects this
+   * node's view, which may be slightly stale; a node that knows that it is cut off fails the request instead.
    */
   readonly linearizable: boolean;
 }
 
-/** Entries at and after the place asked for; internal ones are left out, and `next` is where to go on. */
+/** Entries from the requested index on, without internal ones. `next` is the index for the next request. */
 export interface TailAnswer {
   readonly next: number;
   readonly commitIndex: number;
   readonly entries: readonly ReadEntry[];
 }
 
-/** Why a node may hear of nothing new. */
+/** Why a node may not be receiving new entries. */
 export interface Behind {
   readonly why: string;
-  /** For as long as the process lives. */
+  /** Whether this lasts until the process exits. */
   readonly lasting: boolean;
 }
 
-/** What reads need of their group. */
+/** What `Reads` needs from its group. */
 export interface ReadSource {
   readonly clock: Clock;
   readonly tailsMax: number;
-  /** Linearizable reads that wait: for a majority, or for what they need to be applied. */
+  /** The limit on linearizable reads that wait for a majority or for their read index to be applied. */
   readonly readsMax: number;
   readonly appliedIndex: number;
-  /** The group's log begins here: what is before that is gone, whatever of it the files still hold. */
+  /** The start of the group's log. Earlier entries count as deleted, even if they are still on disk. */
   readonly firstIndex: number;
-  /** Undefined while the node leads or follows, and takes in what it hears. */
+  /** Undefined while the node leads, or follows and stores new entries. */
   behind(): Behind | undefined;
-  /** So many tails wait, more than ever. */
+  /** The number of waiting tails reached a new maximum. */
   tailsWait(count: number): void;
   /** Asks Raft to confirm a read index; `ready` or `failed` follows, perhaps inside this call. */
   confirm(request: number): void;
@@ -79,8 +79,8 @@ interface WaitingTail {
 }
 
 /**
- * Reads on any node. A committed entry never changes, so one that is applied here is given at once; what is *not*
- * there yet is told only after a read index was confirmed (dissertation §6.4).
+ * Serves reads on any node. A committed entry never changes, so an applied one is returned immediately. The
+ * *absence* of an entry is reported only after a read index was confirmed (dissertation §6.4).
  */
 export class Reads {
   private readonly source: ReadSource;
@@ -94,7 +94,7 @@ export class Reads {
     this.source = source;
   }
 
-  /** Reads that wait for a majority to confirm them, or for what they need to be applied. */
+  /** Reads that wait for a majority or for their read index to be applied. */
   get pending(): number {
     return this.confirming.size;
   }
@@ -103,9 +103,10 @@ export class Reads {
     return this.tails.size;
   }
 
-  /** The commit index at a moment between call and answer; this node has applied everything up to it. */
+  /** Returns the commit index as of some moment during the call, once this node has applied it. */
   readIndex(done: Done<number>): void {
-    // Raft forgets a read once it is confirmed; what it waits for may take long to be applied, or not come in this life.
+    // Raft's limit covers only unconfirmed reads. Applying the read index may take long, or never happen in
+    // this run.
     if (this.confirming.size >= this.source.readsMax) {
       return done(new LogError("pending-full", `${this.confirming.size} reads already wait here`), -1);
     }
@@ -183,13 +184,16 @@ export class Reads {
         done(error, entries);
         loaded();
       };
-      // The log may have been closed while the gate was.
+      // The log may have been closed while this read was throttled.
       if (this.stopped) answer(new LogError("stopping", "the node is stopping"), []);
       else this.loadNow(first, limit, answer);
     });
   }
 
-  /** Entries that were applied when they were read: what is applied while the disk reads may come in a cut version. */
+  /**
+   * Returns only entries that were applied when the read started. For later ones, the disk may return a
+   * version that has since been truncated.
+   */
   private loadNow(first: number, limit: ReadLimit, done: Done<readonly Entry[]>): void {
     const last = Math.min(limit.last, this.source.appliedIndex);
     const applied = (entries: readonly Entry[]): readonly Entry[] =>
@@ -205,7 +209,7 @@ export class Reads {
   /** Entries from `from` on; waits for one if the log ends there. */
   tail(request: TailRequest, done: Done<TailAnswer>, gate: ReadGate = openGate): void {
     if (request.from <= this.source.appliedIndex) return this.answer(request, done, gate);
-    // Who waits here for what will not come is late where it does come.
+    // Do not make the client wait at a node that will never get the entry, when another node will.
     if (request.wait <= 0 || this.behind(request)?.lasting === true) {
       return this.nothingYet(request, done, gate);
     }
@@ -222,7 +226,7 @@ export class Reads {
     });
   }
 
-  /** Gives up a tail that waits for its entry, by the `done` that it came with: it is answered as `cancelled`. */
+  /** Cancels a waiting tail, identified by its `done` callback, which receives `cancelled`. */
   cancelTail(done: Done<TailAnswer>): void {
     for (const waiting of this.tails) {
       if (waiting.done !== done) continue;
@@ -235,7 +239,7 @@ export class Reads {
   private nothingYet(request: TailRequest, done: Done<TailAnswer>, gate: ReadGate): void {
     const behind = this.behind(request);
     if (behind !== undefined) {
-      // Taken for an answer, it would keep a tail here for as long as this lasts.
+      // An empty result would keep the client tailing this node for as long as it is stale.
       const text = `whether the log goes on at ${request.from} is not known here: ${behind.why}`;
       return done(new LogError("unavailable", text), undefined as never);
     }
@@ -250,7 +254,7 @@ export class Reads {
     });
   }
 
-  /** A majority that confirms a read tells what is new, whatever the node heard. */
+  /** A linearizable read asks a majority, so this node's staleness does not matter. */
   private behind({ linearizable }: TailRequest): Behind | undefined {
     return linearizable ? undefined : this.source.behind();
   }
@@ -272,7 +276,7 @@ export class Reads {
     });
   }
 
-  /** Everything up to `index` is applied: confirmed reads and waiting tails may go on. */
+  /** Everything up to `index` is applied: completes confirmed reads and waiting tails. */
   applied(index: number): void {
     if (this.unapplied > 0) {
       for (const read of this.confirming.values()) {
@@ -283,7 +287,7 @@ export class Reads {
     }
     if (this.tails.size === 0) return;
     const waitingNow = [...this.tails];
-    // A set in use for long keeps what went through it in memory, as `NumberMap` tells.
+    // A long-lived Set keeps its deleted elements alive; see `NumberMap`.
     if (waitingNow.every(({ request }) => request.from <= index)) this.tails = new Set();
     for (const waiting of waitingNow) {
       if (waiting.request.from > index) continue;

@@ -9,68 +9,73 @@ import type { HoleEnds, LogStore } from "../storage/log-store.ts";
 import { continues } from "../storage/scanner.ts";
 import { beginFrame, encodeFetch, putLogEnd, readLogEnd } from "./peer-frame.ts";
 
-/** Indexes whose records cannot be read. */
+/** A range of indexes whose records are unreadable. */
 export interface DamagedRange {
   readonly first: number;
   readonly last: number;
 }
 
-/** Told whether copies were taken. */
+/** Receives whether the copies were accepted. */
 type Placed = (error: Error | undefined, placed: boolean) => void;
 
 export interface RepairOptions {
   readonly group: GroupId;
   /** The other voters, sorted. */
   readonly others: readonly NodeId[];
-  /** Copies of more bytes are not held at a time: a larger hole is mended in pieces of this size. */
+  /** The limit on copies held in memory. A larger range is repaired in chunks. */
   readonly bytesMax: number;
   send(to: NodeId, frame: Uint8Array): void;
-  /** The ends of the log around the first damaged range. */
+  /** The log ends before and after the first corrupt range. */
   hole(): HoleEnds | undefined;
-  /** Copies of the whole hole, or of the piece of it that ends with `upTo`. */
+  /** Writes copies of the whole range, or of the chunk that ends at `upTo`. */
   mend(entries: readonly Entry[], upTo: LogEnd | undefined, done: Placed): void;
 }
 
 export interface RepairEvents {
-  /** Copies are in place, and are the records that were there. Those of a piece can be read once their whole place is filled. */
+  /** Verified copies were written. Those of a chunk become readable once their extent is complete. */
   placed(copies: readonly Entry[]): void;
-  /** Records were mended: those of a whole hole, or of a large one those from its first to where it is mended by now. */
+  /** Records were repaired: a whole range, or the prefix of a large one that is done so far. */
   mended(range: DamagedRange): void;
   failed(error: Error): void;
 }
 
-/** Ends of pieces that are remembered: 256 GiB of them. What lies behind is a hole of its own when these are mended. */
+/**
+ * The most chunk ends that are kept, enough for 256 GiB. The rest becomes a separate range once these are
+ * repaired.
+ */
 const piecesMax = 65_536;
 
-/** One hole at work. */
+/** The repair of one corrupt range. */
 interface Work {
   readonly hole: HoleEnds;
-  /** Where the piece at work begins. */
+  /** The start of the current chunk. */
   from: LogEnd;
-  /** Copies have come up to here, each chaining from the one before. */
+  /** The end of the copies received so far, each chained to its predecessor. */
   end: LogEnd;
-  /** Those of the piece at work. */
+  /** The copies of the current chunk. */
   copies: Entry[];
-  /** Where pieces end, in order; those in place have left. None in a hole that is not larger than one. */
+  /** The ends of the chunks not yet written, in order. Empty if the range fits into one chunk. */
   readonly pieces: LogEnd[];
-  /** Copies have chained through the whole hole: they are the records that were there, and pieces are put in place. */
+  /**
+   * The copies chained through the whole range, so they are the original records, and chunks may be written.
+   */
   proven: boolean;
-  /** Told as mended, up to this index. */
+  /** The last index reported as repaired. */
   told: number;
 }
 
 /**
- * Mends damaged records with peers' copies. Any peer may answer: a copy is accepted only if it chains from the record
- * before the damage into the one behind it, so it can only be the very record that was there. A piece of a hole chains from
- * its front whoever's log it is of; therefore of a large one the whole chain is seen first, and of it the ends of its pieces
- * are kept, between which any peer's copies fit only if they are the same.
+ * Repairs corrupt records with peers' copies. Any peer may respond: copies are accepted only if they chain
+ * from the record before the range to the one after it, so they must be the originals. A chunk by itself
+ * could come from a divergent log, so a large range takes two passes. The first verifies the whole chain and
+ * keeps only the chunk ends. The second writes each chunk, which must match those ends.
  */
 export class Repair {
   private readonly options: RepairOptions;
   private readonly events: RepairEvents;
   private work: Work | undefined;
   private asked = -1;
-  /** Copies came that fit, since the timer asked. */
+  /** Matching copies have arrived since the last timer tick. */
   private answered = false;
   private mending = false;
 
@@ -79,19 +84,22 @@ export class Repair {
     this.events = events;
   }
 
-  /** Record bytes that are held. */
+  /** Record bytes held in memory. */
   get heldBytes(): number {
     return this.work?.copies.reduce((bytes, entry) => bytes + entry.size, 0) ?? 0;
   }
 
-  /** Asks the next peer for what is missing of the first damaged range. Called by a timer while there is damage. */
+  /**
+   * Requests the rest of the first corrupt range, from the next peer unless the last one responded. Called
+   * periodically.
+   */
   ask(): void {
     if (!this.answered) this.asked += 1;
     this.answered = false;
     this.askOn();
   }
 
-  /** Asks the peer on whose copies came last: another one may have another log there. */
+  /** Continues with the same peer, because another may have a different log there. */
   private askOn(): void {
     const work = this.current();
     if (work === undefined || this.mending || this.options.others.length === 0) return;
@@ -100,7 +108,7 @@ export class Repair {
     this.options.send(peer, encodeFetch(this.options.group, work.end.index + 1, wanted(work).index));
   }
 
-  /** The work on the first hole; on one that was cut or has grown it is begun anew. */
+  /** The job for the first range. It restarts if the range was truncated or has grown. */
   private current(): Work | undefined {
     const hole = this.options.hole();
     if (hole === undefined) this.work = undefined;
@@ -121,7 +129,10 @@ export class Repair {
     };
   }
 
-  /** A peer's copies. Those that do not fit what is asked for are dropped: late, doubled, or of another log. */
+  /**
+   * Handles a peer's copies. Drops those that do not match the request: late, duplicated, or from another
+   * log.
+   */
   received(before: LogEnd, entries: readonly Entry[]): void {
     const work = this.current();
     if (work === undefined || this.mending || entries[0]?.index !== work.end.index + 1) return;
@@ -140,7 +151,10 @@ export class Repair {
     }
   }
 
-  /** Copies of two logs do not fit together: the next peer is asked again, for what is neither proven nor in place. */
+  /**
+   * The copies came from two different logs. Asks the next peer for everything that is neither verified nor
+   * written.
+   */
   private startAgain(work: Work): void {
     this.answered = false;
     if (!work.proven) return this.begin(work.hole);
@@ -148,10 +162,10 @@ export class Repair {
     work.copies = [];
   }
 
-  /** All that was asked for is there: the whole hole, or one piece of it. */
+  /** All requested copies have arrived: the whole range, or one chunk. */
   private complete(work: Work): void {
     const end = wanted(work);
-    // The log itself looks whether copies of a whole hole chain into what is around it.
+    // For a whole range, the store itself checks that the copies chain with their neighbours.
     if (work.pieces.length === 0) return this.place(work, undefined);
     if (!continues(work.end, end)) return this.startAgain(work);
     if (work.proven) {
@@ -179,7 +193,10 @@ export class Repair {
     });
   }
 
-  /** Tells what can be read again. A piece that does not end with its place in the files is told with a later one. */
+  /**
+   * Reports the records that are readable again. A chunk that does not complete its extent is reported with a
+   * later one.
+   */
   private placed(work: Work, copies: readonly Entry[]): void {
     const { hole, told } = work;
     this.events.placed(copies);
@@ -192,33 +209,33 @@ export class Repair {
   }
 }
 
-/** What copies are gathered up to. */
+/** The end up to which copies are being collected. */
 function wanted(work: Work): LogEnd {
   return (work.proven ? work.pieces[0] : undefined) ?? work.hole.after;
 }
 
-/** Whether a hole is the one at work: its front may have been mended by this very work. */
+/** Whether `found` is still the job's range, allowing for a prefix that the job has repaired. */
 function isSame({ hole, from, proven }: Work, found: HoleEnds): boolean {
   if (!continues(hole.after, found.after)) return false;
   if (!proven) return continues(hole.before, found.before);
   return found.before.index >= hole.before.index && found.before.index <= from.index;
 }
 
-/** The copies at hand have been looked at; of a large hole none is kept before the last one was. */
+/** Records the end of a chunk and drops its copies: in the first pass, nothing is written. */
 function endPiece(work: Work): void {
   if (work.pieces.length < piecesMax) work.pieces.push(work.end);
   work.from = work.end;
   work.copies = [];
 }
 
-/** What a node needs to help a peer with copies of its records. */
+/** What a node needs in order to serve copies of its records. */
 export interface RecordSource {
   readonly group: GroupId;
   readonly store: Pick<LogStore, "read">;
   readonly bytesMax: number;
 }
 
-/** A peer's records are damaged: any node that can read its own copies may help. */
+/** Serves copies of a peer's corrupt records. Any node that can read them may respond. */
 export function answerFetch(
   source: RecordSource,
   range: DamagedRange,
@@ -252,7 +269,7 @@ export function decodeRecords(reader: ByteReader): { before: LogEnd; entries: En
     const limit = reader.position + reader.remaining;
     const entry = decodeEntry(reader.buffer, reader.position, limit, end, view);
     if (typeof entry === "string")
-      throw new LogError("malformed-frame", `a record that does not follow: ${entry}`);
+      throw new LogError("malformed-frame", `a record does not chain from its predecessor: ${entry}`);
     reader.skip(entry.size);
     entries.push(entry);
     end = endOf(entry);

@@ -1,13 +1,13 @@
 import type { Entry } from "../base/entry.ts";
 import type { StateMachine } from "../commitlog/state-machine.ts";
 
-/** What is kept at most, in entries and bytes; the others are read once more. */
+/** The buffer's limits. Entries beyond them are read again later. */
 const keptMax = 1_024;
 const keptBytesMax = 1_048_576;
 
 /**
- * Committed entries that come while a log is opened. They are applied as they come, so that a node is up to date once it takes part; where
- * each is to be told, to a trace without gaps, they are kept until the node has recovered.
+ * Handles committed entries during recovery. Normally they are applied immediately, so that the node is up to
+ * date when it joins. If the trace must report every entry, they are buffered until recovery is complete.
  */
 export class Replayed {
   private readonly machine: StateMachine;
@@ -20,7 +20,7 @@ export class Replayed {
     this.keeps = keeps;
   }
 
-  /** @returns whether the entry was taken, and the next one is wanted. */
+  /** @returns false if the buffer is full, which stops the replay. */
   take(entry: Entry): boolean {
     if (!this.keeps) {
       this.machine.apply([entry]);
@@ -32,7 +32,7 @@ export class Replayed {
     return true;
   }
 
-  /** What was kept from `first` on, once. */
+  /** Drains the buffer, returning the entries from `first` on. */
   from(first: number): readonly Entry[] | undefined {
     const { kept } = this;
     if (kept.length === 0) return undefined;

@@ -29,7 +29,7 @@ import { Roster } from "./roster.ts";
 import { SnapshotTraffic } from "./snapshot-traffic.ts";
 import { Verifier } from "./verifier.ts";
 
-/** Names the applier among those who read the log; the others are named by the peer that they read for. */
+/** The applier's name as a log reader. Reads for a peer use the peer's name. */
 const applying = "the applier";
 
 export interface ReplicaOptions {
@@ -41,17 +41,17 @@ export interface ReplicaOptions {
   readonly commitLog: CommitLog;
   readonly replayed: Replayed;
   readonly health: Health;
-  /** The connections of the process. */
+  /** The process's peer links. */
   links(): Pick<PeerLinks, "send" | "reached">;
-  /** Something was learned that the peers are to hear. */
+  /** Our hello changed, and must be sent to the peers. */
   announce(): void;
-  /** The group may have other nodes to speak to. */
+  /** The set of peers may have changed. */
   linksChanged(): void;
 }
 
 /**
- * A group's log from one opening of its directory to the next: the store, the Raft machine and what drives it, the
- * state machine that it feeds, and the calls of clients that wait for either.
+ * An open replica of a group's log. Wires together the store, Raft and its driver, the state machine, and the
+ * client calls that wait for them.
  */
 export class Replica {
   readonly opened: OpenedGroup;
@@ -263,7 +263,7 @@ export class Replica {
     });
   }
 
-  /** The log names other members: from now on they are obeyed. */
+  /** Adopts the log's new configuration. */
   private membersChanged(): void {
     this.membership.obey();
     this.options.health.votesChanged(this.refusal?.message);
@@ -287,7 +287,7 @@ export class Replica {
     });
   }
 
-  /** The log begins behind `end`, or a snapshot holds what is before that: damage there is nobody's concern any more. */
+  /** The entries up to `end` are trimmed or covered by a snapshot, so their corruption no longer matters. */
   private forget(end: LogEnd): void {
     const { store } = this.opened;
     const damage = store.damage();
@@ -298,12 +298,12 @@ export class Replica {
     }
   }
 
-  /** A full disk may have room later, and what was damaged is fetched again. After anything else the disk is not trusted. */
+  /** A full disk may recover, and a corrupt snapshot is fetched again. Any other disk error fails the log. */
   private snapshotFailed(error: Error): void {
     if (error instanceof DiskFault && !isFull(error)) this.opened.store.fail(error, "write snapshot");
   }
 
-  /** A leader's snapshot, which is on the disk, takes the place of the state. */
+  /** Replaces the state with a leader's snapshot that is already on disk. */
   private restore(end: LogEnd, chunks: readonly Uint8Array[]): void {
     if (this.opened.raft.view.role === "leader") return;
     this.commitLog.restore(chunks);
@@ -343,7 +343,7 @@ export class Replica {
     });
   }
 
-  /** Why no client is served: one that was removed hears of nothing new, and its log goes no further. */
+  /** Why clients are rejected: a removed node receives no new entries. */
   get refusal(): LogError | undefined {
     const { node, group } = this.at;
     const { members } = this.opened.raft.view;
@@ -351,14 +351,14 @@ export class Replica {
     return new LogError("unavailable", `node ${node} was removed from group ${group}`);
   }
 
-  /** What is damaged bounds what the node vouches for. */
+  /** The first corrupt record bounds what the node may acknowledge. */
   participate(participation: Participation): void {
     const damaged = this.opened.store.damage()[0];
     const intactTo = damaged === undefined ? Number.POSITIVE_INFINITY : damaged.first - 1;
     this.runner.step({ type: "participation", now: this.now, participation, intactTo });
   }
 
-  /** A wiped node follows, and hears what is new; one that is damaged may be unable to apply it. */
+  /** A wiped node still receives new entries. A corrupt one may be unable to apply them. */
   private behind(): Behind | undefined {
     const { standing, reason } = this.options.health;
     if (standing === "failed" || standing === "damaged") {
@@ -377,12 +377,12 @@ export class Replica {
 
   tellMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
     if (change !== undefined) return this.roster.change(change, done);
-    // Another one may have missed the latest list.
+    // A follower may have missed the latest configuration.
     if (this.roster.tells) done(undefined, this.roster.status());
     else done(new LogError("not-leader", "only the leader knows how the members stand"), []);
   }
 
-  /** Answers every call that waits, then closes the log. Nothing is asked of it afterwards. */
+  /** Completes all pending calls, then closes the log. No method may be called afterwards. */
   close(done: () => void): void {
     this.applier.stop();
     this.leadership.stop();

@@ -20,37 +20,41 @@ import type { Membership } from "./membership.ts";
 
 export interface RosterOptions {
   readonly self: NodeId;
-  /** Those of the configuration, sorted: the members until the log names them. */
+  /** The static configuration, sorted. It defines the members until the log does. */
   readonly configured: readonly PeerAddress[];
   readonly clock: Clock;
   readonly view: RaftView;
   readonly membership: Membership;
-  /** A directory that lacks no more committed entries than this has caught up, or no more than were committed within a moment. */
+  /**
+   * A learner has caught up if it lacks at most this many committed entries, or only those committed a moment
+   * ago.
+   */
   readonly lagMax: number;
-  /** The members as of the last applied entry; undefined while the log names nobody. */
+  /** The members as of the last applied entry; undefined until the log has a configuration. */
   applied(): readonly Member[] | undefined;
-  /** The version of the formats that a committed entry has switched the group to. */
+  /** The group's committed format version. */
   groupFormat(): number;
   /** Whether this node leads, and has applied the whole log. */
   leads(): boolean;
-  /** Appends an entry of the group's own; told once it is applied. */
+  /** Appends a configuration entry. Calls `done` once it is applied. */
   propose(content: EntryContent, done: Done<unknown>): void;
-  /** Hands leadership over. */
+  /** Transfers leadership. */
   transfer(to: NodeId, done: (code: FaultCode | "ok") => void): void;
 }
 
-/** How often the leader looks at members whose directory has no vote, and at what an operator waits for. */
+/** How often the leader checks learners and pending membership requests. */
 const lookInterval: Micros = 100 * millisecond;
 
 /**
- * The leader's care for the members: whoever has caught up gets its vote, and operators' changes are carried out. Entries about the
- * members are of the group's second format, so the first one waits until every member has said that it reads that.
+ * Runs membership changes on the leader, one at a time. It promotes a learner to voter once it has caught up,
+ * and it adds and removes nodes on request (dissertation §4.1, §4.2.1). Membership entries need format
+ * version 2, so the first one waits until every member has announced support for it.
  */
 export class Roster {
   private readonly options: RosterOptions;
   private readonly commits = new CommitTimes();
   private armed = false;
-  /** The group is being switched to the format that lists of members need. */
+  /** The group is being upgraded to the format that membership entries need. */
   private switching = false;
   private stopped = false;
 
@@ -58,7 +62,7 @@ export class Roster {
     this.options = options;
   }
 
-  /** Something may have come up: a directory answers that has no vote, or this node leads now. */
+  /** Schedules a check. Called when a peer sends a hello or this node's role changes. */
   wake(): void {
     if (this.armed || this.stopped || this.options.view.role !== "leader" || !this.isSomebodyOut()) return;
     this.armed = true;
@@ -70,7 +74,7 @@ export class Roster {
     });
   }
 
-  /** Whether a directory answers that has no vote. */
+  /** Whether some member's responding directory is not a voter. */
   private isSomebodyOut(): boolean {
     const { membership, self } = this.options;
     return this.members().some(({ node, directory }) => {
@@ -85,16 +89,18 @@ export class Roster {
     this.commits.note(clock.monotonic(), view.commitIndex);
     const next = nextMembers(this.seen());
     if (next === undefined) return;
-    // What was refused is decided again by the clock.
+    // If the proposal is rejected, the next periodic check tries again.
     this.propose(next, (error) => error ?? clock.soon(() => this.look()));
   }
 
-  /** The latest list in the log. */
+  /** The latest configuration in the log. */
   private members(): readonly Member[] {
     return this.orConfigured(this.options.view.members);
   }
 
-  /** Before the first list it is that of the configuration, with the directories of first contact. */
+  /**
+   * Until the log has a configuration, uses the static one with the directory ids pinned at first contact.
+   */
   private orConfigured(listed: readonly Member[] | undefined): readonly Member[] {
     const { configured, membership, self } = this.options;
     if (listed !== undefined) return withAddresses(listed, configured);
@@ -131,19 +137,19 @@ export class Roster {
   }
 
   /**
-   * Proposes the list, or first the format that it needs.
-   * @param done is told once that is committed, or was refused.
-   * @returns whether there is anything to wait for.
+   * Proposes the configuration, or first the format upgrade that it needs.
+   * @param done is called once the entry is committed or rejected.
+   * @returns whether anything was proposed.
    */
   private propose(members: readonly Member[], done: (error: Error | undefined) => void): boolean {
     const { groupFormat, membership } = this.options;
     const isRead = groupFormat() >= trimmedFormatVersion;
-    // Its own directory must tell an older build by name, too.
+    // Wait until our own directory has the new version too, so that older builds refuse to open it.
     if (isRead && membership.format < trimmedFormatVersion) return false;
     if (!isRead && (this.switching || !membership.allRead(trimmedFormatVersion))) return false;
     this.switching = !isRead;
     const format = { kind: "format", version: trimmedFormatVersion } as const;
-    // Raft refuses a list as long as the last one is not committed.
+    // Raft rejects a configuration while the previous one is uncommitted.
     this.options.propose(changeContent(isRead ? { kind: "members", members } : format), (error) => {
       this.switching = false;
       done(error);
@@ -153,7 +159,9 @@ export class Roster {
 
   // ---- For operators
 
-  /** A vote shows once it is committed: until then a majority of the voters before must answer. */
+  /**
+   * A promotion is shown only once it is committed: until then, a majority of the old voters is still needed.
+   */
   status(): readonly MemberStatus[] {
     const { applied, membership, self, view } = this.options;
     const seen = this.seen();
@@ -169,7 +177,7 @@ export class Roster {
     });
   }
 
-  /** What keeps the members as they are until an operator has upgraded some; undefined when nothing does. */
+  /** Names the nodes that must be upgraded before the membership can change; undefined if there are none. */
   private tooOld(): string | undefined {
     const older = this.members().filter(({ node }) => this.isOlder(node));
     if (older.length === 0 || this.options.groupFormat() >= trimmedFormatVersion) return undefined;
@@ -182,13 +190,13 @@ export class Roster {
     return hello !== undefined && hello.versionHigh < trimmedFormatVersion;
   }
 
-  /** Whether this node is to tell how the members stand: as the leader, or because the leader runs a build that cannot. */
+  /** Whether this node reports the members' status: as the leader, or because the leader's version cannot. */
   get tells(): boolean {
     const { role, leader } = this.options.view;
     return role === "leader" || (this.isOlder(leader) && this.options.membership.votes);
   }
 
-  /** Told the members once the change is committed. */
+  /** Applies an operator's change, and reports the members once it is committed. */
   change(change: MembersChange, done: Done<readonly MemberStatus[]>): void {
     // Another leader may still commit what this one has proposed.
     let proposed = false;
@@ -220,7 +228,7 @@ export class Roster {
     look();
   }
 
-  /** Another leader removes this one. */
+  /** A leader does not remove itself: it transfers leadership, and the new leader removes it. */
   private leave(fail: (code: FaultCode, why: string) => void): void {
     const { heir } = this.options.view;
     if (heir === "") return fail("no-quorum", "nobody has caught up who could lead in its place");

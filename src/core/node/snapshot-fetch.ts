@@ -12,17 +12,17 @@ import { encodeWanted } from "./snapshot-frame.ts";
 export interface FetchOptions {
   readonly group: GroupId;
   readonly store: LogStore;
-  /** The last entry that the state holds. */
+  /** The last applied index. */
   appliedIndex(): number;
   send(to: NodeId, frame: Uint8Array): void;
   failed(error: Error): void;
-  /** The group's log begins behind this entry at the earliest. */
+  /** The entries up to `end` are obsolete. */
   forget(end: LogEnd): void;
-  /** All of it is on the disk, with its name. */
+  /** The complete snapshot is on disk under its final name. */
   arrived(snapshot: SnapshotFile, chunks: readonly Uint8Array[]): void;
 }
 
-/** A snapshot on its way. */
+/** A snapshot being received. */
 interface Work {
   readonly from: NodeId;
   readonly offer: SnapshotFile;
@@ -30,13 +30,14 @@ interface Work {
 }
 
 /**
- * Fetches the snapshot that a leader offers when this node's log ends before the group's begins. The offer is repeated for as long
- * as it is needed: each repetition asks again for the piece that did not come.
+ * Fetches the snapshot that a leader offers when this node's log ends before the group's start. The leader
+ * repeats the offer for as long as necessary, and each repetition triggers a new request for the missing
+ * chunk.
  */
 export class SnapshotFetch {
   private readonly options: FetchOptions;
   private work: Work | undefined;
-  /** The disk is at work on it. */
+  /** A disk operation is in flight. */
   private busy = false;
   private stopped = false;
   private idle: (() => void) | undefined;
@@ -48,9 +49,10 @@ export class SnapshotFetch {
   offered(from: NodeId, offer: SnapshotFile): void {
     const { store, appliedIndex } = this.options;
     if (this.busy || this.stopped) return;
-    // Only damage up to there made this node ask, and nobody needs that any more.
+    // We already have this state, so the offer must answer a repair request for records that are now
+    // obsolete.
     if (offer.end.index <= appliedIndex()) return this.options.forget(offer.end);
-    // The log would have a gap behind it. The peer has a later one, or soon will.
+    // There would be a gap between this snapshot and our log. The peer has a later one, or soon will.
     if (offer.end.index < store.start.index) return;
     const { work } = this;
     if (work !== undefined && work.from === from && isSame(work.offer, offer)) return this.ask(work);
@@ -67,7 +69,7 @@ export class SnapshotFetch {
     this.options.send(from, encodeWanted(this.options.group, wanted));
   }
 
-  /** Pieces that come late or twice fit nowhere. */
+  /** Late and duplicate chunks are ignored. */
   received(from: NodeId, piece: Piece): void {
     const { work } = this;
     if (work === undefined || this.busy || this.stopped || from !== work.from) return;
@@ -85,7 +87,7 @@ export class SnapshotFetch {
     });
   }
 
-  /** What fails is begun anew by a later offer: a full disk may have room by then. */
+  /** After a failure, a later offer restarts the download: a full disk may have space by then. */
   private run<T>(task: Task<T>, then: (result: T) => void): void {
     this.busy = true;
     runTask(task, (error, result) => {
@@ -104,7 +106,7 @@ export class SnapshotFetch {
     this.work = undefined;
   }
 
-  /** @param done is told once nothing is written any more. */
+  /** @param done is called once no write is in progress. */
   stop(done: () => void): void {
     this.stopped = true;
     if (this.busy) {

@@ -7,8 +7,8 @@ import type { SnapshotFile } from "../storage/snapshot-files.ts";
 import { beginFrame, putLogEnd, readLogEnd } from "./peer-frame.ts";
 
 /**
- * How a snapshot travels: its owner offers it, and the receiver asks for one piece after the other. So a slow receiver is sent
- * nothing that it does not take, and one that lost its connection goes on where it was.
+ * Snapshot transfer is pull-based: the sender offers a snapshot, and the receiver requests one chunk at a
+ * time. That provides flow control, and lets a receiver resume after a lost connection.
  */
 export interface Wanted {
   /** The snapshot's last entry. */
@@ -48,12 +48,12 @@ export function encodePiece(group: GroupId, { index, offset, bytes }: Piece): Ui
   return w.index(index).u64(offset).u32(crc32c(bytes)).bytes(bytes).finish();
 }
 
-/** @throws LogError malformed-frame unless the piece is whole. */
+/** @throws LogError malformed-frame if the chunk is incomplete or corrupt. */
 export function decodePiece(reader: ByteReader): Piece {
   const [index, offset, crc] = [reader.index(), reader.u64(), reader.u32()];
   const bytes = reader.bytes(reader.remaining);
   reader.done();
   if (crc32c(bytes) !== crc)
-    throw new LogError("malformed-frame", "a piece of a snapshot with a wrong checksum");
+    throw new LogError("malformed-frame", "a snapshot chunk does not match its checksum");
   return { index, offset, bytes };
 }

@@ -13,37 +13,37 @@ export interface LoanOptions {
   readonly clock: Clock;
   readonly store: LogStore;
   readonly pieceBytesMax: number;
-  /** The latest snapshot that stands for what is before the log's start. */
+  /** The latest snapshot that covers the entries before the log's start. */
   base(): SnapshotFile | undefined;
   send(to: NodeId, frame: Uint8Array): void;
 }
 
-/** A snapshot stays, and every entry behind it, for so long after a peer last asked for a piece. */
+/** A snapshot and all later entries are kept for this long after a peer's last chunk request. */
 const patience: Micros = 5 * second;
 
-/** Gives followers that need entries from before the log's start the snapshot in their place. */
+/** Sends a snapshot to followers that need entries from before the log's start. */
 export class SnapshotLoan {
   private readonly options: LoanOptions;
   private lent: { readonly snapshot: SnapshotFile; readonly until: Micros } | undefined;
-  /** Pieces for these are being read. */
+  /** Peers for which a chunk is being read. */
   private readonly reading = new Set<NodeId>();
 
   constructor(options: LoanOptions) {
     this.options = options;
   }
 
-  /** What must not go yet. */
+  /** The snapshot that must not be deleted yet. */
   get held(): SnapshotFile | undefined {
     const { lent } = this;
     return lent !== undefined && this.options.clock.monotonic() < lent.until ? lent.snapshot : undefined;
   }
 
   /**
-   * @param first the first entry that the peer misses.
-   * @returns false when there is no snapshot that holds it.
+   * @param first the first entry that the peer lacks.
+   * @returns false if no snapshot covers it.
    */
   offer(peer: NodeId, first: number): boolean {
-    // One that is being fetched is not given up for a newer one.
+    // Prefer a snapshot that is already being fetched to a newer one.
     const snapshot = [this.held, this.options.base()].find((one) => (one?.end.index ?? -1) >= first);
     if (snapshot === undefined) return false;
     this.options.send(peer, encodeOffer(this.options.group, snapshot));
@@ -54,7 +54,7 @@ export class SnapshotLoan {
     this.lent = { snapshot, until: this.options.clock.monotonic() + patience };
   }
 
-  /** A peer asks for a piece. One that is not answered is asked for again. */
+  /** Serves a chunk. The peer repeats a request that gets no response. */
   wanted(from: NodeId, { index, offset }: Wanted): void {
     const { group, store, pieceBytesMax } = this.options;
     const snapshot = store.snapshots.all.find(({ end }) => end.index === index);

@@ -7,7 +7,7 @@ import { decodeOffer, decodePiece, decodeWanted } from "./snapshot-frame.ts";
 import type { LoanOptions } from "./snapshot-loan.ts";
 import { SnapshotLoan } from "./snapshot-loan.ts";
 
-/** Snapshots on their way between the members of a group: to those whose log ends before the group's begins. */
+/** Both directions of snapshot transfer, for members whose log ends before the group's start. */
 export class SnapshotTraffic {
   private readonly loan: SnapshotLoan;
   private readonly fetch: SnapshotFetch;
@@ -17,12 +17,12 @@ export class SnapshotTraffic {
     this.fetch = new SnapshotFetch(options);
   }
 
-  /** What a peer is fetching: it stays, and every entry behind it. */
+  /** The snapshot that a peer is fetching. It and all later entries must be kept. */
   get held(): SnapshotFile | undefined {
     return this.loan.held;
   }
 
-  /** The peer needs entries from `first` on, which lie before the log's start. @returns whether there is a snapshot in their place. */
+  /** The peer needs trimmed entries from `first` on. @returns whether a snapshot covers them. */
   offer(peer: NodeId, first: number): boolean {
     return this.loan.offer(peer, first);
   }
@@ -33,7 +33,7 @@ export class SnapshotTraffic {
     else this.fetch.received(from, decodePiece(reader));
   }
 
-  /** @param done is told once nothing is written any more. */
+  /** @param done is called once no write is in progress. */
   stop(done: () => void): void {
     this.fetch.stop(done);
   }

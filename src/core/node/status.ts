@@ -4,20 +4,20 @@ import type { Standing } from "../io/trace.ts";
 import type { RaftView } from "../raft/view.ts";
 import type { Replica } from "./replica.ts";
 
-/** How far a start has read the log; both are 0 until that begins. */
+/** Recovery progress. Both values are 0 until the scan starts. */
 export interface Opening {
   readonly readBytes: number;
   readonly bytes: number;
 }
 
-/** What a node tells of one of its groups: to clients (NodeStatus), to health checks and to metrics. */
+/** A node's status for one group, used by clients (NodeStatus), health checks and metrics. */
 export interface GroupStatus extends NodeStatus {
   readonly incarnation: string;
-  /** Why the standing is what it is. */
+  /** The reason for the node state (`standing`). */
   readonly reason: string;
   /** Undefined once the log is open. */
   readonly opening: Opening | undefined;
-  /** Voters that have not been heard in this life. */
+  /** Voters that have not been heard from since the last restart. */
   readonly waitingFor: readonly NodeId[];
   readonly appliedIndex: number;
   readonly durableIndex: number;
@@ -27,11 +27,11 @@ export interface GroupStatus extends NodeStatus {
   readonly uncommittedBytes: number;
   readonly sessions: number;
   readonly ready: boolean;
-  /** Who belongs to the group, as this node knows it. */
+  /** The group's members, as this node knows them. */
   readonly members: readonly MemberStatus[];
-  /** The group was told to do without this node. */
+  /** This node was removed from the group. */
   readonly removed: boolean;
-  /** Peers speak of later members than this node knows, and nobody leads it: the group may have been told to do without it. */
+  /** Peers report a newer configuration, and this node has no leader: it may have been removed. */
   readonly outdated: boolean;
 }
 
@@ -54,11 +54,11 @@ export interface StatusParts {
   readonly waitingTails: number;
   readonly sessions: number;
   readonly members?: readonly MemberStatus[];
-  /** Peers speak of later members than this node's log. */
+  /** Peers report a newer configuration than the one in this node's log. */
   readonly outdated?: boolean;
 }
 
-/** What is known of a group once its log is open. */
+/** The status fields that need an open log. */
 export function partsOf(
   replica: Replica | undefined,
 ): Omit<StatusParts, "node" | "processId" | "group" | "voters" | "standing" | "reason" | "opening"> &
@@ -121,9 +121,9 @@ export function groupStatus(parts: StatusParts): GroupStatus {
 }
 
 function removedReason({ group, node }: StatusParts): string {
-  return `group ${group} was told to do without this node: end its process, or take it back with quorumlog log add ${node}=HOST:PORT`;
+  return `this node was removed from group ${group}: stop its process, or add it again with quorumlog log add ${node}=HOST:PORT`;
 }
 
 function outdatedReason({ group, node }: StatusParts): string {
-  return `the members of group ${group} have changed without this node, and nobody leads it: if quorumlog log members does not show ${node}, it was removed, and quorumlog log add ${node}=HOST:PORT takes it back`;
+  return `the members of group ${group} have changed, and this node has no leader: if quorumlog log members does not show ${node}, it was removed; add it again with quorumlog log add ${node}=HOST:PORT`;
 }

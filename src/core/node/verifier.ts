@@ -6,24 +6,24 @@ import type { LogStore } from "../storage/log-store.ts";
 import type { Health } from "./health.ts";
 import type { OpenedGroup } from "./open-group.ts";
 
-/** Names it among those who read the log. */
-const verifying = "the verifier";
+/** The scrubber's name as a log reader. */
+const verifying = "the scrubber";
 
-/** So much is read at a time, and so long nothing after it: 50 MiB a second at most, a tenth of a processor. */
+/** The size of a read and the pause after it: at most 50 MiB per second, about a tenth of a CPU. */
 const pieceBytes = mebibyte;
 const pause: Micros = 20 * millisecond;
-/** A disk that gives nothing is asked again after this. */
+/** The delay before retrying after a disk error. */
 const patience: Micros = 500 * millisecond;
 
 /**
- * Reads what a start has left out, so that each life of a node sees every record once, as it does when a start reads them all: what rots while
- * nobody asks for it is found as long as others have it.
+ * The scrubber. A start from a checkpoint skips most of the log. This reads the skipped part once, in the
+ * background, to find corruption while peers still have good copies.
  */
 export class Verifier {
   private readonly clock: Clock;
   private readonly health: Health;
   private readonly store: LogStore;
-  /** The last entry that the start did not read. */
+  /** The last entry that recovery skipped. */
   private readonly last: number;
   private next: number;
   private timer: Timer | undefined;
@@ -44,7 +44,7 @@ export class Verifier {
 
   private read(): void {
     const { health, store } = this;
-    // Nobody needs what the group has let go, whole or not; and what is known to be damaged is somebody else's work.
+    // Skip trimmed entries, and known corruption, which `Repair` handles.
     this.next = Math.max(this.next, store.start.index + 1, store.writer.holes.needless.index + 1);
     for (const { first, last } of store.damage())
       if (first <= this.next && this.next <= last) this.next = last + 1;

@@ -1,9 +1,12 @@
-/** What a program does not do, by its own rules: `throw new Refusal("no such account")`. Whoever proposed the command gets it. */
+/**
+ * Rejects a command by the program's own rules: `throw new Refusal("no such account")`. The proposer receives
+ * it.
+ */
 export class Refusal extends Error {
   override readonly name = "Refusal";
 }
 
-/** An outcome as it stands in the answer: what the command gave, or why it was refused. */
+/** An outcome as encoded in the response: the command's result, or why it was rejected. */
 type Told = { readonly ok?: unknown } | { readonly refused: string };
 
 const encoder = new TextEncoder();
@@ -14,8 +17,9 @@ export function toldOutcome(told: Told): Uint8Array {
 }
 
 /**
- * What a `Program` answered to a command, from the bytes that `append` gives.
- * @throws Refusal when the program refused it; TypeError for the outcome of another program, or of a log without one.
+ * Decodes the outcome of a `Program` from the bytes that `append` returns.
+ * @throws Refusal if the program rejected the command; TypeError for the outcome of another program, or of a
+ * plain log.
  */
 export function jsonOutcome<T>(outcome: Uint8Array | undefined): T {
   let told: unknown;

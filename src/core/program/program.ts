@@ -5,7 +5,7 @@ import { whyNotStorable } from "./json-limits.ts";
 import { jsonOutcome, Refusal, toldOutcome } from "./json-outcome.ts";
 import { StateMap } from "./state-map.ts";
 
-/** Where a command stands in the log: the same on every node, and of no other command. */
+/** A command's position in the log. It is unique, and the same on every node. */
 export type Place = Pick<Entry, "index" | "term">;
 
 const encoder = new TextEncoder();
@@ -13,14 +13,14 @@ const decoder = new TextDecoder();
 const newline = 10;
 
 /**
- * A replicated program whose commands and outcomes are JSON:
+ * A replicated state machine whose commands and outcomes are JSON:
  *
  *     class Counters extends Program<{ readonly add: string }, number> {
  *       readonly counts = this.map<number>("counts");
  *
  *       check(input: unknown) {
  *         const { add } = input as { add?: unknown };
- *         if (typeof add !== "string") throw new Refusal("add names a counter");
+ *         if (typeof add !== "string") throw new Refusal("add must be a counter name");
  *         return { add };
  *       }
  *
@@ -31,28 +31,31 @@ const newline = 10;
  *       }
  *     }
  *
- * Every node executes the same commands in the same order, so all have the same state. This holds as long as `execute` looks at
- * nothing but the command and the maps: no clock, no chance, no file, no variable besides the maps.
+ * Every node executes the same commands in the same order, so all have the same state. For that, `execute`
+ * must depend only on the command and the maps: no clock, randomness, files or other variables.
  */
 export abstract class Program<Command, Outcome = void> implements Application {
   private readonly maps = new Map<string, StateMap<unknown>>();
   private isExecuting = false;
 
   /**
-   * The command that came from outside, or a reason to refuse it: whoever may append sends what he likes. Looks at the input only.
-   * @throws whatever says what is wrong with it.
+   * Validates untrusted input: any client that may append can send anything. Must depend only on the input.
+   * @throws any error that describes what is wrong with it.
    */
   abstract check(input: unknown): Command;
 
   /**
-   * Carries out a command.
-   * @returns the outcome, for whoever proposed it.
-   * @throws Refusal for what the rules of the program do not allow: the command has then changed nothing. Anything else that is
-   *   thrown is a bug, and stops the node.
+   * Executes a command.
+   * @returns the outcome for the proposer.
+   * @throws Refusal if the program's rules forbid the command; its changes are rolled back. Any other
+   * exception is a bug, and stops the node.
    */
   abstract execute(command: Command, place: Place): Outcome;
 
-  /** A part of the state. The name stands in snapshots: keep it from one version of the program to the next. */
+  /**
+   * Declares part of the state. The name is stored in snapshots, so keep it stable across versions of the
+   * program.
+   */
   protected map<V>(name: string): StateMap<V> {
     if (this.maps.has(name)) throw new TypeError(`the program has two maps called ${name}`);
     const map = new StateMap<V>(name);
@@ -61,7 +64,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
     return map;
   }
 
-  /** A command as it stands in the log. @throws what `check` throws. */
+  /** Encodes a command for the log. @throws what `check` throws. */
   encode(command: Command): Uint8Array {
     const body = encoder.encode(JSON.stringify(this.check(command)));
     // The leader would refuse it together with the commands that share its request.
@@ -106,7 +109,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
   }
 
   snapshot(): Iterator<Uint8Array> {
-    // All maps as of now: a generator would look at the later ones later.
+    // Snapshot all maps now: a generator would reach the later ones after they had changed.
     const maps = [...this.maps].map(([name, map]) => ({ name, entries: map.snapshot() }));
     return chunksOf(maps);
   }
@@ -132,7 +135,7 @@ function refused(error: unknown): Uint8Array {
 
 type Entries = ReturnType<StateMap<unknown>["snapshot"]>;
 
-/** A line for each entry. A long one goes on in the next chunk. */
+/** One line per entry. A long line continues in the next chunk. */
 function* chunksOf(
   maps: readonly { readonly name: string; readonly entries: Entries }[],
 ): Generator<Uint8Array> {

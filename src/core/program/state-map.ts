@@ -2,17 +2,18 @@ import { SnapshotMap } from "../commitlog/snapshot-map.ts";
 import { deepCopy } from "./deep-copy.ts";
 
 interface Kept<V> {
-  /** Keys are walked in the order in which they were added, which a snapshot alone would not keep. */
+  /** The key's insertion order, which a snapshot alone would not preserve. */
   readonly order: number;
   readonly value: V;
 }
 
 /**
- * Part of a program's state: a map that comes back after a restart, and is the same on every node. Its keys are walked in the
- * order in which they were added. Values are what JSON can say.
+ * Part of a program's state: a map that survives restarts and is the same on every node. It iterates in
+ * insertion order. Values must be representable in JSON.
  *
- * A command gets the stored objects, and may edit them: copies would change what existing programs compute from their logs. A
- * snapshot in progress keeps the value from before the command. Outside a command every read returns a new copy.
+ * A command gets the stored objects, and may edit them: copies would change what existing programs compute
+ * from their logs. A snapshot in progress keeps the value from before the command. Outside a command every
+ * read returns a new copy.
  */
 export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   private readonly map = new SnapshotMap<Kept<V>>();
@@ -65,7 +66,7 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
 
   private changing(undo: () => void): void {
     if (this.undo === undefined)
-      throw new TypeError(`only execute changes the state, and ${this.name} is part of it`);
+      throw new TypeError(`the map ${this.name} is part of the state, which only execute may change`);
     this.undo.push(undo);
   }
 
@@ -107,12 +108,12 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
     this.added = Math.max(this.added, kept.order + 1);
   }
 
-  /** Every key as of this call, for `restore`: what changes meanwhile does not show. */
+  /** A point-in-time view of all entries, for `restore`. */
   snapshot(): IterableIterator<[string, Kept<V>]> {
     return this.map.snapshot();
   }
 
-  /** Replaces everything by what a snapshot gave. */
+  /** Replaces the content with a snapshot's entries. */
   restore(entries: [string, Kept<V>][]): void {
     for (const key of [...this.map.keys()]) this.map.delete(key);
     this.added = 0;

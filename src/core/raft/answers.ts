@@ -11,15 +11,15 @@ import type { RaftState } from "./state.ts";
 import { continueTransfer } from "./transfer.ts";
 import { releaseRemoved } from "./voters.ts";
 
-/** What a leader learns from its followers' answers. What it sends them is in `replication.ts`. */
+/** The leader's handling of follower responses. The sending side is in `replication.ts`. */
 
-/** Raft §5.1: a newer term in any answer makes a leader or candidate a follower of that term. */
+/** Raft §5.1: a higher term in any response makes a leader or candidate step down. */
 export function stepDownBefore(s: RaftState, term: number): void {
   if (term <= s.term) return;
   becomeFollower(s, term, "", "higher-term");
 }
 
-/** The progress of a follower that answered in this leader's term; a late answer of another term never counts. */
+/** Returns the responder's progress, or undefined if the response is not for this leader's term. */
 function answeredBy(s: RaftState, from: NodeId, term: number): Progress | undefined {
   stepDownBefore(s, term);
   if (s.role !== "leader" || term !== s.term) return undefined;
@@ -32,9 +32,11 @@ export function onAppendEntriesResult(s: RaftState, from: NodeId, m: AppendEntri
   const progress = answeredBy(s, from, m.term);
   if (progress === undefined) return;
   if (!m.accepted) return stepBack(s, progress, m);
-  // The follower agrees, though damage may keep it from vouching: what conflicts behind that is cut by entries alone.
+  // The follower accepted, though corruption may keep it from acknowledging. Conflicting entries after this
+  // point are truncated only by a message that carries entries.
   progress.guessRefused = false;
-  // Were it all in flight until it is mended, a window full of it would keep back the very entry that conflicts.
+  // If these entries counted as in flight until the repair, they could fill the window and block the
+  // conflicting entry.
   if (m.seenIndex <= s.log.lastIndex) progress.seen(m.seenIndex, s.now);
   progress.vouched = m.matchIndex;
   acknowledge(s, progress, m.matchIndex);
@@ -55,9 +57,9 @@ export function onHeartbeatResult(s: RaftState, from: NodeId, m: HeartbeatResult
   handOver(s);
 }
 
-/** The follower holds, synced, this leader's log up to `matchIndex`. */
+/** The follower has durably stored this leader's log up to `matchIndex`. */
 function acknowledge(s: RaftState, progress: Progress, matchIndex: number): void {
-  // Nobody holds more of this log than its leader; such an answer was not meant for it.
+  // No follower can be ahead of its leader, so a larger index belongs to a response meant for another leader.
   if (matchIndex <= s.log.lastIndex && progress.accepted(matchIndex, s.now)) {
     matchGrew(s);
     continueTransfer(s, progress);
@@ -67,7 +69,7 @@ function acknowledge(s: RaftState, progress: Progress, matchIndex: number): void
   if (s.members !== undefined) releaseRemoved(s, progress);
 }
 
-/** A follower's match grew, or the leader's own: more may be committed. */
+/** A follower's match index or the leader's durable index advanced, so more entries may commit. */
 export function matchGrew(s: RaftState): void {
   if (!commitByCounting(s)) return;
   easeDiskLag(s);
@@ -77,17 +79,18 @@ export function matchGrew(s: RaftState): void {
   tellCommitAll(s);
 }
 
-/** Raft §5.3, last paragraphs: the logs differ: steps back over whole terms to where they may agree. */
+/** Raft §5.3, last paragraphs: the logs differ, so backtrack by whole terms to where they may agree. */
 function stepBack(s: RaftState, p: Progress, m: AppendRefused): void {
   if (!p.isFreshRefusal(m.rejectedIndex)) return;
   const { start } = s.log;
   if (m.rejectedIndex <= start.index) {
-    // Asked again from time to time, until a snapshot has brought it there.
+    // Probe again periodically until a snapshot has caught the follower up.
     p.pause(start.index + 1, s.now);
     s.out.push({ type: "behind", peer: p.peer });
     return;
   }
-  // The follower's last index of a term up to prevTerm came back; the leader's own last one up to that term is the next guess.
+  // The hint is the follower's last index with a term up to prevTerm. Next, try our last index with a term up
+  // to the hint's.
   const guess = s.log.lastIndexWithTermAtMost(Math.min(m.hintIndex, m.rejectedIndex), m.hintTerm);
   const agreed = Math.max(
     m.rejectedIndex > p.matchIndex ? Math.max(guess, p.matchIndex) : guess,
@@ -98,7 +101,7 @@ function stepBack(s: RaftState, p: Progress, m: AppendRefused): void {
   pump(s, p);
 }
 
-/** A heartbeat's answer shows that the follower forgot what it had verified (it restarted): ask again where the logs agree. */
+/** A heartbeat response shows that the follower restarted and lost its verified index. Probe again. */
 function verifyAgain(s: RaftState, p: Progress, matchIndex: number): void {
   if (matchIndex >= p.matchIndex || p.state === "probe" || p.inFlightCount > 0) return;
   p.toProbe(p.matchIndex + 1);
@@ -106,8 +109,9 @@ function verifyAgain(s: RaftState, p: Progress, matchIndex: number): void {
 }
 
 /**
- * A log that is damaged from its first entry on vouches for nothing, before its node starts anew and after. Whether it still
- * knows what it had looked at only a message without entries tells: a follower that forgot, or was mended, answers otherwise.
+ * A log that is corrupt from its first entry acknowledges -1 both before and after a restart. Only an empty
+ * AppendEntries shows whether the follower still has its seenIndex: one that restarted or was repaired
+ * responds differently.
  */
 function askWhetherSeen(s: RaftState, p: Progress): void {
   if (p.state === "probe" || p.inFlightCount > 0 || p.nextIndex === 0) return;

@@ -12,7 +12,10 @@ import type {
   PreVoteResult,
 } from "./message.ts";
 
-/** A message begins with its kind; numbers are never reused. The frame around it carries version and group. */
+/**
+ * A message starts with its kind; numbers are never reused. The enclosing frame carries the version and
+ * group.
+ */
 const kinds: { readonly [type in Message["type"]]: number } = {
   "pre-vote": 1,
   "pre-vote-result": 2,
@@ -36,8 +39,8 @@ export function encodeMessage(w: ByteWriter, m: Message): void {
 }
 
 /**
- * Writes a message but for its records.
- * @returns the records, which stand behind it, as pieces that never change: what carries them need not copy them.
+ * Encodes a message except for its records.
+ * @returns the records that follow it, as immutable parts that the transport need not copy.
  */
 export function encodeHead(w: ByteWriter, m: Message): readonly Uint8Array[] {
   w.u8(kinds[m.type]).u64(m.term);
@@ -45,7 +48,7 @@ export function encodeHead(w: ByteWriter, m: Message): readonly Uint8Array[] {
     case "append-entries":
       return encodeAppendEntries(w, m);
     case "append-entries-result":
-      // Both forms have the same fields: a refusal has no match, and of what was accepted no hint is needed.
+      // Both forms have the same layout: a rejection has no match index, and an acceptance has no hint.
       w.u8(flag(m.accepted));
       if (m.accepted) w.index(m.matchIndex).index(-1).index(m.seenIndex).u64(0);
       else w.index(-1).index(m.rejectedIndex).index(m.hintIndex).u64(m.hintTerm);
@@ -85,7 +88,10 @@ function flag(value: boolean): number {
   return value ? 1 : 0;
 }
 
-/** What stands before the records of an AppendEntries, put and read at once: there is no message of which there are more. */
+/**
+ * The fixed header of an AppendEntries. It is encoded and decoded in one go, as this is the most frequent
+ * message.
+ */
 const appendHeadBytes = 44;
 
 function encodeAppendEntries(w: ByteWriter, m: AppendEntries): readonly Uint8Array[] {
@@ -104,8 +110,8 @@ function encodeAppendEntries(w: ByteWriter, m: AppendEntries): readonly Uint8Arr
 }
 
 /**
- * Reads one message. The entries of an AppendEntries are views into the reader's buffer, which belongs to the message
- * from here on. Bytes behind the message are left to the caller.
+ * Decodes one message. The entries of an AppendEntries are views into the reader's buffer, which the message
+ * then owns. Trailing bytes are left to the caller.
  * @throws LogError malformed-frame for anything that `encodeMessage` does not write.
  */
 export function decodeMessage(r: ByteReader): Message {
@@ -139,7 +145,7 @@ export function decodeMessage(r: ByteReader): Message {
     case kinds["read-index-result"]:
       return { type: "read-index-result", term, request: r.u64(), index: r.index() };
     default:
-      throw malformed(`no Raft message is of kind ${kind}`);
+      throw malformed(`unknown Raft message kind ${kind}`);
   }
 }
 
@@ -158,7 +164,7 @@ function decodeAppendResult(r: ByteReader, term: number): AppendEntriesResult {
 function decodeHeartbeatResult(r: ByteReader, term: number): HeartbeatResult {
   const answer: HeartbeatResult = { type: "heartbeat-result", term, round: r.u64(), matchIndex: r.index() };
   const number = r.u8();
-  if (number >= intakes.length) throw malformed(`a follower cannot be in state ${number}`);
+  if (number >= intakes.length) throw malformed(`unknown write mode ${number} in a heartbeat response`);
   const intake = intakes[number];
   return intake === undefined ? answer : { ...answer, intake };
 }
@@ -179,7 +185,7 @@ function decodeAppendEntries(r: ByteReader, term: number): AppendEntries {
   const bytes = getU32(buffer, head + 40);
   if (Number.isNaN(prevIndex + prevTerm + prevPos + commitIndex)) throw malformed("a number above 2^53 - 1");
   if (prevIndex === -1 && (prevTerm !== 0 || prevChainCrc !== 0 || prevPos !== 0)) {
-    throw malformed("nothing stands before the first entry");
+    throw malformed("prevIndex is -1, but prevTerm, prevChainCrc or prevPos is not 0");
   }
   if (count > Math.floor(bytes / recordHeaderBytes)) throw malformed(`${count} entries in ${bytes} bytes`);
   const start = r.skip(bytes);
@@ -195,7 +201,7 @@ function decodeAppendEntries(r: ByteReader, term: number): AppendEntries {
     at += entry.size;
     end = endOf(entry);
   }
-  if (at !== limit) throw malformed(`${limit - at} bytes behind the last entry`);
-  if (end.term > term) throw malformed("an entry of a later term than its leader's");
+  if (at !== limit) throw malformed(`${limit - at} bytes after the last entry`);
+  if (end.term > term) throw malformed("an entry has a later term than its leader");
   return { type: "append-entries", term, prevIndex, prevTerm, prevChainCrc, prevPos, commitIndex, entries };
 }

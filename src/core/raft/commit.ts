@@ -9,9 +9,11 @@ function matchOf(progress: Progress): number {
   return progress.matchIndex;
 }
 
-/** What a majority holds; while the members change, one of those before and one of those after. */
+/**
+ * The highest index stored on a majority. During a membership change, on majorities of both configurations.
+ */
 function majorityMatch(s: RaftState): number {
-  // The leader counts itself only for what its own disk has synced, as everybody else (dissertation §10.2.1).
+  // Like any other node, the leader counts only the entries that its disk has synced (dissertation §10.2.1).
   const own = s.log.durableIndex;
   const index = quorumValue(fillReached(s, own, -1, matchOf));
   const before = electorateBefore(s);
@@ -20,7 +22,7 @@ function majorityMatch(s: RaftState): number {
     : Math.min(index, quorumValue(fillReached(s, own, -1, matchOf, before)));
 }
 
-/** As leader: commits what a majority holds. @returns whether the commit index grew. */
+/** Leader only: commits the entries stored on a majority. @returns whether the commit index advanced. */
 export function commitByCounting(s: RaftState): boolean {
   const index = majorityMatch(s);
   if (index <= s.commitIndex) return false;
@@ -31,14 +33,16 @@ export function commitByCounting(s: RaftState): boolean {
   return true;
 }
 
-/** What the disk knew to be committed is so for ever. */
+/** Restores the commit index found on disk. Commitment is permanent. */
 export function commitAtStart(s: RaftState, index: number): void {
   if (index > s.commitIndex) commitUpTo(s, index, false);
 }
 
-/** As follower: obeys the leader's commit index as far as the own log is known to be the leader's. */
+/**
+ * Follower only: adopts the leader's commit index, up to the last entry verified against the leader's log.
+ */
 export function commitAsFollower(s: RaftState, leaderCommit: number): void {
-  // Raft §5.3: min(leaderCommit, index of last new entry): what lies behind it may be another leader's.
+  // Raft §5.3: min(leaderCommit, index of last new entry). Later entries may come from another leader.
   const index = Math.min(leaderCommit, s.verifiedIndex);
   if (index > s.commitIndex) commitUpTo(s, index, false);
 }
@@ -54,8 +58,9 @@ export function commitUpTo(s: RaftState, index: number, leader: boolean): void {
 }
 
 /**
- * Lets durable entries beyond the window's limits leave memory. A leader keeps the uncommitted ones, for its followers
- * still need them and `uncommittedBytesMax` bounds them; a follower's own proposals have no such bound, so it keeps none.
+ * Evicts durable entries that exceed the window's limits. A leader keeps uncommitted entries, because its
+ * followers still need them and `uncommittedBytesMax` bounds them. A follower has no such bound, so it evicts
+ * them too.
  */
 export function trimWindow(s: RaftState): void {
   const { windowBytesMax, windowEntriesMax } = s.config;

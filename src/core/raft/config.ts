@@ -2,37 +2,40 @@ import type { NodeId } from "../base/brand.ts";
 import type { Micros } from "../base/units.ts";
 import { kibibyte, mebibyte, millisecond, second } from "../base/units.ts";
 
-/** What one member of a Raft group lets wait and for how long. */
+/** Timeouts and queue limits of one Raft node. */
 export interface RaftLimits {
   readonly heartbeatInterval: Micros;
-  /** A follower campaigns after a random time in [min, max] without its leader. */
+  /** A follower campaigns after not hearing from its leader for a random time in [min, max]. */
   readonly electionTimeoutMin: Micros;
   readonly electionTimeoutMax: Micros;
   /** After a lost connection to the leader, pre-vote begins after a random time in [0, this]. */
   readonly hintDelayMax: Micros;
-  /** A leader that cannot finish a transfer gives it up after this long. */
+  /** The leader aborts a leadership transfer after this long. */
   readonly transferTimeout: Micros;
-  /** An AppendEntries that was not answered for this long is sent again. */
+  /** An unanswered AppendEntries is retransmitted after this long. */
   readonly retransmitTimeout: Micros;
   /** AppendEntries in flight to one follower: messages and bytes. */
   readonly inFlightMessagesMax: number;
   readonly inFlightBytesMax: number;
-  /** Record bytes in one AppendEntries; one larger entry travels alone. */
+  /** Record bytes in one AppendEntries. A larger entry is sent alone. */
   readonly messageBytesMax: number;
   /** Entries in one AppendEntries. */
   readonly messageEntriesMax: number;
   /**
-   * Record bytes that are read from the disk at once for a follower: several messages, because a busy process gets to the next reading late, and
-   * a follower that comes from far behind would never catch up with its load.
+   * Record bytes per disk read for a lagging follower. This covers several messages, because a busy process
+   * issues the next read late, and with smaller reads the follower would never catch up under load.
    */
   readonly loadBytesMax: number;
   /** Entries kept in memory, counted in bytes and number; older ones are loaded from the disk when needed. */
   readonly windowBytesMax: number;
   readonly windowEntriesMax: number;
-  /** Uncommitted record bytes at a leader; a proposal beyond it is refused as `pending-full`. */
+  /** Uncommitted record bytes at a leader. Proposals beyond this are rejected with `pending-full`. */
   readonly uncommittedBytesMax: number;
   readonly uncommittedEntriesMax: number;
-  /** What a leader appends waits for its own disk too, also when the others have committed it. */
+  /**
+   * Bytes that a leader may have waiting for its own disk, including entries that followers have already
+   * committed.
+   */
   readonly unsyncedBytesMax: number;
   /** Linearizable reads waiting for their heartbeat round. */
   readonly pendingReadsMax: number;
@@ -65,7 +68,7 @@ export interface RaftConfig extends RaftLimits {
 }
 
 /**
- * Chance for election timeouts and the numbers of questions: `draw(key)` gives the same integer in [0, 2^32) for the same key.
- * The machine counts the keys.
+ * Randomness for election timeouts and request ids. The same key always yields the same integer in [0, 2^32).
+ * The Raft state machine uses a counter as the key.
  */
 export type RaftDraw = (key: number) => number;

@@ -1,20 +1,23 @@
 import type { RaftState } from "./state.ts";
 
 /**
- * A leader whose own disk does not keep up. A majority commits without it (dissertation §10.2.1), so a short stall is hidden; but what
- * the disk has yet to take waits in the leader's memory, and that is bounded. Before the bound ends the appends for long, leadership
- * goes to somebody whose disk works.
+ * Detects a leader whose disk cannot keep up. A majority commits without that disk (dissertation §10.2.1),
+ * which hides short stalls. But unsynced entries stay in the leader's memory, which is bounded. Before that
+ * limit blocks appends for long, the leader transfers leadership to a node with a working disk.
  */
 
-/** Small entries take more memory than their bytes: of them no more wait than this many times what may be uncommitted. */
+/**
+ * Small entries use more memory than their size suggests, so their number is limited too: to this multiple of
+ * `uncommittedEntriesMax`.
+ */
 const unsyncedEntriesFactor = 4;
 
-/** Whether too many entries wait for the own disk. */
+/** Whether too many entries would be waiting for the local disk. */
 export function isCrowded({ log, config }: RaftState, added: number): boolean {
   return log.lastIndex - log.durableIndex + added > unsyncedEntriesFactor * config.uncommittedEntriesMax;
 }
 
-/** Whether half of what may wait for the own disk is committed already. */
+/** Whether committed but unsynced entries take up more than half of the unsynced limit. */
 export function isDiskFarBehind({ log, commitIndex, committedPos, config }: RaftState): boolean {
   const bytes = log.undurableBytes - (log.endPos - committedPos);
   const entries = commitIndex - log.durableIndex;
@@ -24,14 +27,17 @@ export function isDiskFarBehind({ log, commitIndex, committedPos, config }: Raft
   );
 }
 
-/** The own disk holds the group up, unless no other one keeps up either. */
+/** Records that the local disk is lagging, provided that some follower is ahead of it. */
 export function noteDiskLag(s: RaftState): void {
   if (s.diskBehindSince !== Number.POSITIVE_INFINITY) return;
   for (const { matchIndex } of s.progress.values())
     if (matchIndex > s.log.durableIndex) s.diskBehindSince = s.now;
 }
 
-/** The own disk has synced something, or others commit without it: it holds nobody up, unless it is far behind. */
+/**
+ * The local disk made progress, or entries committed without it. Clears the lag unless the disk is far
+ * behind.
+ */
 export function easeDiskLag(s: RaftState): void {
   if (s.diskBehindSince !== Number.POSITIVE_INFINITY && !isDiskFarBehind(s)) forgetDiskLag(s);
 }
@@ -41,8 +47,8 @@ export function forgetDiskLag(s: RaftState): void {
 }
 
 /**
- * Whether it has lasted: the disk is slow, or hangs. Where nothing commits without it, a follower may wait for entries that only this
- * disk could give.
+ * Whether the lag has lasted for an election timeout, so that the disk is slow or hung. If nothing commits
+ * without this disk, a follower may be waiting for entries that only it can supply.
  */
 export function hasDiskLagged(s: RaftState): boolean {
   if (s.commitIndex <= s.log.durableIndex || isDiskFarBehind(s)) noteDiskLag(s);

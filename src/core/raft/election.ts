@@ -25,27 +25,29 @@ export function resetElectionTimer(s: RaftState): void {
   s.electionDeadline = s.now + drawWithin(s, s.config.electionTimeoutMin, s.config.electionTimeoutMax);
 }
 
-/** The connection to the known leader broke: forget the last contact and ask the others soon. */
+/** The connection to the leader broke. Forget the last contact and start a pre-vote soon. */
 export function leaderLost(s: RaftState): void {
   s.leaderHeardAt = Number.NEGATIVE_INFINITY;
   s.hinted = true;
   s.electionDeadline = Math.min(s.electionDeadline, s.now + drawWithin(s, 0, s.config.hintDelayMax));
 }
 
-/** The current leader was heard: its message is of this term. */
+/** A message from the leader of the current term arrived. */
 export function leaderHeard(s: RaftState): void {
   s.leaderHeardAt = s.now;
   s.yields = 0;
   resetElectionTimer(s);
 }
 
-/** Whether there is a live leader, so that nobody else's campaign is to be helped (dissertation §4.2.3). */
+/** Whether there is a live leader, in which case we support no other campaign (dissertation §4.2.3). */
 function hearsLeader(s: RaftState): boolean {
   if (s.role === "leader") return true;
   return s.leader !== "" && s.now - s.leaderHeardAt < s.config.electionTimeoutMin;
 }
 
-/** Takes over a term that is not older than the own, as a follower of `leader` ("" while unknown). */
+/**
+ * Becomes a follower of `leader` ("" if unknown) in `term`, which must not be lower than the current term.
+ */
 export function becomeFollower(s: RaftState, term: number, leader: NodeId | "", reason: string): void {
   const raised = term > s.term;
   if (!raised && s.role === "follower" && s.leader === leader) return;
@@ -71,7 +73,8 @@ function stopLeading(s: RaftState, raised: boolean): void {
   s.termStart = -1;
   s.heartbeatDeadline = Number.POSITIVE_INFINITY;
   s.quorumDeadline = Number.POSITIVE_INFINITY;
-  // A leader runs no election timer. Its log was its own, so nothing of it was verified against another's.
+  // A leader runs no election timer. It also has no verified index to reset: it never checked its log against
+  // another.
   resetElectionTimer(s);
 }
 
@@ -80,7 +83,7 @@ export function electionTimeout(s: RaftState): void {
   const reason = s.hinted ? "hint" : "timeout";
   resetElectionTimer(s);
   if (!mayLead(s)) becomeFollower(s, s.term, "", "timeout");
-  // It waited for objections, and none came.
+  // The pre-vote had a majority and was only waiting for vetoes. None came.
   else if (s.role === "pre-candidate" && wonBy(s)) campaign(s, false, "quorum");
   else preCampaign(s, reason);
 }
@@ -106,7 +109,7 @@ function askVoters(s: RaftState, question: Message): void {
   for (const voter of s.voters) if (voter !== s.self) send(s, voter, question);
 }
 
-/** Raft §5.2: a new term, a vote for itself, and the question to everybody. */
+/** Raft §5.2: increment the term, vote for self, and send RequestVote to all voters. */
 export function campaign(s: RaftState, transfer: boolean, reason: string): void {
   s.term += 1;
   s.votedFor = s.self;
@@ -115,7 +118,7 @@ export function campaign(s: RaftState, transfer: boolean, reason: string): void 
   s.role = "candidate";
   s.leader = "";
   failReads(s);
-  // Its own vote is counted by `ownVoteSaved`: a vote that a crash could undo is none.
+  // `ownVoteSaved` counts our own vote once it is durable; until then a crash could undo it.
   s.votes.clear();
   resetElectionTimer(s);
   tellRole(s, reason);
@@ -148,7 +151,7 @@ function becomeLeader(s: RaftState): void {
   startLeading(s);
 }
 
-/** Whether this node's vote of the current term is free for, or already given to, `candidate`. */
+/** Whether this node has not yet voted in the current term, or has voted for `candidate`. */
 function voteIsFree(s: RaftState, candidate: NodeId): boolean {
   return (s.votedFor === "" && s.leader === "") || s.votedFor === candidate;
 }
@@ -164,13 +167,13 @@ export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
     isAsComplete(m, s.log);
   const answer = { type: "pre-vote-result", term: granted ? m.term : s.term, granted } as const;
   send(s, from, objects ? { ...answer, objects: true } : answer);
-  // Whoever would rather lead itself does not wait long.
+  // We vetoed a low-priority candidate, so we must campaign ourselves. Shorten the election timer.
   if (objects && s.role === "follower") leaderLost(s);
 }
 
 export function onPreVoteResult(s: RaftState, from: NodeId, m: PreVoteResult): void {
   if (!m.granted) {
-    // A refusal carries the refuser's term: a node that is behind learns it here, or it would ask for ever.
+    // A rejection carries the voter's term. A stale node must adopt it, or its pre-votes would fail forever.
     if (m.term > s.term) becomeFollower(s, m.term, "", "higher-term");
     else if (m.objects === true && givesWay(s)) becomeFollower(s, s.term, "", "yields");
     return;
@@ -209,7 +212,7 @@ function vote(s: RaftState, candidate: NodeId): void {
     s.votedFor = candidate;
     s.hardStateChanged = true;
   }
-  // A pre-candidate that votes for somebody else gives its own campaign up.
+  // A pre-candidate that votes for another node abandons its own campaign.
   if (s.role === "pre-candidate") becomeFollower(s, s.term, "", "voted");
   resetElectionTimer(s);
 }
@@ -224,11 +227,11 @@ export function onRequestVoteResult(s: RaftState, from: NodeId, m: RequestVoteRe
   if (wonBy(s)) becomeLeader(s);
 }
 
-/** Dissertation §3.10: the leader asks this node to campaign at once; the vote rules decide the rest. */
+/** Dissertation §3.10: the leader asks this node to campaign immediately. The normal voting rules apply. */
 export function onTimeoutNow(s: RaftState, from: NodeId, term: number): void {
   if (term > s.term) becomeFollower(s, term, from, "leader");
   if (term !== s.term || s.role !== "follower" || from !== s.leader || !mayLead(s)) return;
-  // It stopped taking entries meanwhile: as leader it would only hand over again.
+  // This node has stopped accepting writes in the meantime, so as leader it would only transfer again.
   if (s.intake !== "open") return;
   campaign(s, true, "transfer");
 }
@@ -237,19 +240,22 @@ function heardAt(progress: Progress): number {
   return progress.heardAt;
 }
 
-/** Check-quorum: a leader that a majority has not answered for an election timeout steps down (dissertation §6.2). */
+/**
+ * Check-quorum: a leader steps down if no majority has responded within an election timeout (dissertation
+ * §6.2).
+ */
 export function checkQuorum(s: RaftState): void {
   const lastHeard = quorumValue(fillReached(s, s.now, Number.NEGATIVE_INFINITY, heardAt));
   s.quorumDeadline = lastHeard + s.config.electionTimeoutMax;
   if (s.now >= s.quorumDeadline) becomeFollower(s, s.term, "", "check-quorum");
 }
 
-/** Self stopped taking part: it leads and campaigns no more. */
+/** This node no longer participates: it stops leading or campaigning. */
 export function stopTakingPart(s: RaftState): void {
   if (s.role !== "follower") becomeFollower(s, s.term, "", "participation");
 }
 
-/** A message of `term` from a peer that leads it. @returns whether the peer is this node's leader now. */
+/** Handles a message from the leader of `term`. @returns whether the sender is now this node's leader. */
 export function followLeader(s: RaftState, from: NodeId, term: number): boolean {
   if (term < s.term || (term === s.term && s.role === "leader")) return false;
   becomeFollower(s, term, from, "leader");

@@ -12,38 +12,38 @@ export interface HardState {
   readonly votedFor: NodeId | "";
 }
 
-/** What the disk gave back at start. */
+/** The state recovered from disk. */
 export interface RaftStart {
   readonly hardState: HardState;
   readonly end: LogEnd;
-  /** The end before the first entry of the log, where others were removed. */
+  /** The end of the removed prefix, if the log has been trimmed. */
   readonly start?: LogEnd;
-  /** The incarnation of the directory. */
+  /** The directory id. */
   readonly directory?: string;
-  /** The latest lists of members in the log, and that of its snapshot; ascending. */
+  /** The latest configurations in the log and the one in its snapshot, in ascending order. */
   readonly members?: readonly MembersAt[];
   /** Ascending; covers every entry of the log. */
   readonly terms: readonly TermRun[];
-  /** The last entry that is known to be committed; none when it is left out. */
+  /** The last index known to be committed, if any. */
   readonly commitIndex?: number;
 }
 
 /**
  * - `full`: votes and leads.
- * - `learning`: a directory that took another's place, or was added. It takes entries, votes where the candidate's log may name it,
- *   and leads once its own log does.
- * - `none`: neither votes nor campaigns (a damaged or failed node); it still takes entries.
+ * - `learning`: a learner, that is, a new node or one whose directory was replaced. It accepts entries, votes
+ *   if the candidate's log may list it as a voter, and can lead once its own log does.
+ * - `none`: a corrupt or failed node. It neither votes nor campaigns, but still accepts entries.
  */
 export type Participation = "full" | "learning" | "none";
 
-/** All the inputs of the machine. `now` is the monotonic clock of the turn. */
+/** The inputs of the Raft state machine. `now` is the turn's monotonic time. */
 export type RaftEvent =
   | { readonly type: "start"; readonly now: Micros }
   | { readonly type: "tick"; readonly now: Micros }
   | { readonly type: "receive"; readonly now: Micros; readonly from: NodeId; readonly message: Message }
   /**
-   * Client entries, in order; refused or appended as a whole. `request` comes back in the effects. With `more`,
-   * others may follow in this turn: nothing is sent to the followers before `flush`, so all travel together.
+   * Client entries, in order, appended or rejected as a whole. Effects refer to them by `request`. `more`
+   * means that further proposals may follow in this turn: nothing is sent until `flush`, so they are batched.
    */
   | {
       readonly type: "propose";
@@ -52,13 +52,16 @@ export type RaftEvent =
       readonly contents: readonly EntryContent[];
       readonly more?: boolean;
     }
-  /** The last proposal of a turn was handed in: send what waits. */
+  /** The turn's last proposal was submitted: send the pending entries. */
   | { readonly type: "flush"; readonly now: Micros }
-  /** The log as it is now is durable up to `index`. */
+  /** The current log is durable up to `index`. */
   | { readonly type: "synced"; readonly now: Micros; readonly index: number }
-  /** The last hard state handed out by a `save` effect is durable: told only while no later one is on its way. */
+  /** The hard state of the latest `save` effect is durable. Not sent while a later save is in flight. */
   | { readonly type: "saved"; readonly now: Micros }
-  /** Answers a `load` effect; empty when the entries are not there any more (the log was cut meanwhile). `before` is the log's end before the first. */
+  /**
+   * The result of a `load` effect; empty if the entries were truncated in the meantime. `before` is the log
+   * end that precedes the first entry.
+   */
   | {
       readonly type: "loaded";
       readonly now: Micros;
@@ -66,14 +69,14 @@ export type RaftEvent =
       readonly before: LogEnd;
       readonly entries: readonly Entry[];
     }
-  /** A linearizable read, on any node. Confirmed by `read-ready` or refused by `read-failed`. */
+  /** A linearizable read, on any node. Results in `read-ready` or `read-failed`. */
   | { readonly type: "read"; readonly now: Micros; readonly request: number }
   | { readonly type: "transfer"; readonly now: Micros; readonly request: number; readonly to: NodeId }
   /** The connection to a peer was reset or refused: its process is probably gone. */
   | { readonly type: "peer-lost"; readonly now: Micros; readonly peer: NodeId }
-  /** The connection to a peer is usable again: what was in flight to it is to be sent again. */
+  /** The connection to a peer is back: retransmit what was in flight. */
   | { readonly type: "peer-up"; readonly now: Micros; readonly peer: NodeId }
-  /** A peer introduced itself, by its directory. `listed`: its log names the members. */
+  /** A peer sent its handshake, with its directory id. `listed`: its log contains a configuration. */
   | {
       readonly type: "greeted";
       readonly now: Micros;
@@ -81,23 +84,29 @@ export type RaftEvent =
       readonly directory: string;
       readonly listed: boolean;
     }
-  /** Whether a peer's votes and acknowledgements count (false: its directory is not the one that the group knows), until the log names the members. */
+  /**
+   * Whether a peer's votes and acknowledgements count: false if its directory id is not the one that the
+   * group knows. Applies until the log contains a configuration.
+   */
   | { readonly type: "peer-counts"; readonly now: Micros; readonly peer: NodeId; readonly counts: boolean }
-  /** Whether this node takes entries of clients. */
+  /** This node's write mode changed. */
   | { readonly type: "intake"; readonly now: Micros; readonly intake: Intake }
-  /** Entries up to the end of `start` were removed from the files: they were committed. */
+  /** Committed entries up to and including `start` were removed from disk. */
   | { readonly type: "trimmed"; readonly now: Micros; readonly start: LogEnd }
-  /** A snapshot of what is committed up to `end` is durable here, and restored. */
+  /** A snapshot of the committed state up to `end` is durable and has been restored. */
   | {
       readonly type: "restored";
       readonly now: Micros;
       readonly end: LogEnd;
-      /** The members as of `end`, where the log names them. */
+      /** The configuration as of `end`, if the log had one. */
       readonly members?: MembersAt;
     }
-  /** Damaged entries, in order: they are known from peers' copies, and so are their terms, of which no more than bounds were. */
+  /**
+   * Peers' copies of corrupt entries, in order. They supply the exact terms, for which only bounds were
+   * known.
+   */
   | { readonly type: "learned"; readonly now: Micros; readonly records: readonly Entry[] }
-  /** `intactTo`: every entry up to there can be read; Infinity when nothing is damaged. */
+  /** `intactTo`: the last index before any corruption; Infinity if there is none. */
   | {
       readonly type: "participation";
       readonly now: Micros;
@@ -105,34 +114,45 @@ export type RaftEvent =
       readonly intactTo?: number;
     };
 
-/** All the outputs, to be carried out in order. */
+/** The outputs of the Raft state machine, to be executed in order. */
 export type Effect =
-  /** Write and sync term and vote; no message emitted after this one may leave before it is durable. Answered by `saved`. */
+  /**
+   * Write and sync term and vote. Messages emitted after this must be held until it is durable. Completed by
+   * `saved`.
+   */
   | { readonly type: "save"; readonly hardState: HardState }
-  /** Write the entries at the end of the log and sync; answered by `synced`. A message emitted after this one may leave at once. */
+  /**
+   * Append the entries and sync; completed by `synced`. Messages emitted after this may be sent immediately.
+   */
   | { readonly type: "append"; readonly entries: readonly Entry[] }
-  /** Cut `from` and everything after it. Sync completions of cut entries are never reported. */
+  /** Truncate the log from `from` on. Syncs of truncated entries are never reported. */
   | { readonly type: "truncate"; readonly from: number; readonly before: LogEnd }
-  /** An empty log that begins behind `end` takes the place of this one; answered by `synced`. */
+  /** Replace the log with an empty one that starts after `end`; completed by `synced`. */
   | { readonly type: "replace"; readonly end: LogEnd }
-  /** The peer needs entries that were removed: a snapshot has to bring it to the log's start. Told again until it holds that. */
+  /**
+   * The peer needs entries that were removed, so it needs a snapshot. Repeated until it has reached the log's
+   * start.
+   */
   | { readonly type: "behind"; readonly peer: NodeId }
   | { readonly type: "send"; readonly to: NodeId; readonly message: Message }
-  /** Read entries of the log from the disk for a peer that is far behind: from `first`, at most `bytes` (but at least one entry). */
+  /** Read entries from disk for a lagging peer: from `first`, at most `bytes`, but at least one entry. */
   | { readonly type: "load"; readonly peer: NodeId; readonly first: number; readonly bytes: number }
   /** Entries up to `index` are committed. */
   | { readonly type: "commit"; readonly index: number }
   /** The proposal was appended at `first`..; it is not committed yet. */
   | { readonly type: "proposed"; readonly request: number; readonly entries: readonly Entry[] }
-  /** The proposal was refused, nothing was appended. */
+  /** The proposal was rejected; nothing was appended. */
   | { readonly type: "propose-failed"; readonly request: number; readonly code: FaultCode }
   /** The state machine may answer the read once it has applied `index`. */
   | { readonly type: "read-ready"; readonly request: number; readonly index: number }
   | { readonly type: "read-failed"; readonly request: number; readonly code: FaultCode }
   | { readonly type: "transferred"; readonly request: number; readonly code: FaultCode | "ok" }
-  /** The latest list of members is another one; `view` tells it. */
+  /** The latest configuration changed; see `view`. */
   | { readonly type: "members" }
-  /** Role, term or known leader changed; `view` tells what they are now. */
+  /** The role, term or known leader changed; see `view`. */
   | { readonly type: "role"; readonly reason: string }
-  /** The two logs differ where Raft says they cannot: this node's disk or a peer's lies. The node must stop taking part. */
+  /**
+   * Two logs differ where Raft guarantees that they cannot, so this node's disk or a peer's is faulty. The
+   * node must stop participating.
+   */
   | { readonly type: "diverged"; readonly index: number };

@@ -14,19 +14,20 @@ import { forgetMembers, noteMembers, restoreMembers } from "./voters.ts";
 
 export function onAppendEntries(s: RaftState, from: NodeId, m: AppendEntries): void {
   if (!followLeader(s, from, m.term)) {
-    // Of an older term: its leader learns the newer one from the refusal.
+    // The sender's term is stale. It learns the current term from the rejection.
     refuse(s, from, m);
     return;
   }
   s.leaderCommit = Math.max(s.leaderCommit, m.commitIndex);
-  // Backpressure from the own disk: as if the message was lost, and the leader sends it again.
+  // Backpressure from the local disk: drop the message, and the leader will retransmit it.
   if (m.entries.length > 0 && s.log.undurableBytes > s.config.uncommittedBytesMax) return;
-  // Raft §5.3: refuse unless the log holds an entry at prevIndex whose term is prevTerm.
+  // Raft §5.3: reject unless the log contains an entry at prevIndex whose term is prevTerm.
   if (!s.log.matchesTerm(m.prevIndex, m.prevTerm)) {
     refuse(s, from, m);
     return;
   }
-  // A term within bounds proves nothing, not even of what is before the damage: the leader comes through it from its front.
+  // If `prevIndex` is in a corrupt range, we know only bounds of its term, so a match proves nothing. Reject,
+  // and hint the last index that we have checked: the leader resends from there.
   const known = s.log.provenTo(m.prevIndex);
   const seen = Math.max(s.verifiedIndex, s.seenIndex);
   if (known < m.prevIndex && seen < m.prevIndex) {
@@ -41,20 +42,26 @@ export function onAppendEntries(s: RaftState, from: NodeId, m: AppendEntries): v
   if (held === -1) return;
   if (held < m.entries.length && !takeEntries(s, m, held)) return;
   const last = m.prevIndex + m.entries.length;
-  // Everything up to here is this leader's log, whatever lies behind it. What lies among unknown terms is not yet.
+  // The log matches the leader's up to here, whatever follows. Entries with unknown terms do not count as
+  // verified yet.
   s.verifiedIndex = Math.max(s.verifiedIndex, s.log.provenTo(last));
   s.seenIndex = Math.max(s.seenIndex, last);
   commitAsFollower(s, m.commitIndex);
-  // What the disk has not synced is answered once it has.
+  // Unsynced entries are acknowledged after the sync.
   if (s.log.durableIndex >= last) accept(s, from);
 }
 
-/** Equal index and term mean equal logs up to there (Log Matching); the chained checksum proves it, where it is in memory. */
+/**
+ * Equal index and term imply equal prefixes (Log Matching). The chained checksum verifies that, if it is in
+ * memory.
+ */
 function sameChain(s: RaftState, index: number, chainCrc: number): boolean {
   return !s.log.knowsEnd(index) || s.log.chainAt(index) === chainCrc;
 }
 
-/** How many of the entries the log already holds; -1 when one that it holds has other content. */
+/**
+ * Counts the leading entries that the log already contains. Returns -1 if one of them has different content.
+ */
 function knownEntries(s: RaftState, entries: readonly Entry[]): number {
   let known = 0;
   for (; known < entries.length; known++) {
@@ -68,14 +75,17 @@ function knownEntries(s: RaftState, entries: readonly Entry[]): number {
   return known;
 }
 
-/** Appends the entries from `known` on, cutting what conflicts with the first of them. @returns false when it must not. */
+/**
+ * Appends the entries from `known` on, first truncating any conflicting suffix. @returns false if that would
+ * be unsafe.
+ */
 function takeEntries(s: RaftState, m: AppendEntries, known: number): boolean {
   const fresh = known === 0 ? m.entries : m.entries.slice(known);
   const from = m.prevIndex + known + 1;
-  // Raft §5.3: only an existing entry with another term is a conflict; a shorter or older message is none.
+  // Raft §5.3: only an existing entry with a different term is a conflict. A short or stale message is not.
   if (from <= s.log.lastIndex) {
     if (from <= s.commitIndex) {
-      // Leader Completeness rules this out: a disk, here or there, has lied.
+      // Leader Completeness rules this out, so our disk or the leader's is faulty.
       s.out.push({ type: "diverged", index: from });
       return false;
     }
@@ -101,7 +111,7 @@ function cut(s: RaftState, end: LogEnd): void {
   s.log.truncate(end, s.commitIndex);
   forgetMembers(s, end.index);
   sawNoFurther(s, end.index);
-  // The damage went with what was cut.
+  // The corrupt entries were truncated too.
   if (end.index <= s.intactTo) s.intactTo = Number.POSITIVE_INFINITY;
   saveHardState(s);
   s.out.push({ type: "truncate", from: end.index + 1, before: end });
@@ -109,12 +119,13 @@ function cut(s: RaftState, end: LogEnd): void {
 }
 
 /**
- * A snapshot took the place of what is committed up to `end`. A log that holds that entry keeps what follows, for it may have
- * vouched for it; of any other nothing can count that the snapshot does not hold.
+ * Installs a snapshot of the committed state up to `end`. If the log contains that entry, the suffix is kept,
+ * because we may have acknowledged it. Otherwise the whole log is discarded: anything committed in it is in
+ * the snapshot.
  */
 export function restored(s: RaftState, end: LogEnd, members: MembersAt | undefined): void {
   assertDoesNotLead(s);
-  // Its leader's messages may come later.
+  // The snapshot may arrive before any Raft message of its leader.
   if (end.term > s.term) becomeFollower(s, end.term, "", "higher-term");
   const { log } = s;
   const replaced = end.index > log.lastIndex || !log.matchesTerm(end.index, end.term);
@@ -135,7 +146,10 @@ export function restored(s: RaftState, end: LogEnd, members: MembersAt | undefin
   if (end.index > s.commitIndex) commitUpTo(s, end.index, false);
 }
 
-/** What was seen among terms within bounds is looked at anew: it may not be the leader's. */
+/**
+ * Records the exact terms of repaired entries. They may differ from the leader's, so they must be checked
+ * again.
+ */
 export function learnTerms(s: RaftState, records: readonly Entry[]): void {
   const first = records[0];
   if (first === undefined) return;
@@ -144,21 +158,21 @@ export function learnTerms(s: RaftState, records: readonly Entry[]): void {
   sawNoFurther(s, Math.max(s.verifiedIndex, first.index - 1));
 }
 
-/** What is seen again behind `index` is told to the leader again. */
+/** Rewinds the seen index, so that later entries are checked and reported to the leader again. */
 function sawNoFurther(s: RaftState, index: number): void {
   s.seenIndex = Math.min(s.seenIndex, index);
   s.assertedSeen = Math.min(s.assertedSeen, index);
 }
 
 /**
- * What this node may assert to its leader: synced, checked against that leader's log in this term, and readable: behind
- * a damaged entry it holds nothing that counts until a peer has mended that one.
+ * The highest index that this node may acknowledge: synced, verified against the leader's log in this term,
+ * and readable. Entries after a corrupt one do not count until it has been repaired.
  */
 function matchIndexOf(s: RaftState): number {
   return Math.min(s.log.durableIndex, s.verifiedIndex, s.intactTo);
 }
 
-/** How far the leader need not send anything again, though damage may lie before it. */
+/** The index up to which the leader need not resend, even if there is corruption before it. */
 function seenIndexOf(s: RaftState): number {
   return Math.min(s.log.durableIndex, s.seenIndex);
 }
@@ -195,14 +209,14 @@ function refuseAt(s: RaftState, from: NodeId, m: AppendEntries, hintIndex: numbe
 
 export function onHeartbeat(s: RaftState, from: NodeId, m: Heartbeat): void {
   if (followLeader(s, from, m.term)) commitAsFollower(s, m.commitIndex);
-  // A stale leader learns the newer term from the answer.
+  // A stale leader learns the current term from the response.
   const matchIndex = m.term === s.term ? matchIndexOf(s) : -1;
   if (matchIndex >= 0) traceMatch(s, matchIndex);
   const answer = { type: "heartbeat-result", term: s.term, round: m.round, matchIndex } as const;
   send(s, from, s.intake === "open" ? answer : { ...answer, intake: s.intake });
 }
 
-/** The disk synced: what was verified and is durable now is acknowledged. */
+/** The disk synced: acknowledge the entries that are now both verified and durable. */
 export function followerSynced(s: RaftState): void {
   trimWindow(s);
   if (s.leader === "" || s.leader === s.self) return;

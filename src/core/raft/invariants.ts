@@ -4,7 +4,7 @@ import type { Entry, LogEnd, TermRun } from "../base/entry.ts";
 import type { RaftLog } from "./log.ts";
 import type { RaftState } from "./state.ts";
 
-/** What held at the end of the step before. */
+/** The state at the end of the previous step. */
 export interface Checked {
   term: number;
   votedFor: NodeId | "";
@@ -48,13 +48,13 @@ export function checkStep(s: RaftState, before: Checked): void {
       s.termStart <= s.log.lastIndex && s.termStart >= 0,
       "a leader's log holds the no-op of its term (§8)",
     );
-    assert(s.participation !== "none", "a wiped or damaged node never leads");
-    assert(s.voters.includes(s.self), "whoever leads has a vote by its own log");
+    assert(s.participation !== "none", "a wiped or corrupt node never leads");
+    assert(s.voters.includes(s.self), "a leader is a voter according to its own log");
   } else {
     assert(s.verifiedIndex <= s.log.lastIndex, "only entries that are in the log were verified");
     assert(
       !sameTerm || s.verifiedIndex >= before.verifiedIndex,
-      "what was verified against a leader's log stays for the whole term",
+      "the verified index never goes backwards within a term",
     );
   }
   before.term = s.term;
@@ -70,11 +70,11 @@ export function assertOneLeader(s: RaftState): void {
 }
 
 export function assertKeepsCommitted(newLastIndex: number, commitIndex: number): void {
-  assert(newLastIndex >= commitIndex, "a committed entry is never cut (§5.4, Leader Completeness)");
+  assert(newLastIndex >= commitIndex, "a committed entry is never truncated (§5.4, Leader Completeness)");
 }
 
 export function assertDoesNotLead(s: RaftState): void {
-  assert(s.role !== "leader", "a leader never cuts its own log (§5.3, Leader Append-Only)");
+  assert(s.role !== "leader", "a leader never truncates its own log (§5.3, Leader Append-Only)");
 }
 
 export function assertCommitsOwnTerm(s: RaftState, index: number): void {
@@ -84,7 +84,7 @@ export function assertCommitsOwnTerm(s: RaftState, index: number): void {
 export function assertEntryContinues(log: RaftLog, entry: Entry): void {
   assert(
     entry.index === log.lastIndex + 1 && entry.pos === log.endPos && entry.term >= log.lastTerm,
-    "an entry continues the log without a gap and with a term that never falls",
+    "an entry continues the log without a gap and without a lower term",
   );
 }
 
@@ -92,10 +92,10 @@ export function assertDurableWithinLog(index: number, lastIndex: number): void {
   assert(index <= lastIndex, "the disk never reports entries that the log does not have");
 }
 
-/** What is learned of damaged entries lies within what was known of them: they were there before. */
+/** The term of a repaired entry must lie within the bounds known for the corrupt one. */
 export function assertTermsFit(log: RaftLog, entries: readonly Entry[]): void {
   for (const { index, term } of entries)
-    assert(log.matchesTerm(index, term), "the copies of damaged entries are of terms that they can have");
+    assert(log.matchesTerm(index, term), "the term of a repaired entry is within its known bounds");
 }
 
 export function assertTermsCoverLog(start: LogEnd, end: LogEnd, terms: readonly TermRun[]): void {

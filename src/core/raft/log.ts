@@ -8,44 +8,47 @@ import {
   assertTermsFit,
 } from "./invariants.ts";
 
-/** Slots of left entries at the front of the window before they are compacted away. */
+/** Evicted slots at the front of the window that are tolerated before the array is compacted. */
 const vacantSlotsMax = 1_024;
 
-/** Where a log ends, for the comparison of two. */
+/** The last term and index of a log, for comparing two logs. */
 interface LogTip {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }
 
-/** Raft §5.4.1: the later last term wins, and of equal ones the longer log. @returns whether `one` is at least as complete. */
+/**
+ * Raft §5.4.1: the higher last term wins, then the longer log. @returns whether `one` is at least as up to
+ * date.
+ */
 export function isAsComplete(one: LogTip, other: LogTip): boolean {
   if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
   return one.lastIndex >= other.lastIndex;
 }
 
 /**
- * The log as the machine sees it: where it ends, the terms of all its entries as runs, how far it is durable, and the
- * latest entries in a bounded window. Everything before the window is on disk only.
+ * Raft's in-memory view of the log: its end, the terms of all entries as runs, the durable index, and a
+ * bounded window of recent entries. Entries before the window are only on disk.
  */
 export class RaftLog {
   lastIndex: number;
   lastTerm: number;
   chainCrc: number;
-  /** Where the next record begins: bytes of all records. */
+  /** The position of the next record: the total size of all records. */
   endPos: number;
   /** Everything up to here was reported as synced. */
   durableIndex: number;
   /** Runs of equal terms, ascending: run r covers runFirst[r] .. runFirst[r + 1] - 1. */
   private readonly runFirst: number[] = [];
   private readonly runTerm: number[] = [];
-  /** As runTerm, except for damaged entries: there the highest term they may be of, runTerm being the lowest. */
+  /** Equal to runTerm, except for corrupt entries, whose terms lie in [runTerm, runTermMax]. */
   private readonly runTermMax: number[] = [];
   private window: (Entry | undefined)[] = [];
   /** Where the window begins in its array; the slots before are vacant. */
   private head = 0;
   /** The log's end just before the window. */
   private before: LogEnd;
-  /** The end before the first entry: what is before that was committed, and removed. */
+  /** The end of the removed prefix. Only committed entries are removed. */
   start: LogEnd;
 
   constructor(end: LogEnd, terms: readonly TermRun[], start: LogEnd = emptyLogEnd) {
@@ -64,7 +67,7 @@ export class RaftLog {
     assertTermsCoverLog(start, end, terms);
   }
 
-  /** @returns 0 for -1 (before the first entry), undefined where there is no entry, or none any more. */
+  /** @returns 0 for index -1, and undefined if the entry does not exist or was removed. */
   termAt(index: number): number | undefined {
     if (index === this.lastIndex) return this.lastTerm;
     if (index === this.start.index) return this.start.term;
@@ -72,11 +75,11 @@ export class RaftLog {
   }
 
   /**
-   * Whether the entry at `index` is of `term`, as far as can be told: of a damaged one only bounds may be known, and
-   * within them nothing proves a conflict. What is cut behind it later shows whether it was one.
+   * Whether the entry at `index` may have `term`. For a corrupt entry only bounds may be known, and a term
+   * within them does not prove a conflict. A later truncation shows whether there was one.
    */
   matchesTerm(index: number, term: number): boolean {
-    // What was removed was committed, and so it is in every leader's log.
+    // Removed entries were committed, so they match every leader's log.
     if (index < this.start.index) return true;
     if (index === this.start.index || index >= this.lastIndex) return this.termAt(index) === term;
     const run = this.runOf(index);
@@ -84,8 +87,8 @@ export class RaftLog {
   }
 
   /**
-   * How far a log that was found equal up to `index` is known to be so: terms within bounds prove nothing. An entry of a
-   * known term behind them does, by Log Matching (Raft §5.3).
+   * Given a term match at `index`, returns the index up to which the logs are proven equal. A match within
+   * bounds proves nothing, but a match at a later entry with a known term does, by Log Matching (Raft §5.3).
    */
   provenTo(index: number): number {
     if (index <= this.start.index || index >= this.lastIndex) return index;
@@ -93,7 +96,7 @@ export class RaftLog {
     return this.runTermMax[run] === this.runTerm[run] ? index : (this.runFirst[run] as number) - 1;
   }
 
-  /** The terms of these entries, which lie in the log in this order, are known; of damaged ones only bounds were. */
+  /** Records the exact terms of these consecutive entries, replacing the bounds kept for corrupt ones. */
   learn(entries: readonly Entry[]): void {
     const first = entries[0];
     const last = entries[entries.length - 1];
@@ -109,7 +112,10 @@ export class RaftLog {
     for (const run of behind) this.beginRun(run.firstIndex, run.term, run.termMax);
   }
 
-  /** The runs from `index` on, the first of them cut to begin there. Terms rise, so what is unknown there is at least `term`. */
+  /**
+   * The runs from `index` on, with the first clipped to start there. Terms never decrease, so `term` is a
+   * lower bound.
+   */
   private runsFrom(index: number, term: number): Required<TermRun>[] {
     const runs: Required<TermRun>[] = [];
     if (index > this.lastIndex) return runs;
@@ -123,7 +129,7 @@ export class RaftLog {
     return runs;
   }
 
-  /** Those of all entries, in order. */
+  /** The term runs of all entries, in order. */
   get terms(): TermRun[] {
     return this.runsFrom(this.start.index + 1, 0);
   }
@@ -141,8 +147,8 @@ export class RaftLog {
   }
 
   /**
-   * The highest index up to `index` (at most the log's end) whose term is at most `term`. -1 for none; one before the log's start
-   * where it lies among what was removed.
+   * The highest index up to `index` (and the log's end) whose term is at most `term`, or -1. If that entry
+   * was removed, returns one less than the start index.
    */
   lastIndexWithTermAtMost(index: number, term: number): number {
     let found = Math.min(index, this.lastIndex);
@@ -173,25 +179,28 @@ export class RaftLog {
     return this.window[index - this.before.index - 1 + this.head];
   }
 
-  /** Whether chainCrc and position just after `index` are in memory. */
+  /** Whether the chainCrc and end position of `index` are in memory. */
   knowsEnd(index: number): boolean {
     return index >= this.before.index && index <= this.lastIndex;
   }
 
-  /** The chainCrc at `index`, for which `knowsEnd` holds. */
+  /** The chainCrc at `index`. Requires `hasEndInMemory(index)`. */
   chainAt(index: number): number {
     if (index === this.lastIndex) return this.chainCrc;
     return this.entryAt(index)?.chainCrc ?? this.before.chainCrc;
   }
 
-  /** Bytes of all records up to and with `index`, for which `knowsEnd` holds. */
+  /** The total size of the records up to and including `index`. Requires `hasEndInMemory(index)`. */
   posAfter(index: number): number {
     if (index === this.lastIndex) return this.endPos;
     const entry = this.entryAt(index);
     return entry === undefined ? this.before.pos : entry.pos + entry.size;
   }
 
-  /** Entries from `first`, which is in the window or just behind it: at least one if there is one, then up to both limits. */
+  /**
+   * Entries from `first`, which is in the window or just after it, up to both limits. Returns at least one if
+   * any exists.
+   */
   slice(first: number, bytesMax: number, entriesMax: number): Entry[] {
     const from = first - this.before.index - 1 + this.head;
     let to = from;
@@ -205,7 +214,6 @@ export class RaftLog {
     return this.window.slice(from, to) as Entry[];
   }
 
-  /** Adds entries behind the end. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assertEntryContinues(this, entry);
@@ -232,14 +240,14 @@ export class RaftLog {
     }
   }
 
-  /** Cuts everything behind `end`, which the caller knows to be this log's own content there. */
+  /** Removes all entries after `end`. The caller has verified that `end` matches this log. */
   truncate(end: LogEnd, commitIndex: number): void {
     assertKeepsCommitted(end.index, commitIndex);
     const from = end.index + 1;
     this.dropRunsFrom(from);
     const run = this.runFirst.length - 1;
     if (run >= 0 && this.runTermMax[run] !== this.runTerm[run]) {
-      // The cut goes through damage: of its last entry the term is known from now on.
+      // The truncation point is in a corrupt range. The term of the new last entry is now known exactly.
       this.dropRunsFrom(end.index);
       this.beginRun(end.index, end.term);
     }
@@ -257,7 +265,7 @@ export class RaftLog {
     this.durableIndex = Math.min(this.durableIndex, end.index);
   }
 
-  /** Entries up to the end of `start` are not on the disk any more. */
+  /** Records that the entries up to and including `start` were removed from disk. */
   trimmed(start: LogEnd): void {
     if (start.index <= this.start.index) return;
     const runs = this.runsFrom(start.index + 1, 0);
@@ -266,7 +274,7 @@ export class RaftLog {
     this.start = start;
   }
 
-  /** The log is empty, and goes on behind `end`, which is not durable yet. */
+  /** Resets the log to an empty one that continues after `end`, which is not durable yet. */
   replace(end: LogEnd): void {
     this.dropRunsFrom(0);
     this.window = [];
@@ -280,7 +288,7 @@ export class RaftLog {
     this.durableIndex = -1;
   }
 
-  /** @returns whether the durable part grew. */
+  /** @returns whether the durable index advanced. */
   synced(index: number): boolean {
     assertDurableWithinLog(index, this.lastIndex);
     const durable = Math.min(index, this.lastIndex);
@@ -289,7 +297,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Lets entries up to `upTo` leave the window for as long as it holds more than either limit. */
+  /** Evicts entries up to `upTo` while the window exceeds either limit. */
   evict(upTo: number, bytesMax: number, entriesMax: number): void {
     let head = this.head;
     let last: Entry | undefined;

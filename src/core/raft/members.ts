@@ -7,33 +7,36 @@ import { bodyOf } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Address } from "../io/network.ts";
 
-/** Of one group. */
+/** The maximum number of members in a group. */
 export const membersMax = 16;
 
-/** A node of a group, as the group's log names it. */
+/** A member of a group, as recorded in its log. */
 export interface Member {
   readonly node: NodeId;
   readonly address: Address;
-  /** The incarnation of the directory that has the vote, 16 hex digits; "" for a member that only takes entries. */
+  /** The id of the voter's directory, 16 hex digits; "" for a learner. */
   readonly directory: string;
 }
 
-/** Who belongs to the group from an entry on. */
+/** A configuration: the group's members from `index` on. */
 export interface MembersAt {
   readonly index: number;
   /** Sorted by node. */
   readonly members: readonly Member[];
 }
 
-/** What an operator changes about the members. A node that is added gets its vote once it has caught up. */
+/**
+ * A membership change requested by an operator. A new node starts as a learner and is promoted once it has
+ * caught up.
+ */
 export type MembersChange =
-  /** Of a member that is there already the address changes. */
+  /** Adding an existing member changes its address. */
   | { readonly kind: "add"; readonly node: NodeId; readonly address: Address }
   | { readonly kind: "remove"; readonly node: NodeId };
 
-/** "qlg1": how the body of an entry begins by which a leader changes the group itself. */
+/** "qlg1": the prefix of a configuration entry's body. */
 export const changeMagic = 0x716c6731;
-/** Follows it where the members change. */
+/** The tag that follows the prefix in a membership entry. */
 export const membersTag = 4;
 const addressBytesMax = 256;
 const directoryBytesMax = 16;
@@ -43,7 +46,7 @@ export function writeMembers(w: ByteWriter, members: readonly Member[]): void {
   for (const { node, address, directory } of members) w.ascii(node).ascii(address).ascii(directory);
 }
 
-/** @throws LogError malformed-frame when that is no list of members. */
+/** @throws LogError malformed-frame if the bytes are not a member list. */
 export function readMembers(r: ByteReader): Member[] {
   const count = r.u16();
   if (count > membersMax) throw new LogError("malformed-frame", `a group of ${count} members`);
@@ -62,11 +65,11 @@ function memberId(name: string): NodeId {
   try {
     return nodeId(name);
   } catch (cause) {
-    throw new LogError("malformed-frame", "a member without a name", { cause });
+    throw new LogError("malformed-frame", "a member has an invalid node id", { cause });
   }
 }
 
-/** The members that an entry sets; undefined for any other entry. */
+/** The members that an entry sets; undefined if it is not a membership entry. */
 export function membersOf(entry: Entry): readonly Member[] | undefined {
   return entry.kind === "configuration" ? membersIn(bodyOf(entry)) : undefined;
 }
@@ -76,7 +79,7 @@ export function membersIn(body: Uint8Array): readonly Member[] | undefined {
   try {
     return readMembers(new ByteReader(body, 5));
   } catch (error) {
-    // It stands in the log of every node alike, and means nothing to any.
+    // Every node has the same malformed entry, and every node ignores it.
     if (error instanceof LogError) return undefined;
     throw error;
   }

@@ -2,8 +2,8 @@ import type { Entry } from "../base/entry.ts";
 import type { Intake } from "../io/trace.ts";
 
 /**
- * What Raft peers say to each other. Who sent a message is known from the connection (or the harness) it came on.
- * Index -1 stands before the first entry, whose index is 0.
+ * Messages between Raft peers. The connection (or the test harness) identifies the sender. The first entry
+ * has index 0; -1 means "before the first entry".
  */
 export type Message =
   | PreVote
@@ -25,16 +25,19 @@ export interface PreVote {
   readonly term: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The sender takes no entries of clients, and gives way to whoever does and holds as much of the log. */
+  /**
+   * The sender does not accept client writes, and defers to any node that does and whose log is as up to
+   * date.
+   */
   readonly yields?: true;
 }
 
 export interface PreVoteResult {
   readonly type: "pre-vote-result";
-  /** Granted: the term asked for. Refused: the receiver's own term. */
+  /** If granted, the requested term. Otherwise the receiver's current term. */
   readonly term: number;
   readonly granted: boolean;
-  /** Refused because the receiver would rather lead itself. */
+  /** Rejected because the receiver is a better candidate than the low-priority sender. */
   readonly objects?: true;
 }
 
@@ -44,7 +47,10 @@ export interface RequestVote {
   readonly term: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** Set when the leader itself asked for this election (TimeoutNow), so a live leader is no reason to refuse. */
+  /**
+   * Set if the leader requested this election (TimeoutNow), so voters must not reject it because of a live
+   * leader.
+   */
   readonly transfer: boolean;
 }
 
@@ -54,7 +60,7 @@ export interface RequestVoteResult {
   readonly granted: boolean;
 }
 
-/** Raft §5.3. Heartbeats are a message of their own: they travel on the control connection. */
+/** Raft §5.3. Heartbeats are a separate message, because they use the control connection. */
 export interface AppendEntries {
   readonly type: "append-entries";
   readonly term: number;
@@ -74,9 +80,12 @@ export interface AppendAccepted {
   readonly type: "append-entries-result";
   readonly term: number;
   readonly accepted: true;
-  /** The receiver holds, synced, the leader's log up to here. */
+  /** The receiver has durably stored the leader's log up to here. */
   readonly matchIndex: number;
-  /** How far what the leader sent was looked at and synced, where damage keeps the receiver from holding all of it; else -1. */
+  /**
+   * The last index that the receiver has checked and synced, if corruption keeps matchIndex below it;
+   * otherwise -1.
+   */
   readonly seenIndex: number;
 }
 
@@ -84,7 +93,7 @@ export interface AppendRefused {
   readonly type: "append-entries-result";
   readonly term: number;
   readonly accepted: false;
-  /** The prevIndex that was refused, so a late refusal is told from a fresh one. */
+  /** The rejected prevIndex, which lets the leader recognize stale rejections. */
   readonly rejectedIndex: number;
   /**
    * Where the logs may still agree (§5.3's fast backtracking): the receiver's last index with a term at most prevTerm, and its
@@ -97,9 +106,9 @@ export interface AppendRefused {
 export interface Heartbeat {
   readonly type: "heartbeat";
   readonly term: number;
-  /** Never beyond what the receiver is known to match, so it may be obeyed without a log check. */
+  /** Never beyond the receiver's match index, so the receiver needs no log check. */
   readonly commitIndex: number;
-  /** Counts the leader's heartbeat rounds in this term: a read waits for a round begun after it (ReadIndex). */
+  /** The heartbeat round within this term. A read waits for a round that started after it (ReadIndex). */
   readonly round: number;
 }
 
@@ -109,11 +118,11 @@ export interface HeartbeatResult {
   readonly round: number;
   /** As in an accepted AppendEntriesResult; -1 when nothing of this leader's log was verified yet. */
   readonly matchIndex: number;
-  /** Absent: the receiver takes entries of clients. */
+  /** The receiver's write mode; absent if it accepts client writes. */
   readonly intake?: Exclude<Intake, "open">;
 }
 
-/** Dissertation §3.10: campaign at once, without pre-vote. */
+/** Dissertation §3.10: campaign immediately, without a pre-vote. */
 export interface TimeoutNow {
   readonly type: "timeout-now";
   readonly term: number;
@@ -130,6 +139,6 @@ export interface ReadIndexResult {
   readonly type: "read-index-result";
   readonly term: number;
   readonly request: number;
-  /** -1: refused; ask again later. */
+  /** -1 if rejected; retry later. */
   readonly index: number;
 }

@@ -4,41 +4,43 @@ import type { Micros } from "../base/units.ts";
 import type { Intake } from "../io/trace.ts";
 
 /**
- * - `probe`: where the logs agree is not known; one AppendEntries at a time.
- * - `replicate`: it is known; AppendEntries are pipelined up to the in-flight limits.
+ * - `probe`: the match point is unknown; one AppendEntries is in flight at a time.
+ * - `replicate`: the match point is known; AppendEntries are pipelined up to the in-flight limits.
  */
 export type ProgressState = "probe" | "replicate";
 
 /** What a leader knows of one follower. Source: Raft figure 2, "volatile state on leaders". */
 export class Progress {
   readonly peer: NodeId;
-  /** The follower holds, synced, the leader's log up to here. Only grows within a term. */
+  /** The follower has durably stored the leader's log up to here. Never decreases within a term. */
   matchIndex = -1;
   /** The next entry to send. */
   nextIndex: number;
   state: ProgressState = "probe";
-  /** In `probe`: the one message is out and unanswered. */
+  /** In `probe`: a probe is in flight. */
   probeSent = false;
-  /** In `probe`: a guess was refused, so the next guess travels without entries. */
+  /** In `probe`: a probe was rejected, so the next one carries no entries. */
   guessRefused = false;
-  /** A `load` effect from here is out; -1 for none. */
+  /** The first index of the pending `load` effect; -1 if there is none. */
   loadFirst = -1;
-  /** What the follower last told of itself. */
+  /** The write mode that the follower last reported. */
   intake: Intake = "open";
-  /** What the follower last vouched for. It is less than the match when it restarted, or found damage. */
+  /**
+   * The index in the follower's latest acknowledgement. Below matchIndex if it restarted or found corruption.
+   */
   vouched = -1;
-  /** When the follower last answered in this term. */
+  /** When the follower last responded in this term. */
   heardAt: Micros;
-  /** The latest heartbeat round that it answered. */
+  /** The latest heartbeat round that it acknowledged. */
   roundAcked = 0;
   /** The highest commitIndex that was sent to it. */
   commitSent = -1;
-  /** Since when an AppendEntries has been waiting for its answer; Infinity when none is. */
+  /** When the wait for an AppendEntries response started; Infinity if none is in flight. */
   waitingSince: Micros = Number.POSITIVE_INFINITY;
   inFlightBytes = 0;
   readonly mostInFlightBytes: HighWater = new HighWater();
   inFlightCount = 0;
-  /** A ring of what is in flight: last index and bytes of each message. */
+  /** A ring buffer of in-flight messages: the last index and size of each. */
   private readonly lastIndexes: Float64Array;
   private readonly sizes: Float64Array;
   private head = 0;
@@ -55,7 +57,7 @@ export class Progress {
     return this.inFlightCount === this.lastIndexes.length;
   }
 
-  /** Notes a pipelined message; the caller has checked `inFlightFull`. */
+  /** Records a pipelined message. The caller has checked `inFlightFull`. */
   sent(lastIndex: number, bytes: number, now: Micros): void {
     const at = (this.head + this.inFlightCount) % this.lastIndexes.length;
     this.lastIndexes[at] = lastIndex;
@@ -66,7 +68,7 @@ export class Progress {
     if (this.waitingSince === Number.POSITIVE_INFINITY) this.waitingSince = now;
   }
 
-  /** Frees what an answer up to `matchIndex` covers. */
+  /** Frees the in-flight messages covered by a response up to `matchIndex`. */
   private free(matchIndex: number, now: Micros): void {
     let freed = false;
     while (this.inFlightCount > 0 && (this.lastIndexes[this.head] as number) <= matchIndex) {
@@ -78,7 +80,10 @@ export class Progress {
     if (freed) this.waitingSince = this.inFlightCount === 0 ? Number.POSITIVE_INFINITY : now;
   }
 
-  /** The follower has looked at what was sent up to an index, which it need not hold: what lies behind may follow. */
+  /**
+   * The follower has checked the entries up to `index`, though it may not have them intact. Later entries may
+   * be sent.
+   */
   seen(index: number, now: Micros): void {
     this.free(index, now);
     if (this.state === "probe" && this.probeSent && index >= this.nextIndex - 1) this.beginReplicating(index);
@@ -92,7 +97,7 @@ export class Progress {
     this.nextIndex = Math.max(this.nextIndex, index + 1);
   }
 
-  /** Forgets what is in flight and asks, from `nextIndex` on, where the logs agree. */
+  /** Discards in-flight messages and probes for the match point, starting at `nextIndex`. */
   toProbe(nextIndex: number): void {
     this.state = "probe";
     this.nextIndex = nextIndex;
@@ -101,7 +106,7 @@ export class Progress {
     this.clearInFlight();
   }
 
-  /** As `toProbe`, without sending before the retransmit timeout: the last try just failed. */
+  /** Like `toProbe`, but waits for the retransmit timeout, because the last attempt just failed. */
   pause(nextIndex: number, now: Micros): void {
     this.toProbe(nextIndex);
     this.probeSent = true;
@@ -114,18 +119,18 @@ export class Progress {
     this.waitingSince = Number.POSITIVE_INFINITY;
   }
 
-  /** Obeys an acknowledgement. @returns whether matchIndex grew. */
+  /** Handles an acknowledgement. @returns whether matchIndex advanced. */
   accepted(matchIndex: number, now: Micros): boolean {
     this.free(matchIndex, now);
     if (this.state === "probe" && matchIndex >= this.nextIndex - 1) this.beginReplicating(matchIndex);
     if (this.state === "replicate") this.nextIndex = Math.max(this.nextIndex, matchIndex + 1);
-    // Answers come late and out of order: an older one never takes back what a newer one asserted.
+    // Responses may be late or reordered; a stale one must not lower matchIndex.
     const grew = matchIndex > this.matchIndex;
     this.matchIndex = Math.max(this.matchIndex, matchIndex);
     return grew;
   }
 
-  /** Whether a refusal answers a message that still matters. */
+  /** Whether a rejection refers to a message that is still outstanding. */
   isFreshRefusal(rejectedIndex: number): boolean {
     if (this.state === "probe") return this.probeSent && rejectedIndex === this.nextIndex - 1;
     return rejectedIndex > this.matchIndex && rejectedIndex < this.nextIndex;

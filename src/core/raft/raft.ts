@@ -44,9 +44,10 @@ import { greet, mayHear, newProgress, traceMembers } from "./voters.ts";
 export type { ProgressView, RaftView } from "./view.ts";
 
 /**
- * One member of a Raft group as a step machine: events in, effects out; no clock, disk, socket or chance of its own.
- * Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version), and Ongaro's
- * dissertation. Each rule stands in the file named after its section.
+ * One Raft node as a pure state machine: events in, effects out. It has no clock, disk, socket or randomness
+ * of its own.
+ * Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version), and
+ * Ongaro's dissertation. Each rule is in the file named after its section.
  */
 export class Raft {
   readonly view: RaftView;
@@ -61,7 +62,7 @@ export class Raft {
     this.view = new RaftView(this.state);
   }
 
-  /** Takes one event. Effects are appended to `out` in the order in which they are to be carried out. */
+  /** Processes one event. Appends effects to `out` in the order in which they must be executed. */
   step(event: RaftEvent, out: Effect[]): void {
     const s = this.state;
     s.now = event.now;
@@ -199,7 +200,7 @@ export class Raft {
   private start(): void {
     const s = this.state;
     resetElectionTimer(s);
-    // Nobody else could be leading: a group of one does not wait.
+    // A single-node group cannot have another leader, so it campaigns immediately.
     if (s.peers.length === 0) s.electionDeadline = s.now;
     if (s.members !== undefined) traceMembers(s);
     tellRole(s, "start");
@@ -217,7 +218,7 @@ export class Raft {
     if (s.now >= s.quorumDeadline) checkQuorum(s);
     if (s.role !== "leader") return;
     if (s.now >= s.heartbeatDeadline) beginRound(s);
-    // Those who were to confirm them were removed meanwhile, and nobody else is left to answer.
+    // The other voters were removed while these reads were pending, so no response will confirm them.
     if (s.voters.length === 1 && s.reads.length > 0) confirmReads(s);
     retransmit(s);
     transferTick(s);
@@ -247,7 +248,7 @@ export class Raft {
     if (s.members === undefined) this.beginAnew(peer);
   }
 
-  /** Another directory answers from now on: nothing that the one before asserted holds for it. */
+  /** The peer has a different directory now, so its earlier acknowledgements no longer hold. */
   private beginAnew(peer: NodeId): void {
     const s = this.state;
     if (!s.progress.has(peer)) return;
@@ -263,7 +264,7 @@ export class Raft {
     if (participation === "none") stopTakingPart(s);
   }
 
-  /** When the next `tick` is due, of the monotonic clock; Infinity for never. A tick that comes early or late is harmless. */
+  /** The monotonic time of the next `tick`; Infinity if none is needed. An early or late tick is harmless. */
   deadline(): Micros {
     const s = this.state;
     if (s.role !== "leader") {
@@ -279,15 +280,18 @@ export class Raft {
     return earliest;
   }
 
-  /** The term of any entry of the log; 0 for -1, undefined beyond the end. Of those that were removed, the last one's is known. */
+  /**
+   * The term at `index`: 0 for -1, undefined beyond the end. For a removed entry, the term of the last
+   * removed one.
+   */
   termAt(index: number): number | undefined {
     const { log } = this.state;
     return log.termAt(Math.max(index, log.start.index));
   }
 
   /**
-   * Entries from `first` on out of the memory: at least one if there is one, then up to `bytesMax`.
-   * @returns undefined if `first` has left the window (the disk has it), an empty list if it lies beyond the end.
+   * In-memory entries from `first` on, up to `bytesMax`, but at least one if any exists.
+   * @returns undefined if `first` was evicted (read it from disk), or an empty list if it is beyond the end.
    */
   entriesFrom(first: number, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.state;

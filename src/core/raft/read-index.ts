@@ -7,7 +7,7 @@ import { beginRound } from "./replication.ts";
 import type { RaftState } from "./state.ts";
 import { fillReached, send, traceBacklog } from "./state.ts";
 
-/** How far apart the first numbers are that chance gives. */
+/** The spacing between the randomly chosen initial ids of forwarded reads. */
 const forwardsApart = 2 ** 20;
 
 /** Linearizable reads without a log entry. Source: Raft §8; dissertation §6.4. */
@@ -23,7 +23,7 @@ export function read(s: RaftState, request: number): void {
   tellPending(s);
 }
 
-/** A follower asks on behalf of its clients. */
+/** Handles a read that a follower forwarded on behalf of its clients. */
 export function readForPeer(s: RaftState, from: NodeId, request: number): void {
   if (s.role !== "leader") refuse(s, from, request, "not-leader");
   else if (pendingReads(s) >= s.config.pendingReadsMax) refuse(s, from, request, "pending-full");
@@ -51,7 +51,7 @@ function admit(s: RaftState, from: NodeId | "", request: number): void {
     return;
   }
   const idle = s.reads.length === 0;
-  // A round that is out was begun before this read and proves nothing about it: only the next one does.
+  // A round in flight started before this read and cannot confirm it. Wait for the next one.
   s.reads.push({ from, request, index: s.commitIndex, round: s.round + 1 });
   if (idle) {
     beginRound(s);
@@ -59,7 +59,7 @@ function admit(s: RaftState, from: NodeId | "", request: number): void {
   }
 }
 
-/** The leader committed: reads that waited for the first commit of the term are admitted. */
+/** Admits the reads that were waiting for the first commit of the term. */
 export function admitEarlyReads(s: RaftState): void {
   if (s.earlyReads.length === 0 || s.commitIndex < s.termStart) return;
   const early = s.earlyReads;
@@ -71,7 +71,10 @@ function roundOf(progress: Progress): number {
   return progress.roundAcked;
 }
 
-/** Answers the reads whose round a majority has answered, and begins the round of those that came meanwhile. */
+/**
+ * Completes the reads whose round a majority has acknowledged, and starts a round for those that arrived
+ * since.
+ */
 export function confirmReads(s: RaftState): void {
   while (s.reads.length > 0) {
     const confirmed = quorumValue(fillReached(s, s.round, 0, roundOf));
@@ -95,7 +98,7 @@ function ready(s: RaftState, request: number, index: number): void {
   if (s.trace.detailed) s.trace.emit({ kind: "read", node: s.self, group: s.group, term: s.term, index });
 }
 
-/** Asks the leader once for all the reads that wait. */
+/** Forwards all waiting reads to the leader in one request. */
 function forward(s: RaftState): void {
   if (s.readsToForward.length === 0 || s.leader === "") return;
   s.lastForward = s.lastForward === 0 ? firstForward(s) : s.lastForward + 1;
@@ -107,8 +110,8 @@ function forward(s: RaftState): void {
 }
 
 /**
- * A late answer to a question of this node's life before its restart is told apart by its number. The clock alone would not
- * do: it may count from the start of the process.
+ * Picks a random initial id, so that a late response to a request from before a restart is not mistaken for a
+ * current one. The clock alone is not enough, because it may count from the start of the process.
  */
 function firstForward(s: RaftState): number {
   const drawn = s.draw(s.draws);
@@ -128,7 +131,7 @@ export function forwardAnswered(s: RaftState, from: NodeId, m: ReadIndexResult):
   forward(s);
 }
 
-/** Repeats a question whose answer may be lost, and gives up when it is too old. */
+/** Resends a forwarded read whose response may be lost, and fails it at its deadline. */
 export function forwardTick(s: RaftState): void {
   const forwarded = s.forwarded;
   if (forwarded === undefined) return;
@@ -142,7 +145,9 @@ export function forwardTick(s: RaftState): void {
   }
 }
 
-/** This node stopped leading, or its leader changed: nothing that waits can be confirmed any more. */
+/**
+ * Fails all pending reads: this node stepped down or its leader changed, so they can no longer be confirmed.
+ */
 export function failReads(s: RaftState): void {
   const early = s.earlyReads;
   const reads = s.reads;

@@ -8,24 +8,26 @@ import { beginTransfer, heirOf } from "./transfer.ts";
 import { mayLead } from "./voters.ts";
 
 /**
- * Nodes that take no entries of clients: an operator made them read-only, or their disk is full. They follow, vote and
- * serve reads as all others do, and lead only as a last resort, when no writable voter's log is as complete:
- * - A read-only node asks for pre-votes and says that it would rather not. A writable voter whose log is as complete
- *   objects and campaigns itself; the read-only one yields. Without an objection it waits a whole election timeout for
- *   one, unless all have answered.
- * - A read-only leader commits its no-op, refuses appends, catches a writable voter up and transfers leadership to it.
+ * Nodes that do not accept client writes, because an operator made them read-only or their disk is full. They
+ * follow, vote and serve reads like any other node, but lead only as a last resort, when no writable voter's
+ * log is as up to date:
+ * - A read-only node marks its pre-votes as low priority. A writable voter whose log is as up to date vetoes
+ *   it and campaigns itself. Unless all voters have responded, the read-only node waits a full election
+ *   timeout for a veto.
+ * - A read-only leader commits its no-op, rejects appends, catches a writable voter up and transfers
+ *   leadership to it.
  *
- * No vote is refused for any of this, so none of it touches safety; a writable voter that objects and cannot win is
- * passed over after `yieldsMax` times.
+ * Real votes are unaffected, so safety is too. A writable voter that vetoes but cannot win is overruled after
+ * `vetoesMax` attempts.
  */
 
-/** So often in a row a read-only node yields to an objection; then it leads, and hands over by a transfer. */
+/** A read-only node accepts this many vetoes in a row. Then it takes leadership and transfers it. */
 const yieldsMax = 4;
 
-/** The number by which a leader's own transfers are told from those that were asked for. */
+/** The request id of transfers that the leader starts itself. */
 const ownTransfer = 0;
 
-/** Whether this node takes clients' entries has changed. */
+/** This node's write mode changed. */
 export function setIntake(s: RaftState, intake: Intake): void {
   if (s.intake === intake) return;
   s.intake = intake;
@@ -33,39 +35,39 @@ export function setIntake(s: RaftState, intake: Intake): void {
   handOver(s);
 }
 
-/** Whether a pre-candidate that could win must not campaign yet: an objection may still be on its way. */
+/** Whether a pre-candidate with a majority must wait, because a veto may still be in flight. */
 export function awaitsObjections(s: RaftState): boolean {
   return s.intake !== "open" && s.yields < yieldsMax && s.votes.size < s.voters.length;
 }
 
-/** As a voter: whether this node would rather lead itself than see the asking node lead. */
+/** Whether this voter should veto the pre-vote and campaign itself. */
 export function objectsTo(s: RaftState, m: PreVote): boolean {
   return m.yields === true && s.intake === "open" && mayLead(s) && isAsComplete(s.log, m);
 }
 
-/** A writable voter objected. @returns whether this pre-candidate gives way. */
+/** Handles a veto from a writable voter. @returns whether this pre-candidate withdraws. */
 export function givesWay(s: RaftState): boolean {
   if (s.role !== "pre-candidate" || s.intake === "open" || s.yields >= yieldsMax) return false;
   s.yields += 1;
   return true;
 }
 
-/** As leader: what a follower told of itself. */
+/** Leader only: records the write mode that a follower reported. */
 export function noteIntake(s: RaftState, from: NodeId, intake: Intake): void {
   const progress = s.progress.get(from);
   if (progress !== undefined) progress.intake = intake;
 }
 
 /**
- * As a leader that takes no entries itself, or soon will not, for its own disk does not keep up: hands leadership to a writable
- * follower.
+ * Transfers leadership to a writable follower if this leader does not accept writes, or soon will not because
+ * its disk is lagging.
  */
 export function handOver(s: RaftState): void {
   if (s.role !== "leader" || s.transfer !== undefined) return;
   const lags = hasDiskLagged(s);
   if (s.intake === "open" && !lags) return;
-  // Its no-op tells which entries are committed: without it the followers' readers would learn nothing new. A disk that hangs keeps
-  // that from being committed, too.
+  // Commit the no-op first, or readers on followers would not learn which entries are committed. The
+  // exception is a hung disk, which may prevent that commit.
   if (s.commitIndex < s.termStart && !lags) return;
   const heir = heirOf(s);
   if (heir !== "") beginTransfer(s, ownTransfer, heir);

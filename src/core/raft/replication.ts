@@ -13,7 +13,7 @@ import { mayPropose, newProgress, noteMembers } from "./voters.ts";
 
 const noEntries: readonly Entry[] = [];
 
-/** Begins to lead: reinitialises what is known of the followers and appends the no-op of the term. */
+/** Starts leading: resets the followers' progress and appends the term's no-op. */
 export function startLeading(s: RaftState): void {
   s.progress.clear();
   s.round = 0;
@@ -43,7 +43,7 @@ function appendContents(s: RaftState, contents: readonly EntryContent[]): readon
   return entries;
 }
 
-/** Appends a proposal or refuses the whole of it. With `more` to come in this turn, sending waits for `flush`. */
+/** Appends or rejects a proposal as a whole. With `more`, sending is deferred until `flush`. */
 export function propose(
   s: RaftState,
   request: number,
@@ -63,9 +63,9 @@ export function propose(
 
 function refusalOf(s: RaftState, contents: readonly EntryContent[]): FaultCode | undefined {
   if (s.role !== "leader") return "not-leader";
-  // Dissertation §3.10: the leader stops accepting client requests while it hands over.
+  // Dissertation §3.10: the leader stops accepting client requests during a transfer.
   if (s.transfer !== undefined) return "leader-transferring";
-  // What the group decides about itself comes from no client, and is what may give a full disk room.
+  // Configuration entries are exempt: they do not come from clients, and they may free space on a full disk.
   const own = contents.every(({ kind }) => kind === "configuration");
   if (!mayPropose(s, contents)) return "leader-not-ready";
   if (s.intake === "read-only" && !own) return "read-only";
@@ -86,14 +86,14 @@ function refusalOf(s: RaftState, contents: readonly EntryContent[]): FaultCode |
 }
 
 /**
- * From where a follower whose connection was lost is asked. Of one that has not answered in this term nothing is known: asked from the
- * first entry on it would agree, and be sent the whole log.
+ * Where to start probing a follower after its connection was lost. If it has not responded in this term,
+ * start at the end of the log: a probe at the first entry would succeed, and the whole log would be resent.
  */
 export function nextGuess(s: RaftState, p: Progress): number {
   return (p.matchIndex === -1 ? s.log.lastIndex : p.matchIndex) + 1;
 }
 
-/** Sends every follower what it may be sent. */
+/** Sends every follower as much as flow control allows. */
 export function pumpAll(s: RaftState): void {
   for (const progress of s.progress.values()) pump(s, progress);
 }
@@ -108,25 +108,25 @@ export function pump(s: RaftState, p: Progress): void {
   }
 }
 
-/** Sends the entries from nextIndex on, or asks the disk for them. @returns whether a message left. */
+/** Sends the entries from nextIndex on, or requests them from disk. @returns whether a message was sent. */
 function sendNext(s: RaftState, p: Progress): boolean {
   const { log, config } = s;
-  // It may still hold what is before the first entry here: the answer tells.
+  // The follower may already have the entries that we removed. Probe at our log's start to find out.
   if (p.nextIndex <= log.start.index) p.toProbe(log.start.index + 1);
   const previous = p.nextIndex - 1;
   const roomBytes = config.inFlightBytesMax - p.inFlightBytes;
   if (!log.knowsEnd(previous)) {
-    // How large the entries are is not known before they are read: one full message must fit.
+    // Entry sizes are unknown until they are read, so require space for one full message.
     if (p.inFlightCount > 0 && roomBytes < config.messageBytesMax) return false;
     p.loadFirst = p.nextIndex;
-    // A guess needs only the end of what is before it.
+    // An empty probe needs only the end of the preceding entry.
     const most = p.state === "probe" ? config.messageBytesMax : config.loadBytesMax;
     const bytes = travelsBare(s, p) ? 1 : Math.min(roomBytes, most);
     s.out.push({ type: "load", peer: p.peer, first: p.nextIndex, bytes });
     return false;
   }
   if (p.inFlightCount > 0) {
-    // Many small messages instead of a few full ones are worth the wait for one more answer.
+    // Wait for another response rather than send many small messages instead of a few full ones.
     const pending = log.endPos - log.posAfter(previous);
     const first = log.entryAt(p.nextIndex)?.size ?? 0;
     if (roomBytes < Math.max(first, Math.min(pending, config.messageBytesMax))) return false;
@@ -145,7 +145,7 @@ function sendNext(s: RaftState, p: Progress): boolean {
   return true;
 }
 
-/** A guess where the logs agree that was refused once, or whose receiver is silent, carries no entries. */
+/** A probe carries no entries if the previous one was rejected, or if the follower is unresponsive. */
 function travelsBare(s: RaftState, p: Progress): boolean {
   return p.state === "probe" && (p.guessRefused || s.now - p.heardAt >= s.config.electionTimeoutMax);
 }
@@ -183,7 +183,7 @@ function sendAppend(
   });
 }
 
-/** Entries that were asked of the disk for a follower. */
+/** Handles entries that were read from disk for a follower. */
 export function loaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly Entry[]): void {
   const first = p.loadFirst;
   p.loadFirst = -1;
@@ -193,7 +193,7 @@ export function loaded(s: RaftState, p: Progress, before: LogEnd, entries: reado
     s.log.termAt(before.index) === before.term &&
     entries.every((entry) => s.log.termAt(entry.index) === entry.term);
   if (first !== p.nextIndex) {
-    // An answer moved nextIndex meanwhile: ask for what is needed now.
+    // A response changed nextIndex during the read. Load what is needed now.
     pump(s, p);
   } else if (fits && entries.length > 0) {
     if (p.state === "replicate" || !p.probeSent) sendLoaded(s, p, before, entries);
@@ -203,7 +203,7 @@ export function loaded(s: RaftState, p: Progress, before: LogEnd, entries: reado
   }
 }
 
-/** Sends what was read in as many messages as it takes; while it is not known where the logs agree, in one. */
+/** Sends loaded entries in as many messages as needed, or in just one while probing. */
 function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly Entry[]): void {
   const { messageBytesMax, messageEntriesMax } = s.config;
   let end = before;
@@ -212,7 +212,7 @@ function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly
     let bytes = 0;
     for (; to < entries.length && to - from < messageEntriesMax; to++) {
       bytes += entries[to]?.size ?? 0;
-      // A larger entry travels alone.
+      // An oversized entry is sent alone.
       if (to > from && bytes > messageBytesMax) break;
     }
     const taken = travelsBare(s, p) ? noEntries : entries.slice(from, to);
@@ -224,23 +224,26 @@ function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly
   }
 }
 
-/** Begins a heartbeat round: every follower is asked whether it still follows. */
+/** Starts a heartbeat round, which asks every follower to confirm this leader. */
 export function beginRound(s: RaftState): void {
   s.round += 1;
   s.heartbeatDeadline = s.now + s.config.heartbeatInterval;
-  // Somebody alone has nobody to reassure; who joins later hears the next round.
+  // With no followers, heartbeats can be rare. A node that joins later gets the next round.
   if (s.progress.size === 0) s.heartbeatDeadline = s.now + s.config.electionTimeoutMax;
   for (const progress of s.progress.values()) sendHeartbeat(s, progress);
 }
 
 function sendHeartbeat(s: RaftState, p: Progress): void {
-  // Never beyond what the follower is known to hold, so it may obey without a log check.
+  // Never beyond the follower's match index, so that it needs no log check.
   const commitIndex = Math.min(s.commitIndex, p.matchIndex);
   p.commitSent = Math.max(p.commitSent, commitIndex);
   send(s, p.peer, { type: "heartbeat", term: s.term, commitIndex, round: s.round });
 }
 
-/** Tells a follower the commit index if nothing that just left did, so that its readers need not wait for a heartbeat. */
+/**
+ * Sends the commit index unless a recent message carried it, so that the follower's readers need not wait for
+ * a heartbeat.
+ */
 export function tellCommit(s: RaftState, p: Progress): void {
   if (p.commitSent < Math.min(s.commitIndex, p.matchIndex)) sendHeartbeat(s, p);
 }
@@ -249,7 +252,7 @@ export function tellCommitAll(s: RaftState): void {
   for (const progress of s.progress.values()) tellCommit(s, progress);
 }
 
-/** Sends again what was not answered in time. */
+/** Retransmits to followers that have not responded in time. */
 export function retransmit(s: RaftState): void {
   for (const p of s.progress.values()) {
     if (s.now - p.waitingSince < s.config.retransmitTimeout) continue;

@@ -4,8 +4,8 @@ import { isActive } from "./state.ts";
 import { isVoter } from "./voters.ts";
 
 /**
- * As leader: whether enough voters have room for entries that a majority could hold them. Where a disk is full, a voter that is silent
- * makes up for none: with it too the appends would wait for room.
+ * Leader only: whether a majority of voters has disk space for new entries. If any disk is full, unresponsive
+ * voters do not count, because appends would then wait for space too.
  */
 export function majorityHasRoom(s: RaftState): boolean {
   let full = s.intake === "full" ? 1 : 0;

@@ -13,12 +13,12 @@ import type { Progress } from "./progress.ts";
 import type { Electorate, Greeted } from "./voters.ts";
 import { configured, openLists } from "./voters.ts";
 
-/** Of the blocks that small records share. */
+/** The size of the blocks that small records share. */
 const recordBlockBytes = 16 * kibibyte;
 
 /** A linearizable read that waits for its heartbeat round at the leader. */
 export interface PendingRead {
-  /** Who asked: a follower, or "" for a client of this node. */
+  /** The requester: a follower, or "" for a client of this node. */
   readonly from: NodeId | "";
   readonly request: number;
   /** commitIndex when the read was admitted. */
@@ -43,7 +43,7 @@ export interface Transfer {
   sendAt: Micros;
 }
 
-/** All that a group member knows: one mutable record that the files of this folder share. */
+/** The state of one Raft node: a mutable record shared by the files in this folder. */
 export class RaftState {
   readonly config: RaftConfig;
   readonly self: NodeId;
@@ -52,21 +52,24 @@ export class RaftState {
   readonly trace: Trace;
   readonly log: RaftLog;
 
-  /** Of the turn: what `step` was given. */
+  /** The time and the effect list of the current `step`. */
   now: Micros = 0;
   out: Effect[] = [];
 
-  /** The incarnation of the own directory. */
+  /** The id of this node's data directory. */
   readonly directory: string;
-  /** What each peer's latest hello said. */
+  /** The latest handshake from each peer. */
   readonly greeted: Map<NodeId, Greeted> = new Map();
-  /** Who votes, by the last two lists of the log. The latest is obeyed, and stands in the fields below. */
+  /** The last two configurations in the log. The latest is in effect, and is cached in the fields below. */
   lists: readonly Electorate[];
-  /** The members as the log names them; undefined while it names none. */
+  /** The members according to the log; undefined until it contains a configuration. */
   members: readonly Member[] | undefined;
   /** Sorted. */
   voters: readonly NodeId[];
-  /** Whoever gets entries from a leader here: the members without self, and one that was just removed. Sorted. */
+  /**
+   * The nodes that this node replicates to as leader: the other members, and any that was just removed.
+   * Sorted.
+   */
   peers: readonly NodeId[];
   /** Peers whose votes and acknowledgements do not count. */
   uncounted: Set<NodeId>;
@@ -80,50 +83,53 @@ export class RaftState {
   leader: NodeId | "" = "";
   participation: Participation = "full";
   commitIndex = -1;
-  /** Record bytes up to commitIndex, as far as known: never more than the true value. */
+  /** Record bytes up to commitIndex; a lower bound if the exact value is unknown. */
   committedPos = 0;
 
   /** As a follower: the highest index that was checked against the leader's log in this term; -1 for none. */
   verifiedIndex = -1;
-  /** As a follower: up to here every entry was compared with the leader's of this term, as far as damage allows. */
+  /** As a follower: the last index compared with this term's leader, to the extent that corruption allows. */
   seenIndex = -1;
-  /** As follower: what a leader told to be committed, however much of it is here. */
+  /** As a follower: the highest commit index received from a leader. It may be beyond the local log. */
   leaderCommit = -1;
-  /** Whether this node takes entries of clients. */
+  /** The write mode: whether this node accepts client entries. */
   intake: Intake = "open";
-  /** How often in a row it gave way as a pre-candidate because it does not. */
+  /** Consecutive vetoes that this node has accepted as a low-priority pre-candidate. */
   yields = 0;
-  /** Every entry up to here can be read. */
+  /** The last index before any corruption. */
   intactTo: number = Number.POSITIVE_INFINITY;
   /** As a follower: the highest match that was sent to the leader of this term. */
   assertedMatch = -1;
-  /** How far it was told that what the leader sent was looked at. */
+  /** As a follower: the seen index that was last sent to the leader. */
   assertedSeen = -1;
   leaderHeardAt: Micros = Number.NEGATIVE_INFINITY;
 
   electionDeadline: Micros = Number.POSITIVE_INFINITY;
-  /** The election timer was cut short by a hint that the leader is gone. */
+  /** The election timer was shortened by a hint that the leader is gone. */
   hinted = false;
-  /** Drawn so far. */
+  /** The key for the next random value. */
   draws = 0;
-  /** Voters, each once, that granted the vote or pre-vote of the current campaign. */
+  /** Voters that granted the vote or pre-vote in the current campaign. */
   readonly votes: Set<NodeId> = new Set();
 
-  /** As a leader: where its records are encoded. */
+  /** As a leader: the allocator for new records. */
   readonly space: BlockSpace = new BlockSpace(recordBlockBytes);
   /** As a leader: the index of this term's no-op; -1 otherwise. */
   termStart = -1;
   /** As a leader: one for each peer, in the order of `peers`. */
   readonly progress: Map<NodeId, Progress> = new Map();
   heartbeatDeadline: Micros = Number.POSITIVE_INFINITY;
-  /** When the leader next asks itself whether a majority still answers. */
+  /** When the leader next checks that a majority is still responding. */
   quorumDeadline: Micros = Number.POSITIVE_INFINITY;
-  /** As leader: since when the own disk is far behind what is committed; Infinity while it is not. */
+  /** As a leader: when the local disk started to lag; Infinity if it is not lagging. */
   diskBehindSince: Micros = Number.POSITIVE_INFINITY;
   /** Heartbeat rounds begun in this term. */
   round = 0;
   transfer: Transfer | undefined = undefined;
-  /** Its target was told to campaign and a newer term has come: whether it was the target's is told once its leader is known. */
+  /**
+   * A transfer whose TimeoutNow was sent and after which a newer term began. Its result is reported once the
+   * new leader is known.
+   */
   handedOver: Transfer | undefined = undefined;
 
   readonly mostReads: HighWater = new HighWater();
@@ -133,12 +139,15 @@ export class RaftState {
   earlyReads: { readonly from: NodeId | ""; readonly request: number }[] = [];
   /** Reads in the order of their rounds. */
   reads: PendingRead[] = [];
-  /** As a follower: reads asked of the leader, and those that came while that question was out. */
+  /**
+   * As a follower: the reads forwarded to the leader, and those that arrived while that request was in
+   * flight.
+   */
   forwarded: ForwardedReads | undefined = undefined;
   readsToForward: number[] = [];
   lastForward = 0;
 
-  /** Reused for quorum arithmetic: one for each voter. */
+  /** A scratch array for quorum arithmetic, with one value per voter. */
   readonly reached: number[] = [];
 
   constructor(config: RaftConfig, start: RaftStart, draw: RaftDraw, trace: Trace, group: GroupId) {
@@ -157,8 +166,8 @@ export class RaftState {
     this.term = start.hardState.term;
     this.votedFor = start.hardState.votedFor;
     if (start.end.term > this.term) {
-      // Entries of a newer term became durable before the term itself did. No vote of that term was ever asserted,
-      // for a vote is durable before it leaves.
+      // Entries of a newer term became durable before the term itself did. No vote can have been sent in that
+      // term, because a vote is durable before it is sent.
       this.term = start.end.term;
       this.votedFor = "";
       this.hardStateChanged = true;
@@ -167,12 +176,15 @@ export class RaftState {
   }
 }
 
-/** As leader: whether the follower answered lately. */
+/** Leader only: whether the follower has responded recently. */
 export function isActive(s: RaftState, progress: Progress): boolean {
   return s.now - progress.heardAt < s.config.electionTimeoutMax;
 }
 
-/** Hands out term and vote if they changed: before every message and entry that builds on them, and at the end of a step. */
+/**
+ * Emits a `save` if term or vote changed. Called before every message or entry that depends on them, and
+ * after each step.
+ */
 export function saveHardState(s: RaftState): void {
   if (!s.hardStateChanged) return;
   s.hardStateChanged = false;
@@ -184,7 +196,7 @@ export function send(s: RaftState, to: NodeId, message: Message): void {
   s.out.push({ type: "send", to, message });
 }
 
-/** Role, term or known leader changed: the driver is to know it. */
+/** Notifies the driver that the role, term or known leader changed. */
 export function tellRole(s: RaftState, reason: string): void {
   s.out.push({ type: "role", reason });
   s.trace.emit({
@@ -199,12 +211,14 @@ export function tellRole(s: RaftState, reason: string): void {
   });
 }
 
-/** This node counts its own vote. A vote for somebody else is asserted when its answer leaves: the driver tells it. */
+/**
+ * Traces this node's vote for itself. The driver traces a vote for another node when the response is sent.
+ */
 export function traceOwnVote(s: RaftState): void {
   s.trace.emit({ kind: "vote", node: s.self, group: s.group, term: s.term, candidate: s.self });
 }
 
-/** A new term: nothing has been compared with its leader's log, nor told to it. */
+/** A new term began: nothing has been verified against its leader's log or acknowledged yet. */
 export function forgetCompared(s: RaftState): void {
   s.verifiedIndex = -1;
   s.assertedMatch = -1;
@@ -212,13 +226,13 @@ export function forgetCompared(s: RaftState): void {
   s.assertedSeen = -1;
 }
 
-/** This node asserts to hold the log of this term's leader up to `index`. */
+/** Traces that this node acknowledges the current leader's log up to `index`. */
 export function traceMatch(s: RaftState, index: number): void {
   if (!s.trace.detailed) return;
   s.trace.emit({ kind: "match", node: s.self, group: s.group, term: s.term, index });
 }
 
-/** More waits than ever; `last` is what was added last. */
+/** Traces a queue's size if it is a new maximum. `last` is the size of the latest item. */
 export function traceBacklog(
   s: RaftState,
   most: HighWater,
@@ -228,7 +242,7 @@ export function traceBacklog(
   s.trace.emit({ kind: "backlog", node: s.self, group: s.group, what, size, last });
 }
 
-/** Voters sit at the median: the highest value that a majority of them reached, own value included. */
+/** Collects one value per voter, including this node, as input for `quorumValue`. */
 export function fillReached(
   s: RaftState,
   own: number,
@@ -242,7 +256,7 @@ export function fillReached(
     const voter = voters[i] as NodeId;
     const progress = s.progress.get(voter);
     if (voter === s.self) reached[i] = own;
-    // A peer that does not count still is a voter: it makes no majority smaller.
+    // An uncounted peer is still a voter, so it does not reduce the quorum size.
     else reached[i] = progress === undefined || uncounted.has(voter) ? none : reachedBy(progress);
   }
   return reached;

@@ -6,7 +6,7 @@ import type { RaftState, Transfer } from "./state.ts";
 import { isActive, send } from "./state.ts";
 import { counts, isVoter } from "./voters.ts";
 
-/** Handing leadership over. Source: dissertation §3.10. */
+/** Leadership transfer. Source: dissertation §3.10. */
 
 export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
   const code = immediateAnswer(s, to);
@@ -31,17 +31,21 @@ function immediateAnswer(s: RaftState, to: NodeId): FaultCode | "ok" | undefined
   if (progress !== undefined && progress.intake !== "open") {
     return progress.intake === "full" ? "disk-full" : "read-only";
   }
-  // A target that is gone would only stop the appends until the timeout.
+  // A transfer to an unreachable target would only block appends until the timeout.
   return progress !== undefined && counts(s, to) && isActive(s, progress) ? undefined : "transfer-failed";
 }
 
-/** Whom a leader that does not want to lead hands over to: the live, writable follower that holds most of its log; "" for none. */
+/**
+ * The best target for a transfer: the live, writable follower with the longest matching log; "" if there is
+ * none.
+ */
 export function heirOf(s: RaftState): NodeId | "" {
   let heir: NodeId | "" = "";
   let most = -1;
   for (const progress of s.progress.values()) {
     const able = progress.intake === "open" && counts(s, progress.peer) && isActive(s, progress);
-    // A match only grows: whoever found damage since vouches for less, and does not campaign.
+    // matchIndex never decreases, but a follower that has since found corruption acknowledges less and will
+    // not campaign.
     const holds = Math.min(progress.matchIndex, progress.vouched);
     if (!able || holds <= most) continue;
     heir = progress.peer;
@@ -50,20 +54,20 @@ export function heirOf(s: RaftState): NodeId | "" {
   return heir;
 }
 
-/** The follower's match grew: once the target holds the whole log, it is told to campaign. */
+/** A follower's match index advanced. Once the target has the whole log, send it TimeoutNow. */
 export function continueTransfer(s: RaftState, progress: Progress): void {
   const transfer = s.transfer;
   if (transfer === undefined || transfer.to !== progress.peer || transfer.sendAt !== Number.POSITIVE_INFINITY)
     return;
-  // The leader takes no proposals meanwhile, so a target that has caught up stays so and can win.
-  // Another directory may answer for the target than the one that has the vote.
+  // The leader accepts no proposals during a transfer, so a target that has caught up stays so and can win.
+  // Also check that the target's directory is the one that holds the vote.
   if (progress.matchIndex === s.log.lastIndex && counts(s, progress.peer)) sendTimeoutNow(s);
 }
 
 function sendTimeoutNow(s: RaftState): void {
   const transfer = s.transfer;
   if (transfer === undefined) return;
-  // Sent again while nothing happens: the target's term tells it that a second one is late.
+  // Resend until something happens. The target recognizes a late duplicate by its term.
   transfer.sendAt = s.now + s.config.heartbeatInterval;
   send(s, transfer.to, { type: "timeout-now", term: s.term });
   traceTransfer(s, transfer.to, "sent");
@@ -72,7 +76,7 @@ function sendTimeoutNow(s: RaftState): void {
 export function transferTick(s: RaftState): void {
   const transfer = s.transfer;
   if (transfer === undefined) return;
-  // Dissertation §3.10: a transfer that takes too long is abandoned and the leader takes requests again.
+  // Dissertation §3.10: abort a transfer that takes too long, and accept requests again.
   if (s.now >= transfer.deadline) endTransfer(s, "transfer-failed");
   else if (s.now >= transfer.sendAt) sendTimeoutNow(s);
 }
@@ -84,7 +88,7 @@ function endTransfer(s: RaftState, code: FaultCode | "ok"): void {
   reportEnd(s, transfer, code);
 }
 
-/** This node leads no more. @param raised because a newer term is here, which may be the target's or another's. */
+/** This node stepped down. @param termIncreased a newer term began, which may or may not be the target's. */
 export function leaveTransfer(s: RaftState, raised: boolean): void {
   const transfer = s.transfer;
   if (transfer === undefined) return;
@@ -94,7 +98,7 @@ export function leaveTransfer(s: RaftState, raised: boolean): void {
   s.handedOver = transfer;
 }
 
-/** It may be known by now who leads after a hand-over, or too late to wait for it. */
+/** Reports the result of a transfer once the new leader is known or the deadline has passed. */
 export function settleHandOver(s: RaftState): void {
   const transfer = s.handedOver;
   if (transfer === undefined || (s.leader === "" && s.now < transfer.deadline)) return;

@@ -10,20 +10,20 @@ import { isActive } from "./state.ts";
 import { heirOf } from "./transfer.ts";
 import { counts, isListed } from "./voters.ts";
 
-/** What a leader tells of one follower. */
+/** The leader's view of one follower. */
 export interface ProgressView {
   readonly matchIndex: number;
-  /** What it last vouched for: less than the match when it restarted, or found damage. */
+  /** Its latest acknowledgement. Below matchIndex if it restarted or found corruption. */
   readonly vouchedIndex: number;
   readonly nextIndex: number;
-  /** Whether the follower answered within the election timeout. */
+  /** Whether the follower responded within the election timeout. */
   readonly active: boolean;
   readonly intake: Intake;
-  /** `load`: it waits for entries from the disk. */
+  /** `load`: waiting for entries to be read from disk. */
   readonly state: ProgressState | "load";
 }
 
-/** A machine's state for readers: always as of now. */
+/** A live, read-only view of the Raft state. */
 export class RaftView {
   private readonly state: RaftState;
 
@@ -56,27 +56,27 @@ export class RaftView {
     return this.state.voters;
   }
 
-  /** The latest members in the log, committed or not; undefined while it names none. */
+  /** The latest configuration in the log, committed or not; undefined if there is none. */
   get members(): readonly Member[] | undefined {
     return this.state.members;
   }
 
-  /** Of the entry that named them; -1 for none. */
+  /** The index of the latest configuration entry; -1 if there is none. */
   get membersIndex(): number {
     return this.state.lists[this.state.lists.length - 1]?.index ?? -1;
   }
 
-  /** Whether the latest members are not known to be committed. */
+  /** Whether the latest configuration is not yet known to be committed. */
   get isChanging(): boolean {
     return this.membersIndex > this.state.commitIndex;
   }
 
-  /** Every other node that gets entries, or just was removed. Sorted. */
+  /** The other members, and any that was just removed. Sorted. */
   get peers(): readonly NodeId[] {
     return this.state.peers;
   }
 
-  /** Whether this node's directory is a voter by the latest list in its log. */
+  /** Whether this node's directory is a voter in the latest configuration of its log. */
   get listed(): boolean {
     return isListed(this.state);
   }
@@ -98,7 +98,7 @@ export class RaftView {
     return this.state.log.lastTerm;
   }
 
-  /** Of the last entry. */
+  /** The chainCrc of the last entry. */
   get chainCrc(): number {
     return this.state.log.chainCrc;
   }
@@ -112,7 +112,7 @@ export class RaftView {
     return this.state.log.durableIndex;
   }
 
-  /** What is committed in the group, as far as this node has heard. */
+  /** The highest commit index that this node has heard of. */
   get knownCommit(): number {
     return Math.max(this.state.leaderCommit, this.state.commitIndex);
   }
@@ -122,22 +122,22 @@ export class RaftView {
     return this.state.termStart;
   }
 
-  /** The node that leadership is being handed to; "" for none. */
+  /** The target of the current leadership transfer; "" if there is none. */
   get transferee(): NodeId | "" {
     return this.state.transfer?.to ?? "";
   }
 
-  /** As leader: whom leadership is best handed to; "" for nobody. */
+  /** Leader only: the best target for a transfer; "" if there is none. */
   get heir(): NodeId | "" {
     return heirOf(this.state);
   }
 
-  /** Whether this node takes entries of clients. */
+  /** The write mode: whether this node accepts client entries. */
   get intake(): Intake {
     return this.state.intake;
   }
 
-  /** As leader: whether enough voters have room for entries that a majority could hold them. */
+  /** Leader only: whether a majority of voters has disk space for new entries. */
   get majorityHasRoom(): boolean {
     return majorityHasRoom(this.state);
   }

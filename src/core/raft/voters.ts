@@ -7,31 +7,39 @@ import { Progress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
 
 /**
- * Who votes, and how that changes: by entries of the log, each with the whole new list. Source: dissertation §4.1, with more care:
- * - A leader proposes one only when it has committed an entry of its own term, and the list before.
- * - Two lists in a row differ by one vote at most, so a majority of the one meets every majority of the other.
- * - The leader that proposed the entry needs a majority of both. A later one does not: it cannot know whether the entry was committed, and
- *   directories of the list before may have been lost since.
- * - Whoever has it in its log obeys it, committed or not. When it is cut, the list before holds again.
+ * Voters and membership changes. Each change is a log entry with the complete new configuration. Source:
+ * dissertation §4.1, with stricter rules:
+ * - A leader proposes a change only after it has committed an entry of its own term and the previous
+ *   configuration.
+ * - Consecutive configurations differ by at most one voter, so their majorities intersect.
+ * - The leader that proposed a change needs a majority of both configurations. A later leader does not: it
+ *   cannot know whether the entry was committed, and directories of the old configuration may have been lost
+ *   since.
+ * - A node uses the latest configuration in its log, committed or not. If that is truncated, the previous one
+ *   applies again.
  *
- * A voter is a directory, which may stay away and come back. Another one under the same name is another voter.
+ * A voter is a data directory, which may go offline and return. A different directory under the same node
+ * name is a different voter.
  */
 export interface Electorate {
-  /** Of the entry; -1 for the configuration, which holds until there is one. */
+  /** The entry's index; -1 for the static configuration, which applies until the log contains one. */
   readonly index: number;
   readonly members: readonly Member[] | undefined;
-  /** Every node that takes entries, sorted. */
+  /** Voters and learners, sorted. */
   readonly nodes: readonly NodeId[];
-  /** Those that vote, sorted. */
+  /** Voters, sorted. */
   readonly voters: readonly NodeId[];
-  /** Nodes whose votes and acknowledgements do not count: another directory answers than the one that has the vote, or none. */
+  /**
+   * Nodes whose votes and acknowledgements do not count, because the voter's directory is not the one that
+   * connected.
+   */
   readonly uncounted: Set<NodeId>;
 }
 
-/** What a peer's latest hello said. */
+/** The content of a peer's latest handshake. */
 export interface Greeted {
   readonly directory: string;
-  /** Its log names the members. */
+  /** Its log contains a configuration. */
   readonly listed: boolean;
 }
 
@@ -55,20 +63,20 @@ function recount(s: RaftState, { members = [], uncounted }: Electorate): void {
   }
 }
 
-/** The lists of the log as it was opened. */
+/** Loads the configurations found during recovery. */
 export function openLists(s: RaftState, found: readonly MembersAt[]): void {
   for (const list of found) add(s, list);
   follow(s);
 }
 
-/** At most one list is not committed, so the last two are all that can ever hold again. */
+/** At most one configuration is uncommitted, so only the last two can ever apply again. */
 function add(s: RaftState, list: MembersAt): void {
   const later = s.lists.filter(({ index }) => index > list.index);
   const before = s.lists.filter(({ index }) => index < list.index);
   s.lists = [...before, electorate(s, list), ...later].slice(-2);
 }
 
-/** Entries were added to the log, or became known. */
+/** Adopts any configuration among entries that were appended or repaired. */
 export function noteMembers(s: RaftState, entries: readonly Entry[]): void {
   let found = false;
   for (const entry of entries) {
@@ -81,22 +89,23 @@ export function noteMembers(s: RaftState, entries: readonly Entry[]): void {
   if (found) obey(s);
 }
 
-/** The log was cut behind `lastIndex`. */
+/** The log was truncated after `lastIndex`. */
 export function forgetMembers(s: RaftState, lastIndex: number): void {
   const kept = s.lists.filter(({ index }) => index <= lastIndex);
   if (kept.length === s.lists.length) return;
   assert(
     kept.length > 0,
-    "a list is proposed once the one before it is committed, and that one is never cut",
+    "a configuration is proposed only after the previous one is committed, so that one is never truncated",
   );
   s.lists = kept;
   obey(s);
 }
 
-/** A snapshot took the place of the log, or of its beginning. */
+/** A snapshot replaced the log or a prefix of it. */
 export function restoreMembers(s: RaftState, list: MembersAt | undefined, replaced: boolean): void {
   if (replaced) {
-    // A directory that does not count goes on not to, whatever the log is: only the caller knows which one did first.
+    // An uncounted directory stays uncounted, whatever the log contains: only the caller knows which
+    // directory came first.
     const { uncounted } = s.lists.find(({ index }) => index === -1) ?? {
       uncounted: new Set(s.config.voters),
     };
@@ -110,7 +119,7 @@ function latest(s: RaftState): Electorate {
   return s.lists[s.lists.length - 1] as Electorate;
 }
 
-/** As leader: the list before the latest, while that is its own and not committed. */
+/** Leader only: the previous configuration, while the latest one is this leader's own and uncommitted. */
 export function electorateBefore(s: RaftState): Electorate | undefined {
   const { index } = latest(s);
   return s.lists.length > 1 && index > s.commitIndex && index > s.termStart ? s.lists[0] : undefined;
@@ -131,7 +140,7 @@ function follow(s: RaftState): void {
   s.voters = voters;
   s.uncounted = uncounted;
   s.members = members;
-  // One that was removed is to learn it.
+  // Keep replicating to a removed node, so that it learns of its removal.
   const nodes = new Set(s.lists.flatMap((list) => list.nodes));
   nodes.delete(s.self);
   s.peers = [...nodes].sort();
@@ -146,7 +155,7 @@ export function newProgress(s: RaftState, peer: NodeId): Progress {
   return new Progress(peer, s.log.lastIndex + 1, s.now, s.config.inFlightMessagesMax);
 }
 
-/** The follower was removed from the group, and has heard so: it gets nothing more. */
+/** Stops replicating to a removed follower once it knows that its removal is committed. */
 export function releaseRemoved(s: RaftState, { peer, matchIndex, commitSent }: Progress): void {
   const { index, nodes } = latest(s);
   if (nodes.includes(peer) || Math.min(matchIndex, commitSent) < index) return;
@@ -154,7 +163,7 @@ export function releaseRemoved(s: RaftState, { peer, matchIndex, commitSent }: P
   s.peers = s.peers.filter((other) => other !== peer);
 }
 
-/** A peer introduced itself. @returns whether another directory answers for it than before. */
+/** Records a peer's handshake. @returns whether its directory id changed. */
 export function greet(s: RaftState, peer: NodeId, greeted: Greeted): boolean {
   const before = s.greeted.get(peer);
   s.greeted.set(peer, greeted);
@@ -164,7 +173,7 @@ export function greet(s: RaftState, peer: NodeId, greeted: Greeted): boolean {
   return before !== undefined;
 }
 
-// ---- Who counts, and who may do what
+// ---- Eligibility
 
 export function isVoter(s: RaftState, node: NodeId): boolean {
   return s.voters.includes(node);
@@ -175,46 +184,56 @@ export function counts(s: RaftState, node: NodeId): boolean {
   return isVoter(s, node) && !s.uncounted.has(node);
 }
 
-/** Whether this node is a voter by the latest list in its log. */
+/** Whether this node is a voter in the latest configuration of its log. */
 export function isListed(s: RaftState): boolean {
   return s.members === undefined
     ? s.voters.includes(s.self)
     : s.members.some(({ node, directory }) => node === s.self && directory === s.directory);
 }
 
-/** Whether the node itself may campaign, and so be a voter by its own log. */
+/** Whether this node may campaign, which requires it to be a voter according to its own log. */
 export function mayLead(s: RaftState): boolean {
   if (s.members === undefined) return s.participation === "full" && isVoter(s, s.self);
   return s.participation !== "none" && isListed(s);
 }
 
-/** Whether a log names the members, this node's or that of the other one: then who counts is not for the configuration to say. */
+/**
+ * Whether this node's log or the peer's contains a configuration. If so, the static configuration does not
+ * decide who counts.
+ */
 function logNamesMembers(s: RaftState, node: NodeId): boolean {
   return s.members !== undefined || s.greeted.get(node)?.listed === true;
 }
 
 /**
- * Whether the node answers a candidate's question for its vote. Its own list may be older than the candidate's, who knows whether the vote
- * counts (dissertation §4.1). A directory that took another's place has remembered its votes since it was empty.
+ * Whether this node may vote for the candidate. Its own configuration may be older than that of the
+ * candidate, which knows whether the vote counts (dissertation §4.1). A replacement directory has persisted
+ * all its votes since it was created.
  */
 export function mayVoteFor(s: RaftState, candidate: NodeId): boolean {
   if (s.participation !== "learning") return s.participation === "full";
   return logNamesMembers(s, candidate);
 }
 
-/** Whether a node's messages are taken: those of a voter, and where logs name the members, of whoever the driver has greeted. */
+/**
+ * Whether to accept a node's messages: from a voter or, with log-based membership, from any peer that
+ * completed the handshake.
+ */
 export function mayHear(s: RaftState, node: NodeId): boolean {
   return isVoter(s, node) || logNamesMembers(s, node);
 }
 
-/** Whether a candidate is heard at all. Where logs name the members, that is for the log to decide and not for this node's list. */
+/**
+ * Whether to consider a candidate at all. With log-based membership, the log comparison decides, not our
+ * voter list.
+ */
 export function mayAskForVote(s: RaftState, candidate: NodeId): boolean {
   return logNamesMembers(s, candidate) || counts(s, candidate);
 }
 
 // ---- Changes
 
-/** Whether a proposal leaves the members alone, or may change them now. */
+/** Whether a proposal contains no membership change, or one that is allowed now. */
 export function mayPropose(s: RaftState, contents: readonly EntryContent[]): boolean {
   for (const { kind, body } of contents) {
     const members = kind === "configuration" ? membersIn(body) : undefined;
@@ -223,14 +242,14 @@ export function mayPropose(s: RaftState, contents: readonly EntryContent[]): boo
   return true;
 }
 
-/** Whether the leader has committed an entry of its own term, and the latest list. */
+/** Whether the leader has committed an entry of its own term and the latest configuration. */
 function isSettled(s: RaftState): boolean {
   return s.commitIndex >= s.termStart && s.commitIndex >= latest(s).index;
 }
 
 /**
- * Whether at most one directory gains or loses its vote, and not this leader's. Which directories the configuration means the caller
- * knows.
+ * Whether at most one directory gains or loses its vote, and it is not this leader's. For the static
+ * configuration, the caller is responsible for the directory ids.
  */
 function isOneVoteApart(s: RaftState, members: readonly Member[]): boolean {
   const votes = members.filter(({ directory }) => directory !== "");

@@ -5,21 +5,21 @@ import type { DiskFile } from "../io/disk.ts";
 import { DiskFault } from "../io/disk.ts";
 import type { SnapshotFile } from "./snapshot-files.ts";
 
-/** Where a snapshot is put that comes from a peer, and how it joins the others. */
+/** The staging area for a snapshot received from a peer. */
 export interface ArrivalPlace {
-  /** An empty file under a passing name. */
+  /** Creates an empty file under a temporary name. */
   open(): Task<DiskFile>;
   /** @throws LogError damaged unless it is the snapshot that was offered. */
   read(offer: SnapshotFile): Task<Uint8Array[]>;
   name(offer: SnapshotFile): Task<SnapshotFile>;
 }
 
-/** The file of a snapshot that comes piece by piece. */
+/** The file of a snapshot that is being received in chunks. */
 export class ArrivingSnapshot {
   private readonly offer: SnapshotFile;
   private readonly place: ArrivalPlace;
   private file: DiskFile | undefined;
-  /** So many are there. */
+  /** Bytes received so far. */
   bytes = 0;
 
   constructor(offer: SnapshotFile, place: ArrivalPlace) {
@@ -31,15 +31,15 @@ export class ArrivingSnapshot {
     this.file = yield* this.place.open();
   }
 
-  /** The next piece. */
+  /** Writes the next chunk. */
   *take(piece: Uint8Array): Task<void> {
     yield* wait<void>((done) => this.file?.write(this.bytes, [piece], done));
     this.bytes += piece.length;
   }
 
   /**
-   * All pieces are there: once they are synced and found to be whole, it gets its name.
-   * @param check throws when the chunks are not those of one whole snapshot.
+   * Syncs and verifies the complete file, then gives it its final name.
+   * @param check throws if the chunks do not form one valid snapshot.
    */
   *finish(check: (chunks: readonly Uint8Array[]) => void): Task<readonly Uint8Array[]> {
     yield* wait<void>((done) => this.file?.sync(done));
@@ -50,7 +50,7 @@ export class ArrivingSnapshot {
     return chunks;
   }
 
-  /** A read that fails says nothing of the log beside it: the snapshot is fetched again. */
+  /** A failed read here does not imply that the log is bad. The snapshot is simply fetched again. */
   private *readBack(): Task<Uint8Array[]> {
     try {
       return yield* this.place.read(this.offer);
@@ -62,7 +62,7 @@ export class ArrivingSnapshot {
     }
   }
 
-  /** It is given up, or done with. */
+  /** Closes the file, whether complete or abandoned. */
   close(): void {
     this.file?.close(() => undefined);
     this.file = undefined;

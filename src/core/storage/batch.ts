@@ -5,26 +5,27 @@ import { LogError } from "../base/errors.ts";
 import { batchHeaderBytes, formatVersion, positionAt } from "./format.ts";
 
 /**
- * A batch is what one write brought to the disk: this header, the record bytes, padding. The header is the node's own,
- * the record bytes are the same on every node.
+ * A batch is the unit of one disk write: this header, the records, and padding. The header is local to the
+ * node; the records are identical on every node.
  *
  * | offset | bytes | field |
  * |---|---|---|
  * | 0 | 4 | magic |
- * | 4 | 4 | CRC32C of bytes 8-63, seeded with the directory's incarnation and the header's position |
+ * | 4 | 4 | CRC32C of bytes 8-63, seeded with the directory id and the header's position |
  * | 8 | 2 | format version |
  * | 10 | 2 | flags, 0 |
- * | 12 | 4 | generation: how often the log had been cut when this was written |
+ * | 12 | 4 | generation: the number of truncations before this was written |
  * | 16 | 8 | index of the first record |
  * | 24 | 8 | term of the record before it |
  * | 32 | 8 | pos of the first record |
  * | 40 | 8 | position known to be synced when this was written |
  * | 48 | 4 | chainCrc of the record before |
- * | 52 | 4 | records; 0 for a mark |
+ * | 52 | 4 | record count; 0 for a sync marker |
  * | 56 | 4 | record bytes |
  * | 60 | 4 | padding bytes |
  *
- * The seed keeps bytes of another directory, another place or a client's body from ever passing for a header.
+ * The seed keeps bytes from another directory, another position or a client's payload from being mistaken for
+ * a header.
  */
 export interface BatchHeader {
   readonly generation: number;
@@ -33,19 +34,24 @@ export interface BatchHeader {
   readonly count: number;
   readonly payloadBytes: number;
   readonly paddingBytes: number;
-  /** Everything before this position was synced when the header was written: a bad record there is damage, not a torn tail. */
+  /**
+   * Everything before this position was synced when the header was written, so a bad record there is
+   * corruption, not a torn tail.
+   */
   readonly syncedPosition: number;
 }
 
 /** "qlb1". */
 export const batchMagic = 0x716c6231;
 
-/** The part of a checksum's seed that is the directory's own. */
+/** The directory-specific part of a checksum seed. */
 export function directorySeed(incarnation: string): number {
   return crc32c(new TextEncoder().encode(incarnation));
 }
 
-/** @returns the seed of a header's checksum at `position` of the directory: the checksum of both. */
+/**
+ * @returns the seed for the header checksum at `position`: the checksum of the directory id and the position.
+ */
 export function placeSeed(directory: number, position: number): number {
   const upper = crcUpdateU32(~directory, Math.floor(position / 0x1_0000_0000));
   return crcOf(crcUpdateU32(upper, position >>> 0));
@@ -69,8 +75,8 @@ export function encodeBatchHeader(header: BatchHeader, directory: number, positi
 }
 
 /**
- * @returns undefined when the bytes at `at` are not a header that this directory wrote at this position.
- * @throws LogError wrong-version when they are one of a later format.
+ * @returns undefined unless the bytes at `at` are a header that this directory wrote at this position.
+ * @throws LogError wrong-version if the header has a later format.
  */
 export function decodeBatchHeader(
   bytes: Uint8Array,
@@ -85,7 +91,7 @@ export function decodeBatchHeader(
   if (version !== formatVersion) {
     throw new LogError(
       "wrong-version",
-      `a batch of format version ${version}, where ${formatVersion} is read`,
+      `a batch has format version ${version}; this build reads ${formatVersion}`,
     );
   }
   return {

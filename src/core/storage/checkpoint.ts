@@ -15,10 +15,10 @@ import { wholeOr } from "./whole.ts";
 const checkpointName = "checkpoint";
 const unfinishedName = "checkpoint.new";
 const outlineVersion = 1;
-/** Of the chunk that tells how long the outline is, and its checksum. */
+/** The size of the first chunk, which holds the manifest's length and checksum. */
 const headBytes = 16;
 
-/** What a checkpoint holds besides the log's outline: a state as in a snapshot. */
+/** A decoded checkpoint: the segment manifest, and the state in snapshot format. */
 export interface ReadCheckpoint {
   readonly end: LogEnd;
   readonly outline: Outline;
@@ -26,16 +26,17 @@ export interface ReadCheckpoint {
 }
 
 /**
- * A node's own help for its next start: the state as of an entry near the log's end, and an outline of the segments before it. Nothing
- * depends on it. Without it, or when anything about it is odd, a start reads the whole log.
+ * A local file that speeds up the next start: the state as of an entry near the log's end, and a manifest of
+ * the segments before it. It is only an optimization. If it is missing or invalid in any way, recovery reads
+ * the whole log.
  */
 export class Checkpoint {
   private readonly files: LogFiles;
-  /** There may be one on the disk. */
+  /** A checkpoint may exist on disk. */
   private exists = false;
   /** It is being written or removed. */
   private busy = false;
-  /** What is being written tells of a log that has changed since. */
+  /** The log has changed since the checkpoint being written was started. */
   private outdated = false;
   private waiting: Done<void>[] = [];
 
@@ -47,7 +48,7 @@ export class Checkpoint {
     return `${this.files.directory}/${name}`;
   }
 
-  /** @returns undefined when there is none that is whole. */
+  /** @returns undefined if there is no valid checkpoint. */
   *read(names: readonly string[]): Task<ReadCheckpoint | undefined> {
     const { disk } = this.files;
     if (names.includes(unfinishedName))
@@ -64,7 +65,7 @@ export class Checkpoint {
       });
       return { end, ...this.decode(head ?? new Uint8Array(0), chunks) };
     } catch (error) {
-      // Of a later build, rotten, or another user's: the log itself has all of it.
+      // It is from a later version, corrupt, or owned by another user. The log has all the same information.
       if (error instanceof LogError || error instanceof DiskFault) return undefined;
       throw error;
     }
@@ -81,19 +82,20 @@ export class Checkpoint {
       for (; at < bytes; count++) {
         const chunk = chunks[count];
         if (chunk === undefined || at + chunk.length > bytes)
-          throw new LogError("damaged", "an outline ends early");
+          throw new LogError("damaged", "the checkpoint's segment manifest is incomplete");
         outline.set(chunk, at);
         at += chunk.length;
       }
-      if (crc32c(outline) !== checksum) throw new LogError("damaged", "a rotten outline");
+      if (crc32c(outline) !== checksum)
+        throw new LogError("damaged", "the checkpoint's segment manifest is corrupt");
       return { outline: decodeOutline(new ByteReader(outline)), chunks: chunks.slice(count) };
     });
   }
 
   /**
-   * Writes a checkpoint in place of the one before. The caller has seen that the log holds the state's last entry, synced.
-   * @param chunks throws LogError stopping to end the writing.
-   * @returns whether there is one now: not on a full disk, nor when the log has changed meanwhile.
+   * Replaces the checkpoint. The caller has checked that the state's last entry is synced in the log.
+   * @param chunks throws LogError stopping to cancel the write.
+   * @returns whether it was written: false if the disk is full or the log changed in the meantime.
    */
   *write(header: StateHeader, outline: Outline, chunks: Iterator<Uint8Array>): Task<boolean> {
     const { disk, directory } = this.files;
@@ -120,7 +122,7 @@ export class Checkpoint {
       if (!isGivenUp && !isFull(error as Error)) throw error;
       return false;
     } finally {
-      // The program keeps what changes meanwhile for whoever reads its state, until it hears that nobody does.
+      // Close the iterator: until then, the program keeps old versions of its state for this reader.
       chunks.return?.();
       this.leave();
     }
@@ -143,7 +145,10 @@ export class Checkpoint {
     for (let next = chunks.next(); next.done !== true; next = chunks.next()) yield next.value;
   }
 
-  /** The log is not any more what was outlined, or not whole: the next start is to read all of it. */
+  /**
+   * The log no longer matches the manifest, or is corrupt. Removes the checkpoint, so that the next start
+   * reads the whole log.
+   */
   *remove(): Task<void> {
     this.outdated = true;
     while (this.busy) yield* wait<void>((done) => this.waiting.push(done));

@@ -11,25 +11,25 @@ import type { Cut } from "./meta.ts";
 import type { MetaFile } from "./meta-file.ts";
 import type { Segment } from "./segment.ts";
 
-/** Where a log is to end. */
+/** Where the log will end after a truncation. */
 export interface CutPoint {
-  /** Behind the last byte that stays. */
+  /** The position after the last byte that is kept. */
   readonly place: Place;
-  /** The batch that the cut goes through; undefined when it goes between two. */
+  /** The batch that contains the truncation point; undefined if the point is between two batches. */
   readonly batch: PlacedBatch | undefined;
   readonly end: LogEnd;
-  /** Bytes of the segment up to here may be other than zero. */
+  /** Bytes of the segment up to here may be non-zero. */
   readonly dirtyTo: number;
 }
 
 /**
- * Cuts the log so that what is cut never comes back:
- * 1. the cut is made durable in the meta file; from here on a crash leaves the cut log, whatever else is done by then;
- * 2. segments behind it go, each durably before the one in front of it, and before them one that was being made;
- * 3. the batch that the cut goes through gets a header that counts what stays, and all bytes behind become zeros.
+ * Truncates the log so that the removed entries can never reappear:
+ * 1. Record the truncation durably in the meta file. After any later crash, recovery sees the truncated log.
+ * 2. Remove a partly created segment, then the later segments, last first, each durably.
+ * 3. Rewrite the header of the split batch to count only the kept records, and zero all bytes after them.
  *
- * Everything before the cut must be durable already.
- * @returns where the next batch goes.
+ * Everything before the truncation point must already be durable.
+ * @returns the position of the next batch.
  */
 export function* cutLog(
   files: LogFiles,
@@ -39,7 +39,7 @@ export function* cutLog(
 ): Task<Place> {
   const { segment: number, offset } = point.place;
   yield* saveCut(meta, point.place, point.end);
-  // A log that is being closed leaves its next segment half made.
+  // Closing a log can leave its next segment partly created.
   if (later.length > 0) yield* files.removeUnfinished();
   yield* files.remove(later);
   const segment = files.get(number);
@@ -49,7 +49,9 @@ export function* cutLog(
   return { segment: number, offset: alignUp(offset) };
 }
 
-/** From here on only batches of a new generation count at or behind a place, where the log ends. */
+/**
+ * Records the log's new end. From now on, only batches of the new generation are valid at or after `place`.
+ */
 export function* saveCut(meta: MetaFile, place: Place, end: LogEnd): Task<void> {
   const cut: Cut = {
     place,
@@ -59,7 +61,7 @@ export function* saveCut(meta: MetaFile, place: Place, end: LogEnd): Task<void> 
   yield* wait<void>((done) => meta.saveCut(cut, done));
 }
 
-/** Writes the header that a cut batch keeps; the caller syncs. */
+/** Writes the new header of a split batch. The caller syncs. */
 export function* clipBatch(files: LogFiles, segment: Segment, point: CutPoint): Task<void> {
   if (point.batch === undefined) return;
   const clipped = clippedHeader(point.batch, point.place.offset, point.end);
@@ -72,16 +74,20 @@ function clippedHeader({ place, header }: PlacedBatch, offset: number, end: LogE
   return { ...header, count: end.index - header.previous.index, payloadBytes, paddingBytes };
 }
 
-/** A header lies within one sector, so a crash leaves the old one, which the durable cut clips, or the new one. */
+/**
+ * A header lies within one sector, so a crash leaves either the new one or the old one, which the recorded
+ * truncation clips.
+ */
 function* writeHeader(files: LogFiles, segment: Segment, place: Place, header: BatchHeader): Task<void> {
   const bytes = encodeBatchHeader(header, files.seed, positionOf(place.segment, place.offset));
   yield* wait<void>((done) => segment.file.write(place.offset, [bytes], done));
 }
 
 /**
- * Writes the header again that the last cut gave the batch in front of it; the caller syncs. The cut's own sync may have
- * failed: then the disk would give back the header of before, which counts records that were cut. Only the last cut tells
- * that they were; the next one would not. Written from what was read: a second reading may give something else.
+ * Rewrites the header of the batch that the last truncation split. The caller syncs. That truncation's sync
+ * may have failed, and then the disk would return the old header, which counts removed records. Only the last
+ * truncation record shows that they were removed, and the next would overwrite it. Uses the header already
+ * read, because a second read may return something else.
  */
 export function* clipBatchAgain(files: LogFiles, segment: Segment, cut: Cut, batch: PlacedBatch): Task<void> {
   const offset = endAfterCut(cut, batch);
@@ -92,7 +98,7 @@ export function* clipBatchAgain(files: LogFiles, segment: Segment, cut: Cut, bat
   yield* writeHeader(files, segment, batch.place, header);
 }
 
-/** File offset at which a batch's records end, which the last cut may have gone through. */
+/** The file offset at which a batch's records end, taking the last truncation into account. */
 export function endAfterCut(cut: Cut, batch: PlacedBatch): number {
   const { segment, offset } = cut.place;
   const { place, header } = batch;
@@ -105,7 +111,9 @@ export function payloadEndOf({ place, header }: PlacedBatch): number {
   return place.offset + batchHeaderBytes + header.payloadBytes;
 }
 
-/** The cut point behind the last good record of a batch: between two batches when none of its records stays. */
+/**
+ * The truncation point after a batch's last valid record; before the batch if none of its records is kept.
+ */
 export function cutWithin(batch: PlacedBatch, offset: number, end: LogEnd, dirtyTo: number): CutPoint {
   if (end.index === batch.header.previous.index)
     return { place: batch.place, batch: undefined, end, dirtyTo };

@@ -8,43 +8,47 @@ import { alignUp, batchHeaderBytes, frameAlignmentBytes, segmentHeaderBytes } fr
 import type { LogFiles } from "./log-files.ts";
 import type { Anchor } from "./scanner.ts";
 
-/** Indexes whose records cannot be read, first and last inclusive. */
+/** An inclusive range of indexes whose records are unreadable. */
 export interface Damage {
   readonly first: number;
   readonly last: number;
 }
 
-/** A piece of a file where damaged records were, and where their copies go. */
+/** A file range that held corrupt records, and into which the repaired copies are written. */
 export interface Extent {
   readonly segment: number;
   readonly from: number;
   readonly to: number;
   /**
-   * Within a batch whose header is good, the index of the last record that belongs here: the records go where they
-   * were, byte for byte. Undefined where headers were lost: there a fresh batch is written, padded to fill the extent.
+   * If the batch header is intact, the index of the last record in this extent: records are rewritten in
+   * place, byte for byte. Undefined if headers were lost: a new batch is then written, padded to fill the
+   * extent.
    */
   readonly lastIndex: number | undefined;
-  /** It reaches to the end of its segment, which may grow. */
+  /** The extent reaches the end of its segment, which may grow. */
   readonly open: boolean;
 }
 
-/** What is known around damaged records: the chain before them and behind them. */
+/** The known log ends immediately before and after the corrupt records. */
 export interface HoleEnds {
   readonly before: LogEnd;
   readonly after: LogEnd;
 }
 
-/** Damaged records between two places of the log whose chain is known. */
+/** A run of corrupt records between two points at which the checksum chain is known. */
 export interface Hole extends HoleEnds {
   /** In order. */
   readonly extents: readonly Extent[];
-  /** The batch that the damage begins in, when its header is good. */
+  /** The batch in which the corruption starts, if its header is intact. */
   readonly batch: PlacedBatch | undefined;
-  /** Records were missing before it that nobody needs any more: copies will not continue what is before their place. */
+  /**
+   * Obsolete records were dropped from the front of this range, so the copies will not continue the preceding
+   * records.
+   */
   readonly frontless?: true;
 }
 
-/** A batch and where it stands. */
+/** A batch header and its file position. */
 export interface PlacedBatch {
   readonly place: Place;
   readonly header: BatchHeader;
@@ -54,7 +58,7 @@ export function damageOf(hole: Hole): Damage {
   return { first: hole.before.index + 1, last: hole.after.index };
 }
 
-/** The extents from a place where a batch header should be up to a place where one is. */
+/** The extents from where a batch header was expected to the next valid one. */
 export function framesBetween(files: LogFiles, from: Place, to: Place): Extent[] {
   const extents: Extent[] = [];
   for (let segment = from.segment; segment <= to.segment; segment++) {
@@ -67,16 +71,22 @@ export function framesBetween(files: LogFiles, from: Place, to: Place): Extent[]
   return extents;
 }
 
-/** A bad record within a batch whose header is good. */
+/** A bad record in a batch whose header is intact. */
 export interface Flaw extends PlacedBatch {
   /** File offset of the bad record. */
   readonly offset: number;
-  /** Where the batch's records end: before its last one when the last cut went through it. */
+  /**
+   * Where the batch's records end. This is earlier than the header says if the last truncation split the
+   * batch.
+   */
   readonly payloadEnd: number;
   readonly before: LogEnd;
 }
 
-/** The hole that a bad record makes, when its batch's other records are lost with it. `anchor` is the first one behind the batch. */
+/**
+ * The range for a bad record when the rest of its batch is lost too. `anchor` is the first one after the
+ * batch.
+ */
 export function holeOfFlaw(files: LogFiles, flaw: Flaw, anchor: Anchor): Hole {
   const { segment } = flaw.place;
   const { header, payloadEnd } = flaw;
@@ -91,7 +101,7 @@ export function holeOfFlaw(files: LogFiles, flaw: Flaw, anchor: Anchor): Hole {
   };
 }
 
-/** The hole that one bad body makes. */
+/** The range for a single record with a bad body. */
 export function holeOfBody(flaw: Flaw, next: { readonly offset: number; readonly end: LogEnd }): Hole {
   const { segment } = flaw.place;
   const extent = { segment, from: flaw.offset, to: next.offset, lastIndex: next.end.index, open: false };
@@ -99,10 +109,10 @@ export function holeOfBody(flaw: Flaw, next: { readonly offset: number; readonly
   return { before: flaw.before, after: next.end, extents: [extent], batch };
 }
 
-/** Holes of one log, ascending and apart. */
+/** The corrupt ranges of one log, ascending and disjoint. */
 export class Holes {
   private list: Hole[] = [];
-  /** Nobody needs the records up to here. */
+  /** Records up to here are no longer needed. */
   needless: LogEnd = emptyLogEnd;
 
   get ranges(): Damage[] {
@@ -113,23 +123,26 @@ export class Holes {
     return this.list;
   }
 
-  /** @returns the hole that an index lies in. */
+  /** @returns the range that contains `index`. */
   at(index: number): Hole | undefined {
     return this.list.find((hole) => hole.before.index < index && index <= hole.after.index);
   }
 
-  /** @returns the first index of the hole that an index lies in; the index itself when it lies in none. */
+  /** @returns the first index of the range that contains `index`, or `index` itself if none does. */
   frontOf(index: number): number {
     const hole = this.at(index);
     return hole === undefined ? index : hole.before.index + 1;
   }
 
-  /** @returns the hole that begins right behind `end`. */
+  /** @returns the range that starts immediately after `end`. */
   behind(end: LogEnd): Hole | undefined {
     return this.list.find((hole) => hole.before.index === end.index);
   }
 
-  /** Adds a hole, in place of those within it, as one with those that it laps over. @returns whether it tells anything new. */
+  /**
+   * Adds a range, replacing those that it contains and merging those that it overlaps. @returns whether
+   * anything changed.
+   */
   add(met: Hole): boolean {
     const hole = this.needed(met);
     if (hole === undefined || this.list.some((known) => covers(known, hole))) return false;
@@ -144,13 +157,16 @@ export class Holes {
     return true;
   }
 
-  /** Forgets what is damaged up to `end`, and what is met there later: a hole over it begins there from now on. */
+  /**
+   * Ignores corruption up to `end`, including any found later. A range that spans `end` is clipped to start
+   * there.
+   */
   forget(end: LogEnd): void {
     if (end.index > this.needless.index) this.needless = end;
     this.list = this.list.flatMap((hole) => this.needed(hole) ?? []);
   }
 
-  /** @returns what of a hole anybody needs. */
+  /** @returns the part of the range that is still needed. */
   private needed(hole: Hole): Hole | undefined {
     const { needless } = this;
     if (hole.before.index >= needless.index) return hole;
@@ -165,15 +181,15 @@ export class Holes {
     this.list = this.list.filter((known) => known !== hole);
   }
 
-  /** Part of a hole was mended, or all of it. */
+  /** Part or all of a range was repaired. */
   replace(hole: Hole, left: Hole): void {
     const some = left.after.index > left.before.index ? [left] : [];
     this.list = this.list.flatMap((known) => (known === hole ? some : [known]));
   }
 
   /**
-   * The log was cut before `from`, where it ends now at `place`: what was damaged at or behind that is no more. A hole may reach
-   * over it, when what could not be read before could be read for the cut.
+   * The log was truncated before `from` and now ends at `place`. Drops the corruption from there on. A range
+   * can span that point if records that were unreadable before could be read for the truncation.
    */
   cut(from: number, end: LogEnd, place: Place): void {
     this.list = this.list.flatMap((hole) => {
@@ -184,9 +200,9 @@ export class Holes {
 }
 
 /**
- * Two holes that share records are one: copies that were put in place of the first would else be overwritten by those of the
- * second, which go where the records were before. What a disk gives once and not again makes such holes. Neither covers the
- * other, so the later one does not end within a batch.
+ * Merges two overlapping ranges, which transient read errors can produce. Otherwise the repair of the second,
+ * which writes to the records' old positions, would overwrite the repair of the first. Neither contains the
+ * other, so the later one does not end inside a batch.
  */
 function joined(a: Hole, b: Hole): Hole {
   const [early, late] = a.before.index < b.before.index ? [a, b] : [b, a];
@@ -195,7 +211,7 @@ function joined(a: Hole, b: Hole): Hole {
   const fresh: Extent[] = [];
   for (const extent of [...early.extents.slice(within.length), ...late.extents]) {
     const { segment, from, open } = extent;
-    // The later one may begin in the batch that the earlier one begins in.
+    // Both ranges may start in the same batch.
     if (within.some((good) => good.segment === segment && from < good.to)) continue;
     const to = alignUp(extent.to);
     const known = fresh[fresh.length - 1];
@@ -218,8 +234,9 @@ function clippedHole(hole: Hole, end: LogEnd, place: Place): Hole {
 }
 
 /**
- * Cuts within damage, where nothing can be read: what is left of it goes on being damage up to `end`, which the caller
- * knows. Within a good batch the place follows from the bytes; else the damaged place stays as it is, and the cut goes behind it.
+ * Truncates inside a corrupt range. The part up to `end`, which the caller knows, remains corrupt. In an
+ * intact batch the file position follows from the record sizes. Otherwise the corrupt extents are kept, and
+ * the log resumes after them.
  */
 export function cutHole(
   hole: Hole,
@@ -239,7 +256,10 @@ export function cutHole(
   };
 }
 
-/** A hole without its records up to `end`, which lies within it. Where a good batch goes on, its other records keep their places. */
+/**
+ * Drops the range's records up to `end`, which lies inside it. The remaining records of an intact batch keep
+ * their positions.
+ */
 function frontless(hole: Hole, end: LogEnd): Hole {
   const [first, ...others] = hole.extents;
   const left = { ...hole, before: end, frontless: true } as const;
@@ -249,7 +269,7 @@ function frontless(hole: Hole, end: LogEnd): Hole {
   return { ...left, extents: [{ ...first, from }, ...others] };
 }
 
-/** Where the place of a hole's records begins. */
+/** The file position at which a range starts. */
 export function frontOf(hole: Hole): Place {
   const { segment, from: offset } = endsOf(hole).first;
   return { segment, offset };
@@ -258,16 +278,16 @@ export function frontOf(hole: Hole): Place {
 function endsOf({ extents }: Hole): { readonly first: Extent; readonly last: Extent } {
   const first = extents[0];
   const last = extents[extents.length - 1];
-  assert(first !== undefined && last !== undefined, "damage has a place");
+  assert(first !== undefined && last !== undefined, "a corrupt range has at least one extent");
   return { first, last };
 }
 
 /**
- * Whether a hole that a cut went through may have too little room: other records belong there than those that were there,
- * and they may be larger. One batch for all of them has to fit, however they divide.
+ * Whether a truncated range may be too small for its repair: different, possibly larger records now belong
+ * there. One batch with all of them must fit, however they are divided.
  */
 export function isTight(hole: Hole): boolean {
-  // Not of records, but of the state that they came to.
+  // The corruption is in the state (a snapshot), not in records.
   if (hole.extents.length === 0) return false;
   const { first, last } = endsOf(hole);
   const bytes = hole.after.pos - hole.before.pos;
@@ -277,13 +297,13 @@ export function isTight(hole: Hole): boolean {
   const needed = batchHeaderBytes + bytes;
   const room = alignUp(last.to) - alignUp(first.from);
   if (kept === 0) return needed > room;
-  // A good batch keeps its records where they are the ones that belong there, and what is behind it has to take the rest; or
-  // it is cut off behind any of them, and a fresh one begins at the next place for a frame.
+  // Either the intact batch keeps its records, if they are the right ones, and the space after it must hold
+  // the rest; or it is clipped after any record, and a new batch starts at the next aligned offset.
   const behind = first === last ? 0 : alignUp(last.to) - last.from;
   return needed - kept > behind || needed + frameAlignmentBytes > room;
 }
 
-/** A hole at the log's end takes the rest of its segment. */
+/** Extends a range at the end of the log to the end of its segment. */
 export function withRest(files: LogFiles, hole: Hole): Hole {
   const { last } = endsOf(hole);
   const fresh = last.lastIndex === undefined;
@@ -293,8 +313,8 @@ export function withRest(files: LogFiles, hole: Hole): Hole {
 }
 
 /**
- * Where the records of a good batch were, others belong: a fresh batch takes their place, and that of the damage behind them.
- * What the good one keeps is cut off at the first extent's front before.
+ * Different records belong where those of an intact batch were. A new batch replaces them and the corrupt
+ * extent after them. The intact batch must first be clipped at the start of the first extent.
  */
 export function freshFrom(hole: Hole, offset: number): Hole {
   const [, next, ...others] = hole.extents;

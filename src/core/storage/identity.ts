@@ -8,20 +8,20 @@ import type { Disk, DiskFile } from "../io/disk.ts";
 import { formatVersion, trimmedFormatVersion } from "./format.ts";
 import { wholeOr } from "./whole.ts";
 
-/** How far a directory has come in the life of its group; `core/node/bootstrap.ts` has the rules. */
+/** A directory's bootstrap stage. The rules are in `bootstrap.ts` under `core/node`. */
 export type Stage = "empty" | "adopted" | "active" | "wiped";
 export const stages: readonly Stage[] = ["empty", "adopted", "active", "wiped"];
 
-/** Whose directory this is. Kept as a small text file that a person can read, with a checksum. */
+/** The owner of a data directory. Stored as a small, human-readable text file with a checksum. */
 export interface Identity {
   readonly formatVersion: number;
   /** 32 hex digits; empty until the group is bootstrapped. */
   readonly cluster: string;
   readonly group: GroupId;
   readonly node: NodeId;
-  /** 16 hex digits, random for each directory. It never changes: every checksum of the log is seeded with it. */
+  /** The directory id: 16 random hex digits. It never changes, because it seeds the log's checksums. */
   readonly incarnation: string;
-  /** Those of the configuration that the group was made with; none once its log names the members. */
+  /** The voters that the group was bootstrapped with; empty once its log contains a configuration. */
   readonly voters: readonly NodeId[];
   readonly stage: Stage;
 }
@@ -47,7 +47,7 @@ export function encodeIdentity(identity: Identity): Uint8Array {
   return new TextEncoder().encode(`${text}crc32c=${crc}\n`);
 }
 
-/** @throws LogError damaged when the text is not whole, wrong-version when it is of a later format. */
+/** @throws LogError damaged if the text is corrupt, wrong-version if it has a later format. */
 export function decodeIdentity(bytes: Uint8Array): Identity {
   const text = new TextDecoder().decode(bytes);
   const sum = /crc32c=([0-9a-f]{8})\n$/.exec(text);
@@ -66,13 +66,13 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `an identity file of format version ${field("formatVersion")}, where ${formatVersion} and ${trimmedFormatVersion} are read`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} and ${trimmedFormatVersion}`,
     );
   }
   const voters = field("voters");
   const stage = stages.find((one) => one === field("stage"));
   if (stage === undefined)
-    throw new LogError("damaged", "the identity file names no known stage", { retry: "never" });
+    throw new LogError("damaged", "the identity file has an unknown stage", { retry: "never" });
   return wholeOr("the identity file", () => ({
     formatVersion: version,
     cluster: field("cluster"),
@@ -84,7 +84,7 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
   }));
 }
 
-/** Writes the file so that a crash leaves the old one or the new one. */
+/** Replaces the file atomically: a crash leaves either the old or the new one. */
 export function* writeIdentity(disk: Disk, directory: string, identity: Identity): Task<void> {
   yield* replaceFile(disk, directory, identityName, temporaryName, encodeIdentity(identity));
 }
@@ -96,7 +96,9 @@ export function* readIdentity(disk: Disk, directory: string): Task<Identity> {
   return decodeIdentity(bytes);
 }
 
-/** Puts a whole small file in place: written beside, synced, renamed, and the directory synced. */
+/**
+ * Atomically replaces a small file: writes a temporary file, syncs it, renames it and syncs the directory.
+ */
 export function* replaceFile(
   disk: Disk,
   directory: string,
@@ -111,7 +113,7 @@ export function* replaceFile(
     yield* wait<void>((done) => file.write(0, [bytes], done));
     yield* wait<void>((done) => file.sync(done));
   } catch (error) {
-    // A full disk is asked again and again, and each try opens a file.
+    // Do not leak the descriptor: on a full disk the caller retries repeatedly.
     file.close(() => undefined);
     throw error;
   }
@@ -120,7 +122,7 @@ export function* replaceFile(
   yield* wait<void>((done) => disk.syncDirectory(directory, done));
 }
 
-/** @throws LogError wrong-directory, naming both, when the directory belongs to somebody else. */
+/** @throws LogError wrong-directory, naming the actual and the expected owner, if they differ. */
 export function checkIdentity(
   found: Identity,
   asked: {
@@ -142,12 +144,13 @@ export function checkIdentity(
   if (asked.cluster !== "" && found.cluster !== "" && found.cluster !== asked.cluster) {
     refuse("cluster", found.cluster, asked.cluster);
   }
-  // Two lists of voters have majorities that do not meet. Before the group is made nothing was promised to anyone.
+  // Majorities of two different voter lists need not intersect. Before the bootstrap, the list may still
+  // change safely.
   const { voters } = asked;
   const promised = found.stage !== "empty" && found.voters.length > 0;
   if (voters !== undefined && promised && found.voters.join() !== voters.join()) {
     const kept =
-      "; a group keeps the voters that it was made with: name exactly those as its peers, and change them by `quorumlog log add` and `remove`";
-    refuse("a group of the voters", found.voters.join(", "), `${voters.join(", ")}${kept}`);
+      "; a group keeps the voters that it was bootstrapped with: configure exactly those as its peers, and change them with `quorumlog log add` and `remove`";
+    refuse("a group with the voters", found.voters.join(", "), `${voters.join(", ")}${kept}`);
   }
 }

@@ -6,11 +6,11 @@ import type { LogWriter } from "./log-writer.ts";
 import type { MetaFile } from "./meta-file.ts";
 import type { Spare } from "./spare.ts";
 
-/** This part of the reserve stays, whatever else is lent: elections need some of it. */
+/** This fraction of the reserve is never released, because elections need some space. */
 const keptPart = 1 / 4;
 const pieceBytes = mebibyte;
 
-/** Who has room on a full disk. No reading is under way. */
+/** The components that hold reserved disk space. No read may be in flight. */
 export interface Lender {
   readonly writer: LogWriter;
   readonly meta: MetaFile;
@@ -18,9 +18,9 @@ export interface Lender {
 }
 
 /**
- * Gives room back to a full disk, for a snapshot that lets entries go: files that wait to be used again, else the next segment,
- * else a piece of the zeros that end the segment in use.
- * @returns false when nothing more can be spared.
+ * Frees space on a full disk for a snapshot, which will allow entries to be deleted. Removes recycled segment
+ * files, or else the preallocated segment, or else some of the zeros at the end of the active segment.
+ * @returns false if there is nothing left to release.
  */
 export function* lendRoom({ writer, meta, spare }: Lender, reserveBytes: number): Task<boolean> {
   const { files } = writer;
@@ -34,15 +34,15 @@ export function* lendRoom({ writer, meta, spare }: Lender, reserveBytes: number)
   const { segment: number, offset } = writer.place;
   const segment = files.get(number);
   const begin = files.begins.get(number);
-  // Without a byte behind the log's end, its file would pass for one that was cut short.
+  // Keep some bytes after the log's end, or the file would look as if it had been truncated externally.
   const kept = Math.max(segmentHeaderBytes, reserveBytes * keptPart);
   const free = Math.min(pieceBytes, segment.size - offset - kept);
   const bytes = free - (free % segmentHeaderBytes);
   if (bytes <= 0 || begin === undefined) return false;
   const size = segment.size - bytes;
-  // The header tells the file's length, and what is shorter than that was cut by somebody else.
+  // Update the length in the header first: recovery treats a shorter file as externally truncated.
   const header = files.header({ ...segment, size }, meta.record.cut.generation, begin, 0);
-  // From here on no client's entry is taken for this room.
+  // From now on, no client entry is admitted into the released space.
   segment.size = size;
   yield* wait<void>((done) => segment.file.writeSynced(0, [header], done));
   yield* wait<void>((done) => segment.file.truncate(size, done));

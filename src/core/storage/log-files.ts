@@ -12,16 +12,22 @@ import { OpenFiles, openSegmentsDefault } from "./open-files.ts";
 import type { Segment } from "./segment.ts";
 import { encodeSegmentHeader, segmentName, unfinishedName, unfinishedNumber } from "./segment.ts";
 
-/** Zeros are written in pieces of this size. */
+/** Zeros are written in chunks of this size. */
 const zeroPieceBytes = 4 * 1_024 * 1_024;
 const zeroBlockBytes = 65_536;
-/** Where nobody waits for the disk, zeros are written in so many pieces: a sync for each of the usual ones takes a second. */
+/**
+ * When no append is competing for the disk, a segment is zeroed in this many chunks. Syncing each
+ * normal-sized chunk would take a second.
+ */
 const piecesAtOnce = 16;
-/** Segments whose entries went and that wait to be used again: one, or this part of a long log, which is what goes at a time. */
+/**
+ * How many trimmed segments are kept for recycling: one, or this fraction of a long log, which is how much is
+ * trimmed at a time.
+ */
 const formersLeast = 1;
 const formersPart = 1 / 8;
 
-/** Where a reading of the log from its first record on begins. */
+/** The position of the log's first record. */
 export interface LogStart {
   readonly place: Place;
   readonly end: LogEnd;
@@ -38,13 +44,16 @@ export class LogFiles {
   /** Seed of every checksum in the directory. */
   readonly seed: number;
   identity: Identity;
-  /** Segments that hold the log, by number, without the spare. */
+  /** The log's segments by number, excluding the preallocated one. */
   readonly segments: Map<number, Segment> = new Map<number, Segment>();
   /** Where the log's files begin. */
   start: LogStart = wholeLog;
   /** The log's end before the first record of a segment, where that is known. */
   readonly begins: Map<number, LogEnd> = new Map<number, LogEnd>();
-  /** The numbers of segments whose entries went: each file still has its name, which the next opening knows to be needless. */
+  /**
+   * Trimmed segments that are kept for recycling. They keep their names, which recovery recognizes as
+   * obsolete.
+   */
   private readonly formers: number[] = [];
   private readonly openFiles: OpenFiles;
   private readonly zeros = new Uint8Array(zeroBlockBytes);
@@ -82,12 +91,12 @@ export class LogFiles {
     return segment;
   }
 
-  /** Keeps the segment in use open. */
+  /** Keeps the active segment open. */
   hold(number: number): void {
     this.openFiles.hold(this.get(number).file);
   }
 
-  /** The same for the one that comes next. */
+  /** Keeps the next segment open. */
   holdNext({ file }: Segment): void {
     this.openFiles.holdNext(file);
   }
@@ -98,7 +107,7 @@ export class LogFiles {
     return last;
   }
 
-  /** Whether the log may go on in a segment of that number. */
+  /** Whether the log may start a segment with this number. */
   mayBegin(number: number): boolean {
     return number <= (this.start.place.segment > 0 ? segmentNumberMax : wholeLogSegmentNumberMax);
   }
@@ -109,21 +118,23 @@ export class LogFiles {
     return this.segment(number, file, size);
   }
 
-  /** A segment of an open file, which is closed now and then from now on. */
+  /** Wraps an open file as a segment. The file cache may close and reopen it from now on. */
   segment(number: number, file: DiskFile, size: number): Segment {
     return { number, file: this.openFiles.keep(this.path(number), file), size };
   }
 
   /**
-   * Makes a segment of zeros, durable with its name. On an error the file may be there in part, under its other name.
-   * @param pace waits until the zeros from this offset on may be written, or ends the making by what it throws. Without it nothing is
-   *   appended meanwhile that they could hold up.
+   * Creates a zero-filled segment, durably and under its final name. On an error, a partial file may remain
+   * under the temporary name.
+   * @param pace waits until the zeros at this offset may be written, or throws to cancel. Omit it if there
+   * are no concurrent appends to delay.
    */
   *create(number: number, pace?: (offset: number) => Task<void>): Task<Segment> {
     const unfinished = this.unfinishedPath(number);
     const file = yield* wait<DiskFile>((done) => this.disk.open(unfinished, "new", done));
     try {
-      // From here on it tells that the segment before it was there, also when that is lost with a power failure.
+      // From now on this file proves that the previous segment existed, even if a power failure loses that
+      // one.
       yield* this.syncDirectory();
       const pieceBytes = Math.max(this.aheadBytes, pace === undefined ? this.segmentBytes / piecesAtOnce : 0);
       for (let at = 0; at < this.segmentBytes; at += pieceBytes) {
@@ -133,7 +144,7 @@ export class LogFiles {
       yield* wait<void>((done) => this.disk.rename(unfinished, this.path(number), done));
       yield* this.syncDirectory();
     } catch (error) {
-      // Nobody waits for the closing: until a failure is told, the node goes on acknowledging.
+      // Do not wait for the close: the node keeps acknowledging until the failure is reported.
       file.close(() => undefined);
       throw error;
     }
@@ -141,17 +152,18 @@ export class LogFiles {
   }
 
   /**
-   * Makes a segment of one whose entries went, durable with its name. Overwriting blocks that the disk has given before costs half as
-   * much as writing zeros ahead of the records. What is in the file stays there, and never passes for this log's end:
-   * - A header's checksum is seeded with the number of its segment, and no file gets a number that it had before. The checksum of
-   *   the same bytes under two seeds differs always, not only mostly.
-   * - Where a crash leaves a new header before old records, those do not continue the chain.
-   * @returns undefined when there is none.
+   * Recycles a trimmed segment, durably and under its new name. Overwriting allocated blocks costs half as
+   * much as zero-filling new ones first. The old content stays in the file, but cannot be mistaken for the
+   * log's tail:
+   * - A header's checksum is seeded with its segment number, and a file never gets the same number twice. The
+   *   same bytes under two seeds always have different checksums.
+   * - If a crash leaves a new header in front of old records, they do not continue the checksum chain.
+   * @returns undefined if there is no segment to recycle.
    */
   *useAgain(number: number): Task<Segment | undefined> {
     const [former] = this.formers;
     if (former === undefined) return undefined;
-    assert(former < number, "a file never gets a number again that it had");
+    assert(former < number, "a recycled file gets a higher segment number");
     yield* wait<void>((done) => this.disk.rename(this.path(former), this.path(number), done));
     this.formers.shift();
     yield* this.syncDirectory();
@@ -180,7 +192,10 @@ export class LogFiles {
     }
   }
 
-  /** Closes and removes segments, the newest first and each durably before the next: no crash leaves a gap, so a gap is a loss. */
+  /**
+   * Closes and removes segments, newest first and each durably. A crash cannot leave a gap, so a gap means
+   * data loss.
+   */
   *remove(segments: readonly Segment[]): Task<void> {
     for (const segment of [...segments].sort((a, b) => b.number - a.number)) {
       this.segments.delete(segment.number);
@@ -192,8 +207,8 @@ export class LogFiles {
   }
 
   /**
-   * Closes the segments before the log's start and removes them, the oldest first, but for some that are used again: a crash between
-   * two leaves the rest for the next opening.
+   * Closes and removes the segments before the log's start, oldest first, keeping some for recycling. After a
+   * crash, recovery removes the rest.
    */
   *removeTrimmed(): Task<void> {
     const gone = [...this.segments.values()].filter(({ number }) => number < this.start.place.segment);
@@ -209,7 +224,7 @@ export class LogFiles {
     if (gone.length > 0) yield* this.syncDirectory();
   }
 
-  /** Removes the files that wait to be used again. @returns whether there were any. */
+  /** Removes the files kept for recycling. @returns whether there were any. */
   *removeFormers(): Task<boolean> {
     const formers = this.formers.splice(0);
     for (const number of formers) yield* wait<void>((done) => this.disk.remove(this.path(number), done));
@@ -218,8 +233,8 @@ export class LogFiles {
   }
 
   /**
-   * Removes segments that nobody makes any more: each proves that there was one before it, so they go before that. Durable, with
-   * all that a killed process made and removed.
+   * Removes partly created segments. Each proves that its predecessor existed, so it must be removed before
+   * that one. The directory sync also makes a killed process's creations and removals durable.
    */
   *removeUnfinished(): Task<void> {
     const names = yield* wait<readonly string[]>((done) => this.disk.list(this.directory, done));
@@ -232,7 +247,7 @@ export class LogFiles {
     return wait<void>((done) => this.disk.syncDirectory(this.directory, done));
   }
 
-  /** The page that opens a segment. The length that it tells is durable. */
+  /** Encodes a segment's header page. The file length that it records must be durable. */
   header(segment: Segment, generation: number, previous: LogEnd, syncedPosition: number): Uint8Array {
     const { cluster, group, node, incarnation, voters } = this.identity;
     const { number, size: fileBytes } = segment;

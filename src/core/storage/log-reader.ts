@@ -14,17 +14,17 @@ import type { Anchor } from "./scanner.ts";
 import { Scanner } from "./scanner.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 
-/** The log as of now, for one reading. */
+/** A point-in-time view of the log, for one read. */
 export interface LogView {
   readonly files: LogFiles;
   readonly index: SparseIndex;
   readonly cut: Cut;
-  /** The end of what is synced. */
+  /** The end of the synced records. */
   readonly limit: Anchor;
-  /** Nobody needs the records up to here. */
+  /** Records up to here are no longer needed. */
   readonly needless: LogEnd;
   readonly readBytesMax: number;
-  /** Damage was met. */
+  /** Called when the read finds corruption. */
   readonly damaged: (hole: Hole) => void;
 }
 
@@ -33,21 +33,24 @@ export interface ReadResult {
   readonly entries: readonly Entry[];
 }
 
-/** How far a reading goes; it gives one entry at least, if there is one. */
+/** The limits of a read. It returns at least one entry if any exists. */
 export interface ReadLimit {
-  /** No entry behind this index. */
+  /** The last index to read. */
   readonly last: number;
   readonly bytesMax: number;
 }
 
-/** A record's place: where it begins, in which batch, and what it chains from. */
+/** A record's location: its batch, its offset, and the log end before it. */
 export interface Located {
   readonly batch: PlacedBatch;
   readonly offset: number;
   readonly before: LogEnd;
 }
 
-/** The batch to begin at for an index, with the log's end before it. A remembered one may have rotted: then an earlier one. */
+/**
+ * Finds the batch at which to start reading for `index`. If an indexed batch is corrupt, falls back to an
+ * earlier one.
+ */
 function* startFor(view: LogView, index: number): Task<{ place: Place; end: LogEnd }> {
   const scanner = new Scanner(view.files, view.cut, segmentHeaderBytes, view.files.lastNumber);
   for (let back = 0; ; back++) {
@@ -59,9 +62,9 @@ function* startFor(view: LogView, index: number): Task<{ place: Place; end: LogE
 }
 
 /**
- * Walks from the record at `index` on, as far as the log is synced, until `take` returns false or a record cannot be read.
- * @param take is given each record with the log's end before it. The first ones may come before `index`.
- * @returns where the walk ended, and the damage that ended it.
+ * Walks the synced log from `index` until `take` returns false or a record is unreadable.
+ * @param take receives each record and the log end before it. The first records may precede `index`.
+ * @returns where the walk ended, and the corruption that ended it, if any.
  */
 function* walkFrom(
   view: LogView,
@@ -98,8 +101,8 @@ function* walkFrom(
 }
 
 /**
- * Reads entries from `first` on, verified, up to the limit.
- * @throws LogError damaged when the record at `first` cannot be read.
+ * Reads and verifies entries from `first` on, up to the limit.
+ * @throws LogError damaged if the record at `first` is unreadable.
  */
 export function* readEntries(view: LogView, first: number, limit: ReadLimit): Task<ReadResult> {
   const last = Math.min(limit.last, view.limit.previous.index);
@@ -122,8 +125,9 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
 }
 
 /**
- * Finds the record at `index`, which is in the log, or the place where the damage that begins with it begins.
- * @returns undefined when the record lies within damage that begins before it.
+ * Finds the record at `index`, which must be in the log, or the position of the corrupt range that starts
+ * with it.
+ * @returns undefined if the record is inside a corrupt range that starts earlier.
  */
 export function* locate(view: LogView, index: number): Task<Located | Place | undefined> {
   let located: Located | undefined;

@@ -27,10 +27,13 @@ import { replaceLog, startWithout, trimLog } from "./trim.ts";
 
 export type { Damage, HoleEnds, Identity, Meta, StoreEvents, StoreOptions };
 
-/** Operations that may wait for the writer; appends that follow each other are one. */
+/** The maximum length of the writer's queue. Consecutive appends count as one operation. */
 const operationsMax = 16_384;
 
-/** One write-ahead log: records in segments, term and vote in the meta file, an identity. One writer, first come first served. */
+/**
+ * A write-ahead log: records in segments, term and vote in the meta file, and an identity file. A single
+ * writer executes operations in FIFO order.
+ */
 export class LogStore {
   readonly snapshots: SnapshotFiles;
   private readonly options: StoreOptions;
@@ -40,13 +43,13 @@ export class LogStore {
   readonly writer: LogWriter;
   private readonly reads: ReadQueue;
   private readonly queue: Operation[] = [];
-  /** The operation under way. */
+  /** The operation in progress. */
   private current: Operation | undefined;
-  /** The log's last index once everything that waits is done. */
+  /** The log's last index after all queued operations. */
   private lastIndex: number;
   private durable: number;
   private state: "open" | "failed" | "closed" = "open";
-  /** From here on the disk of a failed log holds what should have been cut. */
+  /** In a failed log, the first index of a truncation that never reached the disk. */
   private uncutFrom = Number.POSITIVE_INFINITY;
   private identitySaves = 0;
   private readonly ends: SyncedEnds;
@@ -80,12 +83,12 @@ export class LogStore {
     return this.writer.files.identity;
   }
 
-  /** The end of the log on the disk: of the operations that are done. */
+  /** The end of the log on disk, counting only completed operations. */
   get end(): LogEnd {
     return this.writer.end;
   }
 
-  /** The highest index that is synced and not about to be cut. */
+  /** The highest index that is synced and not about to be truncated. */
   get durableIndex(): number {
     return this.durable;
   }
@@ -94,13 +97,13 @@ export class LogStore {
     return this.writer.holes.ranges;
   }
 
-  /** The ends of the log before and behind the first damaged range. */
+  /** The log ends before and after the first corrupt range. */
   hole(): HoleEnds | undefined {
     return this.writer.holes.all[0];
   }
 
   /**
-   * Room for records. As long as the disk takes segments there is no bound; on a full one, what is written ahead less
+   * Space for records. Unlimited while segments can be created; on a full disk, the preallocated space minus
    * the reserve.
    */
   space(): { readonly clientBytes: number; readonly reserveBytes: number } {
@@ -119,24 +122,24 @@ export class LogStore {
     });
   }
 
-  /** Replaces the identity file; a crash leaves the old one or the new one. One call at a time. */
+  /** Replaces the identity file atomically. Calls must not overlap. */
   saveIdentity(identity: Identity, done: Done<void>): void {
     const { files } = this.writer;
-    assert(identity.incarnation === files.identity.incarnation, "a directory keeps its incarnation");
+    assert(identity.incarnation === files.identity.incarnation, "a directory keeps its id");
     assert(this.identitySaves === 0, "one identity is saved at a time");
     if (this.state !== "open") return;
     this.identitySaves += 1;
     runTask(writeIdentity(files.disk, files.directory, identity), (error) => {
       this.identitySaves -= 1;
       if (error === undefined) files.identity = identity;
-      // A full disk refused it, and the old file is as it was.
+      // On a full disk the old file is intact, so the log does not fail.
       else if (!isFull(error)) this.fail(error, "write identity");
       done(error, undefined);
       this.next();
     });
   }
 
-  /** Entries up to `index` are committed: the next opening may count on that. */
+  /** Records that entries up to `index` are committed. The next recovery may rely on that. */
   committed(index: number): void {
     if (this.state === "open") this.ends.committed(index);
   }
@@ -155,17 +158,18 @@ export class LogStore {
   }
 
   /**
-   * Cuts `from` and everything behind it, after what waits already.
-   * @param before the log's end before `from`; needed only when that record is damaged, where the disk cannot tell it.
-   * @param unread decides what becomes of a read that fails before anything is changed; left out, the log fails.
+   * Queues a truncation of `from` and all later entries.
+   * @param before the log end before `from`; needed only if that record is corrupt.
+   * @param onReadError handles a read that fails before anything was changed. Without it, the log fails.
    */
   truncate(from: number, before?: LogEnd, unread?: Unread): void {
     if (this.state !== "open") return;
-    assert(from >= 0 && from <= this.lastIndex + 1, "a log is cut within its entries");
+    assert(from >= 0 && from <= this.lastIndex + 1, "a truncation point lies within the log");
     this.lastIndex = from - 1;
     this.durable = Math.min(this.durable, from - 1);
     this.ends.cut(from);
-    // The caller took the damaged records before the cut for its leader's: a peer's copies of those that were there come too late.
+    // The caller now treats the corrupt records before `from` as its leader's, so queued copies of the old
+    // ones are stale.
     for (const waiting of this.queue) {
       if (waiting.kind === "mend" && from <= waiting.last) waiting.stale = true;
     }
@@ -174,9 +178,10 @@ export class LogStore {
   }
 
   /**
-   * Puts a peer's copies in place of damaged records. They cover one range of `damage()` whole, or are one piece of the first
-   * range: its first, or the one behind the last. A piece proves nothing by itself, so `upTo` must be its end in copies that
-   * chained through the whole range. `done` tells false when they do not chain, or a cut into the range is not done yet.
+   * Replaces corrupt records with a peer's copies. They either cover a whole range of `corruptIndexes()`, or
+   * are the first or next chunk of the first range. A chunk cannot be verified by itself, so `upTo` must be
+   * its end, taken from copies whose chain was verified through the whole range. `done` receives false if the
+   * copies do not chain, or if a truncation into the range is pending.
    */
   mend(entries: readonly Entry[], done: Done<boolean>, upTo?: LogEnd): void {
     if (this.state !== "open") return;
@@ -186,31 +191,37 @@ export class LogStore {
     this.next();
   }
 
-  /** The log's end before the first entry that the files hold. */
+  /** The log end before the first entry on disk. */
   get start(): LogEnd {
     return this.writer.files.start.end;
   }
 
-  /** What is damaged up to `end`, which was committed, is nobody's concern any more. */
+  /** Ignores corruption up to `end`, which is committed and no longer needed. */
   forget(end: LogEnd): void {
     this.writer.holes.forget(end);
   }
 
-  /** Lets the segments go that hold no entry behind `index`. */
+  /** Removes the segments that contain no entry after `index`. */
   trim(index: number): void {
     if (this.state !== "open" || startWithout(this.writer, index) === undefined) return;
     this.queue.push({ kind: "trim", index });
     this.next();
   }
 
-  /** Gives some of the reserve back to a full disk, for a snapshot. `done` tells false when no more can be spared. */
+  /**
+   * Releases some reserved space on a full disk, for a snapshot. `done` receives false if there is none left
+   * to release.
+   */
   lendRoom(done: Done<boolean>): void {
     if (this.state !== "open" || this.spare.isAwaited) return done(undefined, false);
     this.queue.push({ kind: "lend", done });
     this.next();
   }
 
-  /** The log goes on behind `end`, and holds nothing before it: a snapshot does, which is durable. */
+  /**
+   * Replaces the log with an empty one that continues after `end`. A durable snapshot covers everything
+   * before.
+   */
   replace(end: LogEnd): void {
     if (this.state !== "open") return;
     this.lastIndex = end.index;
@@ -222,9 +233,9 @@ export class LogStore {
   }
 
   /**
-   * For a timer of the driver's, soon after the last append: an idle log writes a mark, so that what it synced can be
-   * told from a torn tail.
-   * @returns false when the log is not idle: ask again.
+   * Writes a sync marker if the log is idle, so that recovery can distinguish synced records from a torn
+   * tail. The driver calls this from a timer, soon after the last append.
+   * @returns false if the log is busy; try again later.
    */
   markIdle(): boolean {
     if (this.state !== "open") return true;
@@ -234,12 +245,15 @@ export class LogStore {
     return true;
   }
 
-  /** Looks again for room on a disk that was full; `spaceChanged` follows. */
+  /** Checks again for space on a disk that was full; `spaceChanged` follows. */
   lookForRoom(): void {
     if (this.state === "open") this.spare.look();
   }
 
-  /** Finishes what waits, leaves a mark and closes the files. Nothing may be called afterwards. */
+  /**
+   * Finishes queued operations, writes a sync marker and closes the files. No method may be called
+   * afterwards.
+   */
   close(done: () => void): void {
     if (this.state === "open") this.queue.push({ kind: "mark" });
     this.queue.push({ kind: "close", done });
@@ -249,9 +263,9 @@ export class LogStore {
   }
 
   private spareChanged(): void {
-    // Whoever asks for room behind an append that waits for it would wait for ever.
+    // A request to release space that is queued after an append waiting for space would deadlock.
     if (this.spare.full && this.spare.isAwaited) this.refuseToLend();
-    // An append that waits for room on a full disk would keep the log from ever being closed.
+    // An append that waits for space on a full disk would block the close forever.
     if (this.closing && this.spare.full) this.spare.cease();
     else if (!this.closing) this.events.spaceChanged?.();
   }
@@ -265,7 +279,7 @@ export class LogStore {
   }
 
   private next(): void {
-    assert(this.queue.length <= operationsMax, "the caller bounds what waits for the disk");
+    assert(this.queue.length <= operationsMax, "the caller bounds the disk queue");
     if (this.current !== undefined) return;
     const operation = this.queue[0];
     if (operation === undefined) return;
@@ -287,7 +301,7 @@ export class LogStore {
     });
   }
 
-  /** @returns how many entries were written, or whether records were mended. */
+  /** @returns the number of entries written for an append; otherwise whether the operation took effect. */
   private *carryOut(operation: Writing): Task<number | boolean> {
     switch (operation.kind) {
       case "append":
@@ -312,7 +326,7 @@ export class LogStore {
   }
 
   private carriedOut(operation: Writing, result: number | boolean): void {
-    // A failure meanwhile has answered everything already.
+    // The log failed in the meantime, and all operations have already been completed.
     if (this.queue[0] !== operation) return;
     if (operation.kind === "append") operation.entries.splice(0, Number(result));
     if (operation.kind !== "append" || operation.entries.length === 0) this.queue.shift();
@@ -321,15 +335,19 @@ export class LogStore {
     if (operation.kind === "mend" || operation.kind === "lend") operation.done(undefined, Boolean(result));
   }
 
-  /** What readers may expect: entries up to `last` are there, or will be. */
+  /** What readers may wait for: entries up to `last` are written or queued. */
   private get expected(): Expected {
-    // Within the damage that a waiting cut goes through the disk may still give what the leader's records are to replace.
+    // In a corrupt range that a queued truncation splits, the disk may still return records that the leader's
+    // will replace.
     const cutFrom = this.writer.holes.frontOf(this.cutFrom);
     const last = this.state === "open" ? this.lastIndex : Math.min(this.writer.end.index, cutFrom - 1);
     return { last, cutFrom };
   }
 
-  /** The first index that a waiting cut takes away, or one that a failure kept away; Infinity when there is none. */
+  /**
+   * The first index that a queued truncation removes, or that a failed one should have; Infinity if there is
+   * none.
+   */
   private get cutFrom(): number {
     let from = this.uncutFrom;
     for (const waiting of this.queue) {
@@ -339,12 +357,12 @@ export class LogStore {
     return from;
   }
 
-  /** Entries that are about to be cut are not reported, though they are synced. */
+  /** Reports the synced index, excluding entries that are about to be truncated. */
   private tellSynced(): void {
     const index = Math.min(this.writer.end.index, this.cutFrom - 1);
     if (index <= this.durable || this.state !== "open") return;
     this.durable = index;
-    // Of the last batch some may be about to be cut.
+    // Part of the last batch may be about to be truncated.
     if (this.writer.end.index === index) this.ends.synced(this.writer.syncedEnd);
     this.events.synced(index);
   }
@@ -352,31 +370,34 @@ export class LogStore {
   // ---- Read
 
   /**
-   * Reads entries from the disk, verified, from `first` up to the limit, none beyond the end. Entries that are still
-   * being written are waited for.
+   * Reads and verifies entries from disk, from `first` up to the limit or the log's end. Waits for entries
+   * that are still being written.
    */
   read(first: number, limit: ReadLimit, done: Done<ReadResult>): void {
     assert(this.state !== "closed", "a closed log is not read");
     this.reads.read(first, limit, done);
   }
 
-  // ---- The end
+  // ---- Failure and shutdown
 
-  /** Nothing is acknowledged after a failed write or sync: what is on the disk is not known any more. */
+  /**
+   * Fails the log. After a failed write or sync the disk's content is unknown, so nothing more is
+   * acknowledged.
+   */
   fail(error: Error, operation: string): void {
-    // A bug is no fault of the disk: it goes on up.
+    // A bug is not a disk fault: rethrow it.
     if (!(error instanceof DiskFault) && !(error instanceof LogError)) throw error;
     if (this.state !== "open") return;
     this.state = "failed";
     this.uncutFrom = this.cutFrom;
     const waiting = this.queue.splice(0);
-    // A log that is being closed leaves its mark, whatever was still waiting for room.
+    // A closing log still writes its sync marker, even if other operations were waiting for space.
     const stopping = isStopping(error);
     for (const left of waiting)
       if (left.kind === "close" || (stopping && left.kind === "mark")) this.queue.push(left);
     for (const left of waiting)
       if (left.kind === "mend" || left.kind === "lend") left.done(stopping ? undefined : error, false);
-    // An append that gave up waiting for room because the log is being closed is no failure.
+    // An append that stopped waiting for space because the log is closing is not a failure.
     if (stopping) return;
     const fault = error instanceof DiskFault ? error : new DiskFault("io", error.message, error);
     this.events.failed(fault, operation);
@@ -384,7 +405,7 @@ export class LogStore {
 
   private beginClose(done: () => void): void {
     this.reads.whenAlone(() => {
-      // A segment that is half written ahead is not worth the wait.
+      // Do not wait for a partly preallocated segment.
       this.spare.cease();
       this.meta.whenIdle(() => this.spare.whenIdle(() => runTask(this.closeAll(), () => done())));
     });

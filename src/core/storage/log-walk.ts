@@ -12,27 +12,27 @@ import type { Cut } from "./meta.ts";
 import type { Anchor, Leftovers, Walked } from "./scanner.ts";
 import { continues, follows, Scanner } from "./scanner.ts";
 
-/** Who walks. Each call that returns false ends the walk. */
+/** Callbacks of a walk. Returning false ends the walk. */
 export interface LogVisitor {
   batch?(batch: PlacedBatch): void;
-  /** A segment was entered whose first record follows `end`. */
+  /** The walk entered a segment whose first record follows `end`. */
   segment?(number: number, end: LogEnd): Task<void>;
-  /** Reading goes on behind a place that could not be read; something was lost only if `hole` was called before. */
+  /** Reading resumes after an unreadable region. Records were lost only if `corruption` was called first. */
   resumed?(anchor: Anchor): void;
   entry(entry: Entry, offset: number, batch: PlacedBatch): boolean;
   hole(hole: Hole): boolean;
 }
 
-/** A place up to which a log is known to have been synced. */
+/** A position up to which the log is known to have been synced. */
 export interface Synced {
   readonly upTo: Anchor;
-  /** It is the end of a log that is open: the walk goes no further. */
+  /** Whether this is the end of an open log, where the walk stops. */
   readonly isEnd: boolean;
-  /** Nobody needs the records up to here. Damage among them hides none behind them. */
+  /** Records up to here are no longer needed. Corruption among them does not hide later records. */
   readonly needless?: LogEnd;
 }
 
-/** A batch that was not read to its end, and the offset at which it ends now. */
+/** A batch that was not read to its end, and the offset at which it now ends. */
 export interface Clip extends PlacedBatch {
   readonly offset: number;
   /** Its next record is bad and nothing proves that it was ever synced. */
@@ -40,16 +40,17 @@ export interface Clip extends PlacedBatch {
 }
 
 /**
- * Reads the log in order. Where neither a record nor a batch header continues it, evidence decides: a later header, a cut or
- * a mark which says that this place was synced makes it damage, which is never cut; without one it is a torn tail, and the end.
- * Bytes written before the last cut, at or behind it, count for nothing.
+ * Reads the log in order. Where no valid record or batch header follows, it looks for evidence that the
+ * position was synced: a later header, a truncation record or a sync marker. With evidence, this is
+ * corruption, which is never truncated. Without, it is a torn tail and the log ends there. Bytes at or after
+ * the last truncation point that predate it are ignored.
  */
 export class LogWalk {
   readonly scanner: Scanner;
-  /** What the last search that found nothing saw. */
+  /** What the last unsuccessful search found. */
   readonly leftovers: Leftovers = { dirty: new Map<number, number>(), stale: false };
   end: LogEnd;
-  /** Where the next frame is looked for. */
+  /** Where the next frame is expected. */
   place: Place;
   clip: Clip | undefined;
   private readonly files: LogFiles;
@@ -72,7 +73,7 @@ export class LogWalk {
     this.synced = synced;
     this.place = start.place;
     this.end = start.end;
-    // Whoever is given no end reads to that of the files.
+    // Without a known end, read to the end of the files.
     this.scanner = new Scanner(files, cut, readBytesMax, files.lastNumber, synced?.isEnd !== true);
   }
 
@@ -96,7 +97,9 @@ export class LogWalk {
     return this.synced?.isEnd === true && this.end.index >= this.synced.upTo.previous.index;
   }
 
-  /** The first place behind `from` at which the log goes on, or that proves `here` to have been synced. */
+  /**
+   * Finds the first position after `from` at which the log continues, or that proves that `here` was synced.
+   */
   private *search(from: Place, here: number): Task<Anchor | undefined> {
     const { end, synced } = this;
     const accept = (anchor: Anchor): boolean =>
@@ -125,7 +128,7 @@ export class LogWalk {
     yield* this.moveTo(anchor.place);
   }
 
-  /** Reads the records of the batch at `place`, and moves behind it or to where the log can be read on. */
+  /** Reads the records of the batch at `place`, then moves past it or to where reading can resume. */
   private *takeBatch(header: BatchHeader): Task<void> {
     const { place } = this;
     const { segment, offset } = place;
@@ -140,7 +143,7 @@ export class LogWalk {
     this.place = { segment, offset: clipped ? alignUp(stop) : offset + batchBytes(header) };
   }
 
-  /** @returns whether reading went on somewhere else, behind damage. */
+  /** @returns whether reading resumed elsewhere, after corruption. */
   private *takeRecords(batch: PlacedBatch, stop: number): Task<boolean> {
     const { place, header } = batch;
     const segment = this.files.get(place.segment);
@@ -174,7 +177,9 @@ export class LogWalk {
     }
   }
 
-  /** Where the batch of a bad record goes on behind what nobody needs: the chain is known there. */
+  /**
+   * Where the batch of a bad record continues after the obsolete records. The chain is known at that point.
+   */
   private behindNeedless({ before, place, header, payloadEnd }: Flaw): Walked["next"] {
     const end = this.synced?.needless;
     if (end === undefined || end.index <= before.index) return undefined;

@@ -35,10 +35,15 @@ import type { Segment } from "./segment.ts";
 import type { Spare } from "./spare.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 
-/** A segment ends with zeros: without them a file that was cut short could have lost records, and nothing would tell. */
+/**
+ * A segment ends with zeros. Without them, recovery could not detect that a shortened file had lost records.
+ */
 const endBytes = frameAlignmentBytes;
 
-/** The one writer of a log's segments: each call is a task, and only one runs at a time. Whatever it returns from is synced. */
+/**
+ * The single writer of a log's segments. Each method is a task, and only one runs at a time. When one
+ * returns, its writes are synced.
+ */
 export class LogWriter {
   readonly files: LogFiles;
   readonly index: SparseIndex;
@@ -48,16 +53,16 @@ export class LogWriter {
   private readonly meta: MetaFile;
   private readonly spare: Spare;
   private readonly found: (hole: Hole) => void;
-  /** The end of what is synced. */
+  /** The end of the synced records. */
   end: LogEnd;
-  /** Where the next frame goes. */
+  /** The position of the next frame. */
   place: Place;
   private headerWritten: boolean;
-  /** Records were synced that neither the last cut nor the mark proves to be. */
+  /** Some synced records are covered by neither the last truncation record nor the sync marker. */
   private unmarked: boolean;
-  /** The end of the segment before, for the headers of one that was just begun. */
+  /** The end of the previous segment, for the headers of a new one. */
   private syncedBefore: number;
-  /** How far a hole is filled that is mended in pieces. */
+  /** The progress of a chunked repair. */
   private filling: Filling | undefined;
 
   constructor(opened: OpenedLog, options: StoreOptions, spare: Spare, found: (hole: Hole) => void) {
@@ -79,7 +84,10 @@ export class LogWriter {
     this.unmarked = !continues((mark ?? cut).previous, scan.end);
   }
 
-  /** A segment may have been begun by a process that wrote no more: what is before it was synced then, or when the log was opened. */
+  /**
+   * A previous process may have started a segment and written nothing more. The segment before it was synced
+   * then, or during recovery.
+   */
   private endBefore(segment: number): number {
     const before = this.files.segments.get(segment - 1);
     return before === undefined ? 0 : positionOf(before.number, before.size);
@@ -93,18 +101,18 @@ export class LogWriter {
     return positionOf(this.place.segment, this.place.offset);
   }
 
-  /** Where the log ends, synced, and where on the disk. */
+  /** The synced end of the log and its file position. */
   get syncedEnd(): Mark {
     return { position: this.position, previous: this.end };
   }
 
-  /** Bytes of the segment in use that are still free; none while it is being cut away. */
+  /** Free bytes in the active segment; 0 while a truncation is removing it. */
   get room(): number {
     const size = this.files.segments.get(this.place.segment)?.size ?? 0;
     return Math.max(0, size - this.place.offset);
   }
 
-  /** The log as of now, for a reading. */
+  /** A point-in-time view of the log, for one read. */
   view(): LogView {
     return {
       files: this.files,
@@ -122,8 +130,8 @@ export class LogWriter {
   // ---- Append
 
   /**
-   * Writes entries from the front of a list as one batch and syncs.
-   * @returns how many went with it; at least one.
+   * Writes a prefix of `entries` as one batch and syncs.
+   * @returns the number of entries written, at least one.
    */
   *append(entries: readonly Entry[]): Task<number> {
     const first = entries[0];
@@ -131,8 +139,9 @@ export class LogWriter {
     assert(first.pos === this.end.pos, "an entry's pos continues the log");
     yield* this.reserveRestOfSegment();
     if (!this.fits(first.size)) {
-      // A full disk may keep the next segment waiting for long, and its header with it, which proves what is before. And a log that
-      // is never idle is marked too, with what is committed: the next opening need not wait for that to be read twice.
+      // On a full disk the next segment may take long to appear, and its header is what proves the earlier
+      // records synced. Also, this gives a log that is never idle a marker with the commit index, so that
+      // recovery need not read those entries twice.
       yield* this.mark();
       yield* this.roll();
     }
@@ -169,7 +178,7 @@ export class LogWriter {
     return this.place.offset + frameBytes(payloadBytes) <= this.active.size;
   }
 
-  /** Goes on in the next segment, which the spare becomes; waits for it if it is not there yet. */
+  /** Switches to the preallocated segment, waiting for it if necessary. */
   private *roll(): Task<void> {
     const segment = yield* wait<Segment>((done) => this.spare.take(done));
     assert(segment.number === this.place.segment + 1, "segments follow each other");
@@ -183,7 +192,7 @@ export class LogWriter {
     this.spare.make();
   }
 
-  /** One write and one sync: the segment's header if it has none yet, the batch's header, the records, zeros up to the next place. */
+  /** One synced write: the segment header if needed, the batch header, the records, and zero padding. */
   private *writeFrame(entries: readonly Entry[], payloadBytes: number): Task<void> {
     const { segment: number, offset } = this.place;
     const segment = this.active;
@@ -202,7 +211,7 @@ export class LogWriter {
     );
     const parts = [header, ...recordParts(entries)];
     if (paddingBytes + tailBytes > 0) parts.push(new Uint8Array(paddingBytes + tailBytes));
-    // The header of a segment that grew tells its new length.
+    // A segment that grew needs a header with its new length.
     const headed = fresh || grows;
     if (headed) parts.unshift(this.files.header(segment, generation, this.end, syncedPosition));
     yield* wait<void>((done) => segment.file.writeSynced(headed ? 0 : offset, parts, done));
@@ -212,8 +221,8 @@ export class LogWriter {
   }
 
   /**
-   * Makes room for a frame that is larger than its segment, durable before a header tells of it; on a full disk it waits, as
-   * for the spare.
+   * Extends a segment for an oversized frame. The new length is durable before a header records it. On a full
+   * disk, waits for space.
    */
   private *grow(segment: Segment, size: number): Task<void> {
     for (;;) {
@@ -229,8 +238,8 @@ export class LogWriter {
   }
 
   /**
-   * Leaves evidence that everything so far is synced, away from the records: what takes the last of them, a whole sector say,
-   * takes none of it along.
+   * Writes a sync marker: evidence that everything so far is synced. It is stored away from the records, so
+   * that losing the last of them, a whole sector for example, does not lose the evidence too.
    * Source: Alagappan et al., Protocol-Aware Recovery (FAST 2018).
    */
   *mark(): Task<void> {
@@ -239,7 +248,7 @@ export class LogWriter {
     this.unmarked = false;
   }
 
-  /** Another log begins where this one ended, and is empty. */
+  /** Resets the writer to an empty log that continues after `end`. */
   restart(end: LogEnd): void {
     this.index.cut(0);
     this.holes.clear();
@@ -249,7 +258,10 @@ export class LogWriter {
 
   // ---- Truncate
 
-  /** Cuts the log before `from`; `before` is its end there, needed when it cannot be read from the disk. */
+  /**
+   * Truncates the log from `from` on. `before` is the log end at that point, needed if it cannot be read from
+   * disk.
+   */
   *truncate(cutting: Cutting): Task<void> {
     if (cutting.from > this.end.index) return;
     const point = yield* this.cutPoint(cutting);
@@ -270,7 +282,8 @@ export class LogWriter {
     this.spare.keepAheadOf(this.place.offset, this.active.size);
     this.spare.release();
     const { mending } = this.meta.record;
-    // Others will stand where that was mended: no opening is to write them again before it has checked them.
+    // Other records will be written over the repaired range, and recovery must not rewrite those before
+    // checking them.
     const isGone = mending !== undefined && positionOf(mending.segment, mending.from) >= this.position;
     yield* this.forgetMending(isGone ? Number.POSITIVE_INFINITY : 0);
   }
@@ -279,22 +292,23 @@ export class LogWriter {
     const found = yield* readPatiently(() => locate(this.view(), from), unread);
     if (found === undefined) return yield* this.cutPointInside(from, before);
     const dirtyTo = this.dirtyTo("batch" in found ? found.batch.place : found);
-    // The disk gives what it did not give when it was opened, and that is not what the caller goes on from: dead records.
+    // The disk now returns records that were unreadable during recovery, and they are stale: the caller
+    // continues from others.
     if ("batch" in found && before !== undefined && !continues(found.before, before))
       return yield* this.cutPointInside(from, before);
     if ("batch" in found) return cutWithin(found.batch, found.offset, found.before, dirtyTo);
-    // Damage begins here: what is left of it goes.
+    // A corrupt range starts here. Truncate all of it.
     const hole = this.holes.at(from);
-    assert(hole !== undefined, "damage that was met is known");
-    // What was met lies in damage that begins before: the disk gave more of it this time.
+    assert(hole !== undefined, "corruption found by a read is recorded");
+    // The known range starts earlier: the disk returned more of it this time.
     if (hole.before.index + 1 !== from) return yield* this.cutPointInside(from, before);
     if (hole.batch !== undefined) return cutWithin(hole.batch, found.offset, hole.before, dirtyTo);
-    // A header that can be read again now would count later: it goes too.
+    // Remove the header too: if it became readable again, it would count as valid.
     const place = frontOf(hole);
     return { place, batch: undefined, end: hole.before, dirtyTo: this.dirtyTo(place) };
   }
 
-  /** Up to where a segment that a cut goes through may hold something. */
+  /** The offset up to which the truncated segment may contain data. */
   private dirtyTo({ segment }: Place): number {
     return segment === this.place.segment ? this.place.offset : this.files.get(segment).size;
   }
@@ -305,7 +319,8 @@ export class LogWriter {
       throw new LogError("damaged", `the log cannot be cut at ${from}: the record before is damaged`);
     }
     const { left, place, batch } = cutHole(hole, before);
-    // A disk may give tomorrow what it did not give today: what is cut here would be back, in front of the cut.
+    // Read errors can be transient. Zero the range, or truncated records could reappear before the truncation
+    // point.
     for (const { segment, from, to } of left.extents)
       yield* this.files.zeroSynced(this.files.get(segment).file, from, to);
     this.holes.remove(hole);
@@ -314,8 +329,9 @@ export class LogWriter {
   }
 
   /**
-   * Repaired records may be larger than the damaged ones. When the log was cut right behind damage and they may not fit, the
-   * rest of this segment is kept for them, and the log continues in the next. Only the cut tells where such damage ends, so it moves along.
+   * Repaired records may be larger than the corrupt ones. If the log was truncated right after a corrupt
+   * range and they may not fit, reserve the rest of this segment for them and continue in the next. Only the
+   * truncation record shows where such a range ends, so it moves too.
    */
   private *reserveRestOfSegment(): Task<void> {
     if (this.tightHoleAtEnd() === undefined) return;
@@ -325,24 +341,25 @@ export class LogWriter {
     yield* saveCut(this.meta, this.place, this.end);
   }
 
-  /** The damage right before the end of the log, when repaired records may not fit there. */
+  /** The corrupt range at the very end of the log, if the repaired records may not fit in it. */
   private tightHoleAtEnd(): Hole | undefined {
     const hole = this.holes.all[this.holes.all.length - 1];
     if (hole === undefined || !continues(hole.after, this.end) || !isTight(hole)) return undefined;
     return continues(this.meta.record.cut.previous, this.end) ? hole : undefined;
   }
 
-  // ---- Mend
+  // ---- Repair
 
   /**
-   * Puts a peer's copies in place of the records of a hole that they cover, or of the piece of the first hole that ends with `upTo`.
-   * @returns whether they are in place; false when they do not chain into what is around them, or came too late.
+   * Writes a peer's copies over a corrupt range that they cover, or over the chunk of the first range that
+   * ends at `upTo`.
+   * @returns false if they do not chain with the surrounding records, or are stale.
    */
   *mend(mending: Mending): Task<boolean> {
     yield* this.reserveRestOfSegment();
     const begin = mending.stale ? undefined : beginMending(this.holes, this.filling, mending);
     if (begin === undefined) return false;
-    // Copies may come to stand elsewhere than the records that were there.
+    // Copies may end up at other positions than the original records.
     yield* this.checkpoint.remove();
     let { hole } = begin.filling;
     const relaid = (old: Hole, fresh: Hole): void => {
@@ -354,12 +371,13 @@ export class LogWriter {
     try {
       filled = yield* fillHole(log, begin.filling, begin.copies);
     } catch (error) {
-      // A segment could not grow. The hole is one as before, and is filled from its front when copies come again.
+      // A segment could not grow. The range stays corrupt, and the next repair starts from its beginning.
       if (!isFull(error)) throw error;
     }
     const left = filled?.hole;
     if (left !== undefined && left.before.index === left.after.index) yield* this.forgetMending(1);
-    // The hole is one as before for the cut that was asked for meanwhile, which takes away what is in it.
+    // If a truncation was requested in the meantime, the range stays corrupt, and the truncation removes its
+    // content.
     this.filling = mending.stale ? undefined : filled;
     if (this.filling === undefined) return false;
     this.holes.replace(hole, this.filling.hole);
@@ -367,13 +385,19 @@ export class LogWriter {
     return true;
   }
 
-  /** Copies lie closer than the records that they take the place of: segments within the hole begin with others now. */
+  /**
+   * Copies are packed more densely than the originals, so segments inside the range now start with other
+   * records.
+   */
   private forgetBegins({ extents }: Hole): void {
     for (const { segment } of extents.slice(1))
       if (segment !== extents[0]?.segment) this.files.begins.delete(segment);
   }
 
-  /** Where nothing is damaged any more, but for so many holes that are filled, the next opening need not write anything again. */
+  /**
+   * Clears the repair record if no corrupt ranges remain apart from `filled` repaired ones: recovery has
+   * nothing to rewrite.
+   */
   private *forgetMending(filled: number): Task<void> {
     if (this.holes.all.length > filled || this.meta.record.mending === undefined) return;
     yield* wait<void>((done) => this.meta.saveMending(undefined, done));

@@ -13,22 +13,22 @@ import type { MetaFile } from "./meta-file.ts";
 import { continues } from "./scanner.ts";
 import type { Segment } from "./segment.ts";
 
-/** Copies for a hole. */
+/** A peer's copies of the records in a corrupt range. */
 export interface Mending {
   readonly entries: readonly Entry[];
-  /** The end of the piece that they are, which the caller has seen on a chain of records through the whole hole. */
+  /** For a chunk, its end, which the caller has verified on a chain of records through the whole range. */
   readonly upTo: LogEnd | undefined;
-  /** The end of the hole that a piece was proven for: a cut that waits makes another one of it. */
+  /** The end of the range that the chunk was verified against. A queued truncation may change the range. */
   readonly through: LogEnd | undefined;
-  /** Other records belong into the hole by now: true at any time from a cut that is asked for on. */
+  /** Set as soon as a truncation is requested that makes other records belong in the range. */
   readonly stale: boolean;
 }
 
-/** How far copies have come in a hole. What is mended counts once the extent that it lies in is whole. */
+/** The progress of a repair. Repaired records count once their extent is complete. */
 export interface Filling {
-  /** What is left of the hole; its first extent is the one at work. */
+  /** The rest of the range. Its first extent is being written. */
   readonly hole: Hole;
-  /** The end of the copies that are in place. */
+  /** The end of the copies written so far. */
   readonly end: LogEnd;
   /** File offset of the next one, in the first extent. */
   readonly offset: number;
@@ -38,13 +38,13 @@ function beginFilling(hole: Hole): Filling {
   return { hole, end: hole.before, offset: firstOffset(hole.extents[0]) };
 }
 
-/** A fresh batch begins with its header, a good one goes on where its records were. */
+/** A new batch starts with its header. An intact batch continues where its records were. */
 function firstOffset(extent: Extent | undefined): number {
   if (extent === undefined) return 0;
   return extent.lastIndex === undefined ? extent.from + batchHeaderBytes : extent.from;
 }
 
-/** @returns whether the copies are whole and chain from one end into the other. */
+/** @returns whether the copies are valid and chain from `before` to `after`. */
 function chainsInto(before: LogEnd, entries: readonly Entry[], after: LogEnd): boolean {
   let end = before;
   for (const entry of entries) {
@@ -55,7 +55,10 @@ function chainsInto(before: LogEnd, entries: readonly Entry[], after: LogEnd): b
   return continues(end, after);
 }
 
-/** @returns where which copies go; undefined when they do not chain into what is around them, or fill no hole. */
+/**
+ * @returns which copies to write and where; undefined if they do not chain with their neighbours or cover no
+ * range.
+ */
 export function beginMending(
   holes: Holes,
   filling: Filling | undefined,
@@ -77,7 +80,7 @@ export function beginMending(
   return undefined;
 }
 
-/** Where a piece goes: it is the first of the first hole, or the one behind the last piece. */
+/** Where a chunk belongs: at the start of the first range, or after the previous chunk. */
 function fillingFor(
   hole: Hole | undefined,
   last: Filling | undefined,
@@ -89,26 +92,29 @@ function fillingFor(
 ): Filling | undefined {
   if (hole === undefined || upTo.index > hole.after.index) return undefined;
   if (through === undefined || !continues(hole.after, through)) return undefined;
-  // A hole that was cut or has grown is another one: it is filled from its front again.
+  // If the range was truncated or has grown, its repair starts again from the beginning.
   const filling = last?.hole === hole ? last : beginFilling(hole);
   const from = entries[0]?.index === hole.before.index + 1 ? beginFilling(hole) : filling;
   if (!chainsInto(from.end, entries, upTo)) return undefined;
   return upTo.index === hole.after.index && !continues(upTo, hole.after) ? undefined : from;
 }
 
-/** A log's files, and where is noted what is written into them: a process that comes after this one writes it again. */
+/** A log's files, and the meta file that records each repair write so that recovery can repeat it. */
 export interface Mended {
   readonly files: LogFiles;
   readonly meta: MetaFile;
-  /** A hole's batch was cut off: whatever becomes of the mending, its records go elsewhere now. */
+  /**
+   * Called when a range's batch was clipped. Its records now belong elsewhere, whether or not the repair
+   * succeeds.
+   */
   readonly relaid: (hole: Hole, fresh: Hole) => void;
 }
 
 /**
- * Puts copies that chain in place of a hole's records, from its front on, and syncs. A fresh batch gets its header last,
- * once all that fits has come: a crash half-way leaves damage as before, or less, and no piece takes room for a header of
- * its own, which there might not be.
- * @returns how far the hole is filled; undefined when the copies do not fit into the places that are there.
+ * Writes verified copies over a corrupt range, from its start, and syncs. A new batch's header is written
+ * last, once all the records that fit have arrived. That way a crash leaves no more corruption than before,
+ * and chunks need no headers of their own, for which there might be no space.
+ * @returns the progress; undefined if the copies do not fit into the extents.
  */
 export function* fillHole(log: Mended, begin: Filling, entries: readonly Entry[]): Task<Filling | undefined> {
   let filling = begin;
@@ -136,15 +142,18 @@ export function* fillHole(log: Mended, begin: Filling, entries: readonly Entry[]
   }
 }
 
-/** The log was cut within the damage: others belong in a good batch's place than those that were there, or they would go on alike. */
+/**
+ * Whether the copies' size differs from the originals' in an intact batch, because the log was truncated
+ * inside the range.
+ */
 function differs(offset: number, to: number, whole: boolean): boolean {
   return whole ? offset !== to : offset > to;
 }
 
-/** A good batch keeps what is good of it; what its other records were is from now on a place whose header is lost. */
+/** Clips a batch to its valid records. The rest becomes an extent without a header. */
 function* clipped(log: Mended, { hole }: Filling, extent: Extent): Task<Filling> {
   const { batch } = hole;
-  assert(batch !== undefined, "the batch of the damage is known");
+  assert(batch !== undefined, "the batch of the corrupt range is known");
   const { files } = log;
   const segment = files.get(extent.segment);
   const point = cutWithin(batch, extent.from, hole.before, extent.to);
@@ -156,14 +165,17 @@ function* clipped(log: Mended, { hole }: Filling, extent: Extent): Task<Filling>
   return beginFilling(fresh);
 }
 
-/** How many of the entries from `next` on the extent at work takes: exactly those of a good batch, else as many as fit. */
+/**
+ * How many entries from `next` on go into the current extent: exactly those of an intact batch, otherwise as
+ * many as fit.
+ */
 function fitting(filling: Filling, extent: Extent, entries: readonly Entry[], next: number): number {
   let { offset } = filling;
   let count = 0;
   for (let entry = entries[next]; entry !== undefined; entry = entries[next + count]) {
     // A record larger than a segment has a segment of its own, which grows.
     const alone = extent.from === segmentHeaderBytes && offset === firstOffset(extent);
-    // Where a log was cut within damage, all that belongs there goes into the last of its segments.
+    // If the log was truncated inside the range, all remaining records go into its last segment.
     const next = filling.hole.extents[1];
     const left = batchHeaderBytes + filling.hole.after.pos - entry.pos;
     const grows = extent.open && (alone || next === undefined || (!next.open && left > next.to - next.from));
@@ -178,11 +190,11 @@ function fitting(filling: Filling, extent: Extent, entries: readonly Entry[], ne
 interface Step {
   readonly extent: Extent;
   readonly taken: readonly Entry[];
-  /** The extent is done with. */
+  /** This step completes the extent. */
   readonly whole: boolean;
 }
 
-/** Writes and syncs the records of one step, and the header of a fresh batch behind them. */
+/** Writes and syncs the records of one step, then the header if the batch is new. */
 function* place(log: Mended, from: Filling, to: Filling, step: Step): Task<void> {
   const { extent, taken, whole } = step;
   const { files, meta } = log;
@@ -190,7 +202,7 @@ function* place(log: Mended, from: Filling, to: Filling, step: Step): Task<void>
   const fresh = extent.lastIndex === undefined && whole && to.end.index > from.hole.before.index;
   const header = fresh ? batchHeader(files, extent, to, meta.record.cut.generation) : undefined;
   const parts = recordParts(taken);
-  // A segment that grows ends where a frame may begin.
+  // A segment that grows must end at a frame boundary.
   const end = whole && to.offset > segment.size ? alignUp(to.offset) : to.offset;
   if (end > to.offset) parts.push(new Uint8Array(end - to.offset));
   if (header !== undefined && from.offset === firstOffset(extent)) {
@@ -203,8 +215,8 @@ function* place(log: Mended, from: Filling, to: Filling, step: Step): Task<void>
 }
 
 /**
- * Nothing else tells a process that comes after this one whether the write is durable: it was killed before the sync, or the
- * sync failed, and the kernel still gives what the disk does not hold.
+ * Records the write in the meta file first. Otherwise the next process could not know whether it is durable:
+ * after a kill before the sync, or a failed sync, the page cache still returns data that is not on disk.
  */
 function* writeNoted(
   log: Mended,
@@ -217,12 +229,12 @@ function* writeNoted(
   yield* wait<void>((done) => segment.file.writeSynced(offset, parts, done));
 }
 
-/** What was noted before is durable by now: one write is under way at a time, and after one that failed there is none. */
+/** The previously recorded write is durable by now: writes are sequential, and none follows a failed one. */
 function* note({ meta }: Mended, { number }: Segment, from: number, bytes: number): Task<void> {
   yield* wait<void>((done) => meta.saveMending({ segment: number, from, to: from + bytes }, done));
 }
 
-/** What is left once a step is done. Within a good batch every record counts at once. */
+/** The progress after a step. In an intact batch, each record counts as repaired immediately. */
 function shrunk(filled: Filling, extent: Extent, whole: boolean): Filling {
   const { hole, end, offset } = filled;
   const others = hole.extents.slice(1);
@@ -231,7 +243,7 @@ function shrunk(filled: Filling, extent: Extent, whole: boolean): Filling {
   return beginFilling({ ...hole, before: end, extents: [{ ...extent, from: offset }, ...others] });
 }
 
-/** The header of a fresh batch that fills its extent up to the next frame. */
+/** The header of a new batch that is padded to fill its extent. */
 function batchHeader(files: LogFiles, extent: Extent, filled: Filling, generation: number): Uint8Array {
   const { before } = filled.hole;
   const position = positionOf(extent.segment, extent.from);
@@ -242,7 +254,8 @@ function batchHeader(files: LogFiles, extent: Extent, filled: Filling, generatio
       count: filled.end.index - before.index,
       payloadBytes: filled.end.pos - before.pos,
       paddingBytes: Math.max(extent.to, alignUp(filled.offset)) - filled.offset,
-      // A reader that comes to it from records that it does not follow takes it for the log only by this.
+      // If the batch does not continue the preceding records, this is the only evidence that it belongs to
+      // the log.
       syncedPosition: filled.hole.frontless === true ? position + frameAlignmentBytes : position,
     },
     files.seed,

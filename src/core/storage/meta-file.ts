@@ -11,8 +11,9 @@ export const metaName = "meta";
 const temporaryName = "meta.tmp";
 
 /**
- * The two slots. A record goes to the slot that does not hold the newest one; once it is durable (and told so), the
- * other slot gets a copy, so that later rot in either slot takes nothing back.
+ * The meta file has two slots. A record is written to the slot that does not hold the newest one. Once it is
+ * durable and reported, it is mirrored to the other slot, so that later corruption of either cannot roll it
+ * back.
  */
 export class MetaFile {
   private readonly file: DiskFile;
@@ -59,7 +60,10 @@ export class MetaFile {
     return this.newest;
   }
 
-  /** Calls that wait share the next write; each `done` is called, in order, once its record is durable, or with the fault. */
+  /**
+   * Queued calls share the next write. Each `done` is called, in order, when its record is durable or the
+   * write fails.
+   */
   save(meta: Meta, done: Done<void>): void {
     this.meta = meta;
     this.waiting.push(done);
@@ -73,33 +77,33 @@ export class MetaFile {
     this.next();
   }
 
-  /** What is committed and synced: it goes with the next record, and is worth none by itself. */
+  /** Records the committed and synced end. It is saved with the next record, and does not trigger a write. */
   noteCommitted(end: Mark): void {
     this.committed = end;
   }
 
-  /** Everything before the mark has been synced. */
+  /** Records that everything before the marker is synced. */
   saveMark(mark: Mark, done: Done<void>): void {
     this.mark = mark;
     this.waiting.push(done);
     this.next();
   }
 
-  /** Notes what is about to be written in place of damaged records, or that all of it is durable. */
+  /** Records the range that a repair is about to write, or, with undefined, that all repairs are durable. */
   saveMending(mending: Mending | undefined, done: Done<void>): void {
     this.mending = mending;
     this.waiting.push(done);
     this.next();
   }
 
-  /** The files before a segment go: nothing reads them any more once this is durable. */
+  /** Records a new start of the log. Once it is durable, earlier segments are never read. */
   saveStart(start: Mark, done: Done<void>): void {
     this.start = start;
     this.waiting.push(done);
     this.next();
   }
 
-  /** Another log takes the place of this one: it begins at `start`, where it ends too, and all before it is committed. */
+  /** Records that the log was replaced by an empty one at `start`. Everything before that is committed. */
   saveOther(start: Mark, generation: number, done: Done<void>): void {
     this.start = start;
     this.cut = { place: placeOf(start.position), generation, previous: start.previous };
@@ -115,7 +119,7 @@ export class MetaFile {
     this.next();
   }
 
-  /** Not while a slot is being written. */
+  /** Waits for any slot write in progress, then closes the file. */
   *close(): Task<void> {
     yield* wait<void>((done) => this.whenIdle(() => done(undefined, undefined)));
     yield* wait<void>((done) => this.file.close(done));
@@ -170,7 +174,7 @@ export class MetaFile {
   }
 }
 
-/** Makes the file with two equal slots. */
+/** Creates the file with two identical slots. */
 export function* createMeta(disk: Disk, path: string, directory: number): Task<void> {
   const record: MetaRecord = { sequence: 1, meta: emptyMeta, cut: noCut };
   const bytes = new Uint8Array(2 * slotBytes);
@@ -180,8 +184,9 @@ export function* createMeta(disk: Disk, path: string, directory: number): Task<v
 }
 
 /**
- * Opens the file and makes both slots equal and durable: what a killed process wrote may so far stand in the page cache only.
- * @throws LogError damaged when no slot is valid: a node that forgot its vote must not go on.
+ * Opens the file and rewrites both slots durably, because a killed process's writes may be only in the page
+ * cache.
+ * @throws LogError damaged if neither slot is valid: a node that has lost its vote must not continue.
  */
 export function* openMeta(
   disk: Disk,
@@ -203,8 +208,9 @@ export function* openMeta(
       retry: "never",
     });
   }
-  // The newest one first, alone: it may stand in the page cache only, and until it is durable the other one is what a
-  // power failure leaves. An equal copy is written too: it may stand there as little.
+  // Write the newest slot first, by itself: it may be only in the page cache, and until it is durable a power
+  // failure leaves just the other one. Rewrite the other even if it is identical, because it may not be
+  // durable either.
   for (const place of [slot, 1 - slot]) {
     const bytes = encodeSlot(newest, directory, place);
     yield* wait<void>((done) => file.writeSynced(place * slotBytes, [bytes], done));

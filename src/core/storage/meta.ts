@@ -15,24 +15,28 @@ import { wholeOr } from "./whole.ts";
 export interface Meta {
   readonly term: number;
   readonly votedFor: NodeId | "";
-  /** Directory incarnations of the peers, remembered at first contact. At most `peersMax`. */
+  /** The peers' directory ids, recorded at first contact. At most `peersMax`. */
   readonly peers: readonly { readonly node: NodeId; readonly incarnation: string }[];
-  /** The log was seen to differ from a leader's at this index, where it must not: one of the two holds what was never written. */
+  /**
+   * The index at which the log was found to differ from a leader's although Raft rules that out: one of the
+   * two contains data that was never written.
+   */
   readonly divergedAt?: number;
 }
 
-/** The last cut of the log: at or behind `place`, only batches of `generation` or later count. */
+/** The last truncation of the log. At or after `place`, only batches of `generation` or later are valid. */
 export interface Cut {
-  /** It may lie within a batch, behind a record that stays. */
+  /** May lie inside a batch, after a record that is kept. */
   readonly place: Place;
   readonly generation: number;
-  /** The log's end at the cut; everything before it was synced when the cut was made. */
+  /** The log end at the truncation point. Everything before it was synced at that time. */
   readonly previous: LogEnd;
 }
 
 /**
- * The mark that tells of most. By indexes: mending may have moved records towards the front, and then a cut behind `committed` may lie
- * before its place; such a cut tells as much.
+ * The sync marker that covers the most entries. Compares indexes, not positions: a repair may have moved
+ * records towards the front, so a truncation after `committed` may have a lower position, and it proves just
+ * as much.
  */
 export function lastMark({
   cut,
@@ -45,13 +49,13 @@ export function lastMark({
 
 export const noCut: Cut = { place: { segment: 0, offset: 0 }, generation: 0, previous: emptyLogEnd };
 
-/** Where the log ended at some time: everything before it was synced. */
+/** An earlier end of the log. Everything before it was synced. */
 export interface Mark {
   readonly position: number;
   readonly previous: LogEnd;
 }
 
-/** The bytes of a segment file that a mending writes: it may be shorter than `to` still. */
+/** The bytes of a segment file that a repair writes. The file may still be shorter than `to`. */
 export interface Mending {
   readonly segment: number;
   readonly from: number;
@@ -60,17 +64,17 @@ export interface Mending {
 
 /** One slot's record. */
 export interface MetaRecord {
-  /** The newest of two valid slots has the higher one. */
+  /** Of two valid slots, the newer has the higher sequence. */
   readonly sequence: number;
   readonly meta: Meta;
   readonly cut: Cut;
-  /** When nothing had been appended for a while, or a segment was full. A cut tells as much, and takes it along. */
+  /** Written when the log is idle or a segment is full. A truncation proves as much, and clears it. */
   readonly mark?: Mark;
-  /** Up to here the log was committed, too: no cut goes before it. */
+  /** The log was also committed up to here, so no truncation goes below it. */
   readonly committed?: Mark;
-  /** What was written last in place of damaged records, noted before: it may stand in the page cache only. */
+  /** The last repair write, recorded beforehand. Its data may be only in the page cache. */
   readonly mending?: Mending;
-  /** Where the files begin, once the first ones went: at a segment's first place, and the log's end before it. */
+  /** After a trim, the start of the first remaining segment and the log end before it. */
   readonly start?: Mark;
 }
 
@@ -81,12 +85,12 @@ export const emptyMeta: Meta = { term: 0, votedFor: "", peers: [] };
 const magic = 0x716c6d31;
 const textBytesMax = 64;
 
-/** A slot: magic, CRC32C of the rest, version, the record. Written whole, in one write. */
+/** A slot: magic, CRC32C of the rest, version, record. It is written in a single write. */
 export function encodeSlot(record: MetaRecord, directory: number, slot: number): Uint8Array {
   const { meta, cut, mark, committed, mending, start } = record;
   assert(meta.peers.length <= peersMax, "peers fit their slot");
   const w = new ByteWriter(slotBytes);
-  // Who does not know of a start would take the segments before it for lost.
+  // A version that does not know about `start` would consider the earlier segments lost.
   w.u32(magic)
     .u32(0)
     .u16(start === undefined ? formatVersion : trimmedFormatVersion);
@@ -97,7 +101,7 @@ export function encodeSlot(record: MetaRecord, directory: number, slot: number):
   for (const peer of meta.peers) w.ascii(peer.node).ascii(peer.incarnation);
   // The first records of version 1 had zeros here: no index.
   w.index(meta.divergedAt ?? -1);
-  // Zeros where nothing is being mended, and where there is no mark: no segment's records begin at its first byte.
+  // Zeros mean no repair and no marker: records never start at a segment's first byte.
   writePlace(w, { segment: mending?.segment ?? 0, offset: mending?.from ?? 0 });
   w.u64(mending === undefined ? 0 : mending.to - mending.from);
   for (const end of [mark, committed, start]) writeEnd(w.u64(end?.position ?? 0), end?.previous ?? noEnd);
@@ -109,8 +113,9 @@ export function encodeSlot(record: MetaRecord, directory: number, slot: number):
 }
 
 /**
- * @returns undefined when the slot is torn or rotted.
- * @throws LogError wrong-version when it is of a later format; damaged when its checksum is right and its fields are not.
+ * @returns undefined if the slot is torn or corrupt.
+ * @throws LogError wrong-version if it has a later format; damaged if its checksum is valid but its fields
+ * are not.
  */
 export function decodeSlot(bytes: Uint8Array, directory: number, slot: number): MetaRecord | undefined {
   if (bytes.length !== slotBytes || getU32(bytes, 0) !== magic) return undefined;
@@ -119,10 +124,11 @@ export function decodeSlot(bytes: Uint8Array, directory: number, slot: number): 
   if (version !== formatVersion && version !== trimmedFormatVersion) {
     throw new LogError(
       "wrong-version",
-      `a meta file of format version ${version}, where ${formatVersion} and ${trimmedFormatVersion} are read`,
+      `the meta file has format version ${version}; this build reads ${formatVersion} and ${trimmedFormatVersion}`,
     );
   }
-  // What a checksum vouches for and is no record was not written by this program: the other slot may hold an older vote.
+  // Invalid fields under a valid checksum were not written by this program. Do not fall back: the other slot
+  // may hold an older vote.
   return wholeOr("the meta file", () => readSlot(new ByteReader(bytes, 10)));
 }
 
@@ -171,7 +177,7 @@ function readMark(r: ByteReader): Mark {
   return { position: positionOf(segment, offset), previous: readEnd(r) };
 }
 
-/** As a position is written: two words. */
+/** Same encoding as a position: two 32-bit words. */
 function writePlace(w: ByteWriter, { segment, offset }: Place): ByteWriter {
   return w.u32(segment).u32(offset);
 }

@@ -2,19 +2,19 @@ import type { Done } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { isFull } from "../io/disk.ts";
 
-/** Segments that a log keeps open, beside those that are being read or written. */
+/** How many segments a log keeps open, besides those being read or written. */
 export const openSegmentsDefault = 64;
 
 /**
- * The segment files of a log, however many there are, with a few of them open at a time: a process may hold only so many files.
- * The one that was used least recently is closed first, and opened again when it is needed.
+ * An LRU cache of open segment files, which keeps the process within its file descriptor limit. A closed file
+ * is reopened on demand.
  */
 export class OpenFiles {
   readonly disk: Disk;
   private readonly openMax: number;
-  /** Those that are open or being opened, the least recently used first. */
+  /** Files that are open or being opened, least recently used first. */
   private readonly open = new Set<KeptFile>();
-  /** They stay open: the one that is written, and the one that comes next. */
+  /** Pinned files: the active segment and the next one. */
   private written: DiskFile | undefined;
   private next: DiskFile | undefined;
 
@@ -23,7 +23,7 @@ export class OpenFiles {
     this.openMax = openMax;
   }
 
-  /** Takes over an open file, which can be opened again under this path. */
+  /** Takes over an open file that can be reopened at `path`. */
   keep(path: string, file: DiskFile): DiskFile {
     const kept = new KeptFile(this, path, file);
     this.used(kept);
@@ -31,12 +31,12 @@ export class OpenFiles {
     return kept;
   }
 
-  /** Appends go to this file: they must not depend on whether the disk can open one just now. */
+  /** Pins the active segment, so that appends never depend on opening a file. */
   hold(file: DiskFile): void {
     this.written = file;
   }
 
-  /** They will go on in this one. */
+  /** Pins the next segment. */
   holdNext(file: DiskFile): void {
     this.next = file;
   }
@@ -64,19 +64,21 @@ export class OpenFiles {
   }
 }
 
-/** A file that is open when something is to be done with it. */
+/** A file that is opened on demand. */
 class KeptFile implements DiskFile {
   private readonly files: OpenFiles;
   private readonly path: string;
   private file: DiskFile | undefined;
-  /** What waits until the file is open again. */
+  /** Operations waiting for the file to be reopened. */
   private readonly waiting: Done<DiskFile>[] = [];
   private underWay = 0;
-  /** Changes that need a sync: begun, completed, and synced so far. */
+  /** Counts of modifications that need a sync: started, completed and synced. */
   private changes = 0;
   private completed = 0;
   private synced = 0;
-  /** After a failed write or sync another opening would be told that all is well. */
+  /**
+   * After a failed write or sync the file stays open, because a new descriptor would not report the error.
+   */
   private broken = false;
 
   constructor(files: OpenFiles, path: string, file: DiskFile) {
@@ -85,12 +87,12 @@ class KeptFile implements DiskFile {
     this.file = file;
   }
 
-  /** @returns false when the file must stay open: it is in use, or holds what is not synced. */
+  /** @returns false if the file must stay open: it is in use or has unsynced writes. */
   closeIdle(): boolean {
     const { file } = this;
     if (file === undefined || this.underWay > 0 || this.broken || this.synced < this.changes) return false;
     this.letGo();
-    // All that was written is durable: a close that fails takes nothing away.
+    // All writes are durable, so a failed close loses nothing.
     file.close(() => undefined);
     return true;
   }
@@ -108,7 +110,7 @@ class KeptFile implements DiskFile {
   }
 
   sync(done: Done<void>): void {
-    // Changes that are still under way may miss this sync.
+    // Modifications still in flight may not be covered by this sync.
     const covered = this.completed === this.changes ? this.changes : this.synced;
     const watched = this.watching((error) => {
       if (error === undefined) this.synced = Math.max(this.synced, covered);
@@ -125,7 +127,7 @@ class KeptFile implements DiskFile {
     this.use(done, (file, end) => file.size(end));
   }
 
-  /** Nothing may be called afterwards. A file that is not open is closed at once. */
+  /** No method may be called afterwards. Completes synchronously if the file is not open. */
   close(done: Done<void>): void {
     if (!this.files.isOpen(this)) return done(undefined, undefined);
     this.use(done, (file, end) => {

@@ -26,26 +26,29 @@ import { segmentNumber, unfinishedNumber } from "./segment.ts";
 import { isSnapshotName, SnapshotFiles } from "./snapshot-files.ts";
 import type { StoreEvents } from "./store-events.ts";
 
-/** A directory that was recovered: everything told here is durable. */
+/** A recovered directory. Everything described here is durable. */
 export interface OpenedLog extends Recovery {
   readonly files: LogFiles;
   readonly meta: MetaFile;
-  /** The last committed entry that was handed on while the log was read; -1 for none. */
+  /** The last committed entry that was replayed during recovery; -1 if there was none. */
   readonly replayed: number;
-  /** The directory was empty and has been made. */
+  /** The directory was empty and has been initialized. */
   readonly created: boolean;
   readonly snapshots: SnapshotFiles;
   readonly checkpoint: Checkpoint;
-  /** What the latest snapshot holds, which the state was restored from; the end of an empty log for none. */
+  /** The end of the snapshot that the state was restored from; the end of an empty log if there was none. */
   readonly restored: LogEnd;
-  /** The log was read from behind this one on. What is before was found whole by an earlier process. */
+  /** Recovery read the log after this point. An earlier process verified the part before it. */
   readonly readFrom: LogEnd;
 }
 
-/** What is told while a log is opened. */
+/** The callbacks used during recovery. */
 type OpeningEvents = Pick<StoreEvents, "replay" | "restore" | "configured" | "progress">;
 
-/** Opens a log's directory, or makes it. The order of making is: identity, first segment, meta; each durable before the next. */
+/**
+ * Opens or creates a log directory. Creation writes the identity, the first segment and the meta file, in
+ * that order and each durably.
+ */
 export function* openLog(
   disk: Disk,
   options: StoreOptions,
@@ -70,7 +73,7 @@ export function* openLog(
   try {
     for (const number of numbers) files.segments.set(number, yield* files.open(number));
     if (!names.includes(metaName)) {
-      // A directory has its meta file before it is anything but empty.
+      // The meta file is created before the directory leaves the `empty` stage.
       if (identity.stage !== "empty") throw damaged(`${directory}/${metaName} is missing`);
       yield* finishCreation(files, options);
     }
@@ -85,12 +88,12 @@ export function* openLog(
 }
 
 /**
- * Reads what the directory holds:
- * 1. Where the log begins. Segments before that place go.
- * 2. The latest state that is whole, of the snapshots and the checkpoint.
- * 3. The log. What is committed behind that state is handed on meanwhile.
+ * Recovers the directory:
+ * 1. Find the start of the log, and remove earlier segments.
+ * 2. Restore the latest valid state from the snapshots or the checkpoint.
+ * 3. Read the log, replaying committed entries after that state.
  *
- * A log that does not lead to the snapshot was about to be replaced by it, and is now.
+ * If the log does not lead to the snapshot, a replacement was interrupted, and is completed now.
  */
 function* readDirectory(
   files: LogFiles,
@@ -110,19 +113,19 @@ function* readDirectory(
   const checkpoint = new Checkpoint(files);
   const stored = { files, snapshots, checkpoint, names };
   const { restored, outline } = yield* restoreState(stored, meta.record, events.restore);
-  // A log that is known to differ from the others' is for nobody to apply.
+  // Never apply a log that is known to have diverged.
   const replayTo = known.divergedAt === undefined ? committed?.previous : undefined;
   const replay = new Replay(replayTo, events.replay, restored, events.configured);
   const reading = { replay, outline, progress: events.progress };
   let recovered = yield* recoverLog(files, meta, { options, unfinished, reading });
   const { end, holes } = recovered.scan;
-  // The state is lost, and with it what the first entries came to. A peer's snapshot mends that.
+  // The state that covers the trimmed entries is lost. A peer's snapshot will repair it.
   if (restored.index < files.start.end.index)
     holes.add({ before: restored, after: files.start.end, extents: [], batch: undefined });
   const holds = !replay.differs && end.index >= restored.index;
   if (!holds) recovered = yield* switchToSnapshot(files, meta, { ...recovered, options }, restored);
   const read = holds ? outline : undefined;
-  // The next opening is to know of the same damage.
+  // Remove the checkpoint, so that the next recovery finds the same corruption.
   if (read === undefined || recovered.scan.holes.all.length > 0) yield* checkpoint.remove();
   const readFrom = readingStart(files, read).end;
   const states = { replayed: replay.index, snapshots, checkpoint, restored, readFrom };
@@ -133,13 +136,13 @@ interface Stored {
   readonly files: LogFiles;
   readonly snapshots: SnapshotFiles;
   readonly checkpoint: Checkpoint;
-  /** Of all files in the directory. */
+  /** The names of all files in the directory. */
   readonly names: readonly string[];
 }
 
 /**
- * Hands on the latest state that is whole, of the snapshots and the checkpoint.
- * @returns what it holds, and an outline of what need not be read then; undefined where all has to be.
+ * Restores the latest valid state from the snapshots or the checkpoint.
+ * @returns its end, and the manifest of the segments that need not be read; undefined if all must be.
  */
 function* restoreState(
   { files, snapshots, checkpoint, names }: Stored,
@@ -173,14 +176,14 @@ function* restoreLatest(
       restore(isOwn ? state.chunks : yield* snapshots.read(state));
       return state.end;
     } catch (error) {
-      // A checkpoint of a later build is as good as none.
+      // Ignore a checkpoint from a later version.
       if (!(error instanceof LogError) || (error.code !== "damaged" && !isOwn)) throw error;
     }
   }
   return emptyLogEnd;
 }
 
-/** Closes every file of a log, in which nothing is under way any more. */
+/** Closes all files of an idle log. */
 export function* closeOpened({
   files,
   meta,
@@ -191,7 +194,7 @@ export function* closeOpened({
   yield* files.close();
 }
 
-/** A full disk is a fault that callers know by its own code. */
+/** Maps a full disk to the fault code `disk-full`. */
 export function openFault(error: Error | undefined): Error {
   if (error !== undefined && isFull(error)) {
     return new LogError("disk-full", error.message, { cause: error });
@@ -203,7 +206,7 @@ function damaged(message: string): LogError {
   return new LogError("damaged", message, { retry: "never" });
 }
 
-/** Makes what a crash may have left undone when the directory was made. Nothing can have been promised yet. */
+/** Completes a directory creation that a crash interrupted. Nothing can have been acknowledged yet. */
 function* finishCreation(files: LogFiles, options: StoreOptions): Task<void> {
   const scan = yield* scanLog(files, { cut: noCut }, options);
   if (scan.end.index >= 0 || scan.dirty.size > 0 || scan.holes.all.length > 0) {

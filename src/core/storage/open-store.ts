@@ -11,22 +11,22 @@ import type { StoreOptions } from "./options.ts";
 import { checkStoreOptions } from "./options.ts";
 import type { StoreEvents } from "./store-events.ts";
 
-/** What a directory gave back. All of it is durable. */
+/** The state recovered from a directory. All of it is durable. */
 export interface Recovered {
-  /** Undefined when the directory was empty; `store.identity` is the one that it got. */
+  /** Undefined if the directory was empty; `store.identity` is then its new identity. */
   readonly identity: Identity | undefined;
   readonly meta: Meta;
   readonly end: LogEnd;
-  /** The end before the first entry that the files hold. */
+  /** The log end before the first entry on disk. */
   readonly start: LogEnd;
   /** The last entry of the snapshot that the state was restored from. */
   readonly restored: LogEnd;
-  /** The log was read from behind this one on; what is before was whole for an earlier process. */
+  /** Recovery read the log after this point. An earlier process verified the part before it. */
   readonly readFrom: LogEnd;
   /** The last entry that was replayed; -1 for none. */
   readonly replayed: number;
   readonly terms: TermRun[];
-  /** Bytes of a torn tail that were cut. */
+  /** Bytes truncated from a torn tail. */
   readonly tornBytes: number;
   readonly damage: readonly Damage[];
 }
@@ -36,7 +36,7 @@ export interface Opened {
   readonly recovered: Recovered;
 }
 
-/** Opens a log's directory, or makes it, and recovers what is in it. */
+/** Opens or creates a log directory, and recovers its content. */
 export function openStore(
   disk: Disk,
   options: StoreOptions,
@@ -46,7 +46,8 @@ export function openStore(
 ): void {
   checkStoreOptions(options);
   let store: LogStore | undefined;
-  // The second slot of a cut that recovery made is written in the background: its failure may come before there is a store.
+  // A truncation made by recovery is mirrored to the second slot in the background, which may fail before the
+  // store exists.
   let early: Error | undefined;
   const metaFailed = (error: Error, operation: string): void => {
     early ??= error;

@@ -3,24 +3,24 @@ import type { Done } from "../base/task.ts";
 import type { Mending } from "./mend.ts";
 import type { Unread } from "./patient-read.ts";
 
-/** Entries from `from` on are to go. */
+/** A request to remove the entries from `from` on. */
 export interface Cutting {
   readonly from: number;
-  /** The log's end there, needed when it cannot be read from the disk. */
+  /** The log end before `from`, needed if it cannot be read from disk. */
   readonly before: LogEnd | undefined;
   readonly unread: Unread | undefined;
 }
 
-/** What waits for a log's one writer. */
+/** An operation queued for the log's writer. */
 export type Writing =
   | { readonly kind: "append"; readonly entries: Entry[] }
   | (Cutting & { readonly kind: "truncate" })
-  /** A cut of `last`, or before, that waits or is asked for meanwhile, makes it stale. */
+  /** Becomes stale if a truncation at or before `last` is already queued or is requested later. */
   | (Mending & { readonly kind: "mend"; readonly last: number; readonly done: Done<boolean>; stale: boolean })
-  /** Entries up to `index` are needed no more. */
+  /** Entries up to `index` are no longer needed. */
   | { readonly kind: "trim"; readonly index: number }
   | { readonly kind: "replace"; readonly end: LogEnd }
-  /** Gives some of the reserve back to a full disk. `done` tells false when no more can be spared. */
+  /** Releases reserved space on a full disk. `done` receives false if there is none left to release. */
   | { readonly kind: "lend"; readonly done: Done<boolean> }
   | { readonly kind: "mark" };
 

@@ -3,19 +3,21 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import { kibibyte, mebibyte } from "../base/units.ts";
 import { segmentHeaderBytes } from "./format.ts";
 
-/** How a log lies on its disk. */
+/** The sizes that determine a log's disk layout and I/O. */
 export interface StoreLimits {
   /** A multiple of 4 KiB, at least 8 KiB. A larger frame gets a segment of its own. */
   readonly segmentBytes: number;
   /** The last preallocated bytes, kept for what must still be written on a full disk. */
   readonly reserveBytes: number;
-  /** Zeros of the next segment are written and synced so many at a time, between appends: the disk is never held up for longer. */
+  /**
+   * The next segment is zeroed and synced in chunks of this size, which bounds how long an append is delayed.
+   */
   readonly aheadBytes: number;
   /** Record bytes of one write; a larger entry is written alone. */
   readonly batchBytesMax: number;
   /** Bytes of one read, unless a record is larger. */
   readonly readBytesMax: number;
-  /** Distance of the places that the in-memory index remembers. */
+  /** The distance between positions in the sparse index. */
   readonly indexIntervalBytes: number;
 }
 
@@ -26,9 +28,9 @@ export interface StoreOptions extends StoreLimits {
   readonly cluster?: string;
   readonly group: GroupId;
   readonly node: NodeId;
-  /** Sorted; checked against those that the directory's group was made with. */
+  /** Sorted. Checked against the voters that the directory's group was bootstrapped with. */
   readonly voters?: readonly NodeId[];
-  /** Segments whose files stay open while nothing is done with them; `openSegmentsDefault` unless given. */
+  /** How many idle segment files stay open. Default: `openSegmentsDefault`. */
   readonly openSegmentsMax?: number;
 }
 
@@ -50,6 +52,6 @@ export function checkStoreOptions(options: StoreOptions): void {
     "segmentBytes is a multiple of 4096 from 8192 to 2^31",
   );
   assert(reserveBytes >= 0 && reserveBytes < 2 * segmentBytes, "the reserve fits into two segments");
-  assert(aheadBytes >= segmentHeaderBytes, "a whole page at least is written ahead at a time");
+  assert(aheadBytes >= segmentHeaderBytes, "aheadBytes is at least one page");
   assert(batchBytesMax >= 1 && readBytesMax >= 512 && indexIntervalBytes >= 1, "store limits are positive");
 }

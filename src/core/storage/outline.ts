@@ -10,7 +10,7 @@ import { continues, Scanner } from "./scanner.ts";
 import type { RememberedBatch } from "./sparse-index.ts";
 import { readEnd, writeEnd } from "./state-file.ts";
 
-/** A segment as it was outlined. */
+/** A segment as recorded in the manifest. */
 interface OutlinedSegment {
   readonly number: number;
   readonly bytes: number;
@@ -19,17 +19,17 @@ interface OutlinedSegment {
 }
 
 /**
- * What a start learns from the segments that were full at some time, so that it need not read them again. All of their records were
- * synced and committed then, and none was known to be damaged.
+ * What recovery would learn from the full segments, so that it can skip them. When the manifest was created,
+ * all their records were synced and committed, and none was known to be corrupt.
  */
 export interface Outline {
-  /** In order, and with the first one that is to be read. */
+  /** In order. The last one is the first that recovery must read. */
   readonly segments: readonly OutlinedSegment[];
   readonly terms: readonly TermRun[];
   readonly places: readonly RememberedBatch[];
 }
 
-/** Where a log is read from when it is opened. */
+/** Where recovery starts reading. */
 export function readingStart(files: LogFiles, outline: Outline | undefined): LogStart {
   const last = outline?.segments.at(-1);
   if (last === undefined) return files.start;
@@ -37,9 +37,9 @@ export function readingStart(files: LogFiles, outline: Outline | undefined): Log
 }
 
 /**
- * Outlines the log up to the last segment that begins within the applied entries.
- * @param terms of the whole log.
- * @returns undefined when there is nothing to leave out, or something is damaged.
+ * Builds a manifest up to the last segment that starts within the applied entries.
+ * @param terms the term runs of the whole log.
+ * @returns undefined if there is nothing to skip, or the log has corruption.
  */
 export function outlineOf(
   { files, index, holes, place }: LogWriter,
@@ -47,7 +47,7 @@ export function outlineOf(
   terms: readonly TermRun[],
 ): Outline | undefined {
   if (holes.all.length > 0) return undefined;
-  // The header of the segment in use is there once its first batch is.
+  // The active segment has a header only once its first batch is written.
   const last = place.offset > segmentHeaderBytes ? place.segment : place.segment - 1;
   const segments: OutlinedSegment[] = [];
   for (let number = files.start.place.segment; number <= last; number++) {
@@ -66,8 +66,8 @@ export function outlineOf(
 }
 
 /**
- * Whether the files are still those that were outlined, as far as can be seen without reading them through. Anything odd has the whole log
- * read, which knows what to make of it.
+ * Whether the files still match the manifest, judging by their headers and sizes. Any mismatch causes a full
+ * scan, which can diagnose it.
  */
 export function* isAsOutlined(
   files: LogFiles,
@@ -75,14 +75,14 @@ export function* isAsOutlined(
   { cut, mending }: MetaRecord,
 ): Task<boolean> {
   const first = files.start.place.segment;
-  // What was being mended may have moved.
+  // A repair may have moved records.
   if (mending !== undefined || (segments[0]?.number ?? first + 1) > first) return false;
   const scanner = new Scanner(files, cut, segmentHeaderBytes, files.lastNumber);
   for (const { number, bytes, begin } of segments) {
     if (number < first) continue;
     const header = yield* scanner.segmentHeader(number);
     if (header === undefined || files.segments.get(number)?.size !== bytes) return false;
-    // The first one may have been in use already when the log was begun anew in it.
+    // The first segment may have been in use already when the log was replaced inside it.
     if (number > first && !continues(header.previous, begin)) return false;
   }
   return (segments.at(-1)?.number ?? first) > first;
@@ -104,7 +104,7 @@ export function encodeOutline({ segments, terms, places }: Outline): Uint8Array 
   return w.finish();
 }
 
-/** @throws RangeError when it is none. */
+/** @throws RangeError if the bytes are not a manifest. */
 export function decodeOutline(r: ByteReader): Outline {
   const many = <T>(read: () => T): T[] => {
     const items: T[] = [];

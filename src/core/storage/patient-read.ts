@@ -2,10 +2,13 @@ import type { Done, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import { DiskFault } from "../io/disk.ts";
 
-/** Told of a read that failed, and that an operation cannot do without: `again` has it tried again, or the operation fail. */
+/**
+ * Called when a read that an operation needs has failed. Call `retry` without an error to retry, or with one
+ * to fail the operation.
+ */
 export type Unread = (error: DiskFault, again: Done<void>) => void;
 
-/** Reads until that works, or whoever is told of the failures has enough of them. */
+/** Retries a read until it succeeds or the handler gives up. */
 export function* readPatiently<T>(read: () => Task<T>, unread: Unread | undefined): Task<T> {
   for (;;) {
     try {

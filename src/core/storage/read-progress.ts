@@ -1,19 +1,19 @@
 import type { Place } from "./format.ts";
 import type { LogFiles } from "./log-files.ts";
 
-/** Told how many bytes of a log's files have been read, and how many there are to read. */
+/** Receives the number of bytes read so far and the total to read. */
 export type ProgressTold = (readBytes: number, bytes: number) => void;
 
-/** How far the files of a log have been read that is being opened. */
+/** Tracks how much of a log recovery has read. */
 export class ReadProgress {
   private readonly files: LogFiles;
   private readonly told: ProgressTold;
   private readonly bytes: number;
-  /** What lay before the segment that is being read. */
+  /** Bytes read before the current segment. */
   private passedBytes: number;
   private segment: number;
 
-  /** @param start where the reading begins. */
+  /** @param start where reading starts. */
   constructor(files: LogFiles, start: Place, told: ProgressTold) {
     this.files = files;
     this.told = told;

@@ -6,11 +6,11 @@ import type { ReadLimit, ReadResult } from "./log-reader.ts";
 import { readEntries } from "./log-reader.ts";
 import type { LogWriter } from "./log-writer.ts";
 
-/** The log as its owner knows it, where the disk may still be behind. */
+/** The log including queued operations, which the disk may not reflect yet. */
 export interface Expected {
-  /** The last entry that is there or being written. */
+  /** The last entry that is written or queued. */
   readonly last: number;
-  /** What the disk holds from here on is about to be cut; Infinity when no cut waits. */
+  /** Entries on disk from here on are about to be truncated; Infinity if no truncation is queued. */
   readonly cutFrom: number;
 }
 
@@ -20,10 +20,15 @@ interface WaitingRead {
   readonly done: Done<ReadResult>;
 }
 
-/** Readings under way at a time: each holds what it has read, whoever asked for it and however many asked. */
+/**
+ * The maximum number of concurrent reads. Each holds its data in memory, so this bounds memory regardless of
+ * the number of callers.
+ */
 const runningMax = 16;
 
-/** Readings run beside appends, but never beside a cut or a mending, which change bytes that are being read. */
+/**
+ * Reads run concurrently with appends, but never with a truncation or repair, which change existing bytes.
+ */
 export class ReadQueue {
   private readonly writer: LogWriter;
   private readonly expected: () => Expected;
@@ -42,7 +47,7 @@ export class ReadQueue {
     this.resume();
   }
 
-  /** Begins the readings that need not wait. Called after every operation of the writer. */
+  /** Starts the reads that can run now. Called after every operation of the writer. */
   resume(): void {
     if (this.alone !== undefined || this.aloneRuns || this.running >= runningMax) return;
     for (const read of this.waiting.splice(0)) {
@@ -54,7 +59,7 @@ export class ReadQueue {
     }
   }
 
-  /** @param last the last index whose record on the disk is the one that its owner means. */
+  /** @param last the last index whose record on disk is current. */
   private begin(read: WaitingRead, last: number): void {
     const { writer } = this;
     const limit = { ...read.limit, last: Math.min(read.limit.last, last) };
@@ -70,14 +75,17 @@ export class ReadQueue {
     });
   }
 
-  /** Beyond the end there is nothing; a turn later all the same, since a completion never comes inside the call. */
+  /**
+   * The result of a read beyond the end. It makes a dummy disk call, because completions must never be
+   * synchronous.
+   */
   private *nothing(): Task<ReadResult> {
     const { files } = this.writer;
     yield* wait<number>((done) => files.get(files.lastNumber).file.size(done));
     return { before: this.writer.end, entries: [] };
   }
 
-  /** As `nothing`, for what was removed. */
+  /** Like `emptyResult`, but fails because the entry was removed. */
   private *gone(index: number): Task<ReadResult> {
     yield* this.nothing();
     const first = this.writer.files.start.end.index + 1;
@@ -85,9 +93,9 @@ export class ReadQueue {
     throw new LogError("index-below-start", text, { firstIndex: first });
   }
 
-  /** Calls `begin` once no reading is under way; none begins before `aloneDone`. */
+  /** Calls `begin` once no read is in flight. No read starts until `exclusiveDone`. */
   whenAlone(begin: () => void): void {
-    assert(this.alone === undefined && !this.aloneRuns, "one operation at a time is alone");
+    assert(this.alone === undefined && !this.aloneRuns, "only one exclusive operation runs at a time");
     this.alone = begin;
     this.startAlone();
   }
@@ -104,7 +112,7 @@ export class ReadQueue {
     this.aloneRuns = false;
   }
 
-  /** The log is closed: what still waits is told so. */
+  /** Fails all waiting reads, because the log is closed. */
   giveUp(): void {
     const error = new LogError("stopping", "the log is closed");
     for (const { done } of this.waiting.splice(0)) done(error, undefined as never);

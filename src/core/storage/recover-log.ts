@@ -15,21 +15,21 @@ import { restoreLengths } from "./shortened.ts";
 import { beginLog } from "./trim.ts";
 import { healHeaders, writeAgain, writeMendedAgain, zeroAgain } from "./write-again.ts";
 
-/** A log that was read, and whose files hold it and nothing else. */
+/** A recovered log whose files contain no leftovers. */
 export interface Recovery {
   readonly scan: Scan;
-  /** The segment behind the one in use, when it was ready. */
+  /** The preallocated next segment, if it was ready. */
   readonly spare: Segment | undefined;
   /** Whether the segment at the log's end has its header. */
   readonly headerWritten: boolean;
 }
 
 /**
- * Reads the log, then carries out what that found:
- * 1. A directory that has lost a segment of which nothing tells what was in it is refused, and nothing in it is changed.
- * 2. Segments that were cut short, or lost where peers can mend them, get their lengths back.
- * 3. What is not proven to be synced is written again.
- * 4. What stands behind the end of the log is cut away.
+ * Scans the log, then acts on the result:
+ * 1. If a segment is missing and its content is unknown, refuse to open the directory and leave it unchanged.
+ * 2. Restore the length of segments that were shortened, or that are missing but can be repaired from peers.
+ * 3. Rewrite everything that is not proven to be synced.
+ * 4. Truncate everything after the end of the log.
  */
 export function* recoverLog(
   files: LogFiles,
@@ -49,7 +49,8 @@ export function* recoverLog(
   const { segment: active, offset } = scan.place;
   checkNoneMissing(files, active, unfinished);
   yield* restoreLengths(files, scan);
-  // Not before: a directory that is refused is refused again the next time.
+  // Only after the checks: these files are evidence, and a rejected directory must be rejected again on the
+  // next start.
   yield* files.removeUnfinished();
   yield* restoreSizes(files, scan);
   const { cut } = meta.record;
@@ -68,7 +69,10 @@ export function* recoverLog(
   return { scan, spare, headerWritten: !scan.headless.has(active) || offset > segmentHeaderBytes };
 }
 
-/** The process before had fetched a snapshot that its log did not lead to, and was stopped before it had switched to that. */
+/**
+ * Completes an interrupted log replacement: the previous process received a snapshot that its log did not
+ * lead to.
+ */
 export function* switchToSnapshot(
   files: LogFiles,
   meta: MetaFile,
@@ -81,20 +85,23 @@ export function* switchToSnapshot(
 }
 
 /**
- * A segment is begun only when the one before is in use, and the newest one goes first: what is there of a segment, even
- * an unfinished one, proves that those before it were. One that is gone behind all that the log tells of is a loss.
+ * A segment is created only while its predecessor is active, and the newest is removed first. So any segment
+ * file, even an unfinished one, proves that the earlier ones existed. One that is missing at or after the
+ * log's end means data loss.
  */
 function checkNoneMissing(files: LogFiles, active: number, unfinished: readonly number[]): void {
   const last = Math.max(active, files.lastNumber, ...unfinished.map((number) => number - 1));
   for (let number = active; number <= last; number++) {
     if (!files.segments.has(number)) {
-      const message = `${files.path(number)} is missing, and nothing tells what was in it`;
+      const message = `${files.path(number)} is missing, and its content is unknown`;
       throw new LogError("damaged", message, { retry: "never" });
     }
   }
 }
 
-/** Segments that were lost or shortened where records were damaged get their size back, so that copies have a place. */
+/**
+ * Recreates or extends lost and shortened segments in corrupt ranges, so that repairs have space to write to.
+ */
 function* restoreSizes(files: LogFiles, scan: Scan): Task<void> {
   const needed = new Map<number, number>();
   const need = (number: number, bytes: number): void => {

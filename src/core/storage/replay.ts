@@ -3,25 +3,25 @@ import { emptyLogEnd, endOf } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { continues } from "./scanner.ts";
 
-/** Takes committed entries, in order, from the first one on. @returns false when it wants no more. */
+/** Receives committed entries in order. @returns false to stop the replay. */
 export type Replayer = (entry: Entry) => boolean;
 
 /**
- * A log is read from its first to its last byte when it is opened. What the directory knows to be committed is handed on meanwhile, so
- * that a state machine need not read it a second time. Behind damage nothing is: the order has a gap there.
+ * Replays entries that are known to be committed while recovery scans the log, so that the state machine need
+ * not read them again. Replay stops at the first corruption, because the sequence has a gap there.
  */
 export class Replay {
-  /** The end of what is known to be committed. */
+  /** The end of the entries known to be committed. */
   private readonly committed: LogEnd | undefined;
   private readonly replayer: Replayer | undefined;
-  /** Is told every entry about the group itself. */
+  /** Receives every configuration entry. */
   private readonly configured: ((entry: Entry) => void) | undefined;
   private wanted = true;
-  /** The last entry that was handed on, or that the snapshot holds; -1 for none. */
+  /** The last entry that was replayed or is covered by the snapshot; -1 if there is none. */
   index: number;
-  /** What the state held before anything was handed on. */
+  /** The end of the state before the replay. */
   private readonly from: LogEnd;
-  /** The log has another entry than the snapshot's last one, which was committed. */
+  /** The log's entry at the snapshot's last index differs from the committed one in the snapshot. */
   differs = false;
 
   constructor(
@@ -37,7 +37,7 @@ export class Replay {
     this.index = from.index;
   }
 
-  /** @throws LogError damaged when the log is another one than was committed. */
+  /** @throws LogError damaged if the log differs from the one that was committed. */
   read(entry: Entry): void {
     const { committed, replayer } = this;
     if (entry.kind === "configuration") this.configured?.(entry);
@@ -45,7 +45,7 @@ export class Replay {
     if (replayer === undefined || committed === undefined || !this.wanted) return;
     if (entry.index !== this.index + 1 || entry.index > committed.index) return;
     if (entry.index === committed.index && !continues(endOf(entry), committed)) {
-      const text = `the log has another entry at ${entry.index} than was committed there`;
+      const text = `the log's entry at ${entry.index} differs from the one that was committed`;
       throw new LogError("damaged", text, { retry: "never" });
     }
     this.wanted = replayer(entry);

@@ -20,14 +20,14 @@ import type { Replay } from "./replay.ts";
 import type { Anchor } from "./scanner.ts";
 import { SparseIndex } from "./sparse-index.ts";
 
-/** What reading the segments from the first to the last byte came to. Nothing was changed. */
+/** The result of scanning the segments. The scan modifies nothing. */
 export interface Scan {
   readonly end: LogEnd;
-  /** Where the next batch goes, once what lies behind it was cut. */
+  /** The position of the next batch, after any truncation. */
   readonly place: Place;
-  /** The cut that is needed before anything may be appended; undefined when only zeros lie behind the end. */
+  /** The truncation needed before appending; undefined if only zeros follow the end. */
   readonly cut: CutPoint | undefined;
-  /** Segments with bytes other than zero among what lies behind the end. */
+  /** Segments that have non-zero bytes after the log's end. */
   readonly dirty: ReadonlyMap<number, number>;
   readonly terms: TermRun[];
   readonly index: SparseIndex;
@@ -37,13 +37,16 @@ export interface Scan {
   /** Segments whose header is lost or was never written, with the log's end before them. */
   readonly headless: ReadonlyMap<number, LogEnd>;
   readonly tornBytes: number;
-  /** The last batch whose header lies before the last cut: the cut ended there, or went through it. */
+  /** The last batch whose header precedes the last truncation point, which is at its end or inside it. */
   readonly beforeCut: PlacedBatch | undefined;
-  /** In the last segment: behind every byte that may belong to a batch. Where the file ends before, more may have been there. */
+  /**
+   * In the last segment, the offset after every byte that may belong to a batch. A file that ends earlier may
+   * have lost data.
+   */
   readonly used: number;
 }
 
-/** Gathers, on a walk through the whole log, what the store keeps in memory. */
+/** Collects the store's in-memory state during a scan of the log. */
 class Gathering implements LogVisitor {
   readonly terms: TermRun[] = [];
   readonly index: SparseIndex;
@@ -56,10 +59,13 @@ class Gathering implements LogVisitor {
   private readonly cut: number;
   private readonly replay: Replay | undefined;
   private readonly progress: ReadProgress | undefined;
-  /** The next batch is indexed in any case: nothing before the hole leads to it in one read. */
+  /** Always index the next batch: a read that starts before the corruption cannot reach it directly. */
   private behindHole = false;
 
-  /** @param proven the position of the last cut, or of a mark behind it: everything before was synced. */
+  /**
+   * @param proven the position of the last truncation or of a later sync marker. Everything before it was
+   * synced.
+   */
   constructor(
     begins: Map<number, LogEnd>,
     cut: number,
@@ -75,7 +81,7 @@ class Gathering implements LogVisitor {
     this.index = new SparseIndex(indexIntervalBytes);
   }
 
-  /** What was outlined stands in the place of having read it. */
+  /** Loads the manifest instead of reading the segments that it describes. */
   outlined({ segments, terms, places }: Outline, { place, end }: LogStart): void {
     for (const { number, begin } of segments) if (number > place.segment) this.begins.set(number, begin);
     const front = end.index + 1;
@@ -118,11 +124,11 @@ class Gathering implements LogVisitor {
   hole(hole: Hole): boolean {
     this.holes.add(hole);
     const { before, after } = hole;
-    // The terms within a hole are not known, only their bounds; the one of its last record is.
+    // In a corrupt range only bounds of the terms are known, except for the last record.
     const firstIndex = before.index + 1;
     if (after.index > firstIndex && after.term > before.term)
       this.terms.push({ firstIndex, term: before.term, termMax: after.term });
-    // At the front of a log that lost others no run of that term has begun.
+    // At the start of a trimmed log, there is no run for this term yet.
     else if (after.index > firstIndex) this.noteTerm(firstIndex, before.term);
     this.noteTerm(after.index, after.term);
     this.behindHole = true;
@@ -138,16 +144,19 @@ class Gathering implements LogVisitor {
   }
 }
 
-/** How a start reads the log. */
+/** Options for the recovery scan. */
 export interface Reading {
   readonly replay?: Replay | undefined;
-  /** What the segments are that are not read. */
+  /** Describes the segments to skip. */
   readonly outline?: Outline | undefined;
-  /** Told with each batch how far the reading is. */
+  /** Called after each batch. */
   readonly progress?: ProgressTold | undefined;
 }
 
-/** Reads the log from its beginning, or from where an outline of it ends. Memory stays within a read and what the index keeps. */
+/**
+ * Scans the log from its start, or from the end of the manifest. Memory use is bounded by one read plus the
+ * index.
+ */
 export function* scanLog(
   files: LogFiles,
   known: Pick<MetaRecord, "cut" | "mark" | "committed">,
@@ -210,8 +219,8 @@ function cutPoint(files: LogFiles, walk: LogWalk): CutPoint | undefined {
 }
 
 /**
- * A log that lost its first segments uses their files again: behind its end stands what was in them before. Only a batch whose
- * header is there is known to be of this log.
+ * A trimmed log recycles segment files, so old data may follow its end. Only a batch with a valid header is
+ * known to belong to this log.
  */
 function usesFilesAgain({ start }: LogFiles): boolean {
   return start.place.segment > 0;

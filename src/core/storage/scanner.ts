@@ -12,29 +12,29 @@ import type { Segment, SegmentStart } from "./segment.ts";
 import { decodeSegmentHeader } from "./segment.ts";
 import { Window } from "./window.ts";
 
-/** A place from which the log can be read on: a batch header, or the first place of a segment with a header. */
+/** A position at which reading can resume: a batch header, or the start of a segment that has a header. */
 export interface Anchor {
   readonly place: Place;
   readonly previous: LogEnd;
   readonly syncedPosition: number;
 }
 
-/** What a walk through a batch's records came to. */
+/** The result of walking through a batch's records. */
 export interface Walked {
-  /** File offset behind the last good record. */
+  /** The file offset after the last valid record. */
   readonly offset: number;
   readonly end: LogEnd;
-  /** Why the next record is none; undefined at the end of the walk. */
+  /** Why the next record is invalid; undefined if the walk finished. */
   readonly flaw: RecordFlaw | undefined;
-  /** Where the record behind a bad body begins, and what it chains from: the header before the body is good. */
+  /** If only the body is bad, the offset of the next record and the log end that it chains from. */
   readonly next: { readonly offset: number; readonly end: LogEnd } | undefined;
 }
 
-/** What lies behind the log's end, found by a search to the end of the files. */
+/** What a search to the end of the files found after the log's end. */
 export interface Leftovers {
-  /** For each segment with bytes other than zero in what was searched: the offset behind the last one. */
+  /** For each searched segment with non-zero bytes, the offset after the last one. */
   readonly dirty: Map<number, number>;
-  /** A header of before the last cut was among them: the cut had not been finished. */
+  /** It found a header from before the last truncation, which therefore did not complete. */
   stale: boolean;
 }
 
@@ -55,9 +55,9 @@ export function follows(end: LogEnd, next: LogEnd): boolean {
   return next.index > end.index && next.term >= end.term && next.pos - end.pos >= least;
 }
 
-/** @returns the offset behind the last byte of [from, to) that is not zero; `from` when all of them are. */
+/** @returns the offset after the last non-zero byte in [from, to); `from` if all are zero. */
 export function endOfData(bytes: Uint8Array, from: number, to: number): number {
-  // What is preallocated is all zeros, and much of it: four bytes at a time, where they are aligned.
+  // Preallocated space is a long run of zeros, so compare aligned 32-bit words.
   const shift = (4 - (bytes.byteOffset % 4)) % 4;
   const count = Math.floor((bytes.length - shift) / 4);
   const words = count > 0 ? new Int32Array(bytes.buffer, bytes.byteOffset + shift, count) : noWords;
@@ -74,7 +74,7 @@ export function endOfData(bytes: Uint8Array, from: number, to: number): number {
 }
 const noWords = new Int32Array(0);
 
-/** The place behind the record at `at`, whose header is good. */
+/** The position after the record at `at`, whose header is valid. */
 function behindBody(
   bytes: Uint8Array,
   at: number,
@@ -86,13 +86,13 @@ function behindBody(
   return { offset: offset + size, end: { index: end.index + 1, term, chainCrc, pos: end.pos + size } };
 }
 
-/** Reads headers and records from the segments in order. Only one call is under way at a time. */
+/** Reads headers and records from the segments in order. Calls must not overlap. */
 export class Scanner {
   private readonly files: LogFiles;
   private readonly window: Window;
   private readonly cut: Cut;
   private readonly cutPosition: number;
-  /** Segments up to this number are looked at. */
+  /** The last segment to search. */
   private readonly lastNumber: number;
 
   constructor(files: LogFiles, cut: Cut, readBytesMax: number, lastNumber: number, readsAhead = false) {
@@ -103,7 +103,7 @@ export class Scanner {
     this.lastNumber = lastNumber;
   }
 
-  /** Bytes of before the last cut, behind it, never count. */
+  /** Data at or after the last truncation point is invalid if it predates the truncation. */
   private stale(position: number, generation: number): boolean {
     return generation < this.cut.generation && position >= this.cutPosition;
   }
@@ -130,8 +130,8 @@ export class Scanner {
   }
 
   /**
-   * Where a log that ended in `segment` goes on in the next one; undefined when the next segment does not begin there.
-   * The segment header may be rotted as long as the first batch is not.
+   * Where a log that ended in `segment` continues in the next one; undefined if the next segment does not
+   * continue it. A corrupt segment header is tolerated if the first batch is intact.
    */
   *nextSegment(segment: number, end: LogEnd): Task<Place | undefined> {
     const number = segment + 1;
@@ -143,7 +143,10 @@ export class Scanner {
     return batch !== undefined && continues(end, batch.previous) ? place : undefined;
   }
 
-  /** The place where the log goes on behind a frame or a skipped mark; undefined when nothing continues `end` directly. */
+  /**
+   * Where the log continues after a frame or a skipped sync marker; undefined if nothing directly continues
+   * `end`.
+   */
   *next(place: Place, end: LogEnd): Task<{ place: Place; header: BatchHeader | undefined } | undefined> {
     const here = yield* this.batchAt(place);
     if (here !== undefined && continues(end, here.previous)) return { place, header: here };
@@ -157,8 +160,8 @@ export class Scanner {
   }
 
   /**
-   * Reads the records in [offset, stop) of a segment, each checked against the one before.
-   * @param take is told each record and its file offset; false ends the walk behind it.
+   * Reads the records in [offset, stop) of a segment, checking each against its predecessor.
+   * @param take receives each record and its file offset. Returning false ends the walk after that record.
    */
   *walk(
     segment: Segment,
@@ -187,11 +190,11 @@ export class Scanner {
         if (!take(entry, offset - entry.size)) return { offset, end, flaw: undefined, next: undefined };
       }
       if (flaw === undefined) break;
-      // A record that crosses the window's end is read again from its beginning; only then is "short" a flaw.
+      // A record that crosses the window's end is read again from its start. Only then is "short" an error.
       const left = limit - (offset - start);
       const size = left >= recordHeaderBytes ? getU32(bytes, offset - start + 4) : recordHeaderBytes;
       const fits = size <= stop - offset && size <= recordBytesMax;
-      // From the very bytes that were looked at: the disk may give others the next time.
+      // Use the bytes that were just checked: another read may return different ones.
       const next = flaw === "body" ? behindBody(bytes, offset - start, { offset, end }) : undefined;
       if (flaw !== "short" || !fits || fileEnded) return { offset, end, flaw, next };
       need = size;
@@ -200,9 +203,9 @@ export class Scanner {
   }
 
   /**
-   * Looks for the first header at or behind a place that `accept` takes, in this and later segments.
-   * @param here the position that could not be read, which is looked for behind.
-   * @param leftovers is told what else lies there; complete when nothing was found.
+   * Searches this and later segments for the first header at or after `from` that `accept` accepts.
+   * @param here the unreadable position.
+   * @param leftovers collects other data seen on the way. It is complete only if nothing was found.
    */
   *search(
     from: Place,
@@ -229,7 +232,7 @@ export class Scanner {
         const found = this.searchWindow(number, offset, accept, leftovers);
         if (found !== undefined) return found;
         if (available <= 0) break;
-        // Blocks are never split between two windows.
+        // Never split an aligned block between two windows.
         const whole = available - (available % frameAlignmentBytes);
         offset += whole > 0 ? whole : available;
       }
@@ -237,7 +240,7 @@ export class Scanner {
     return this.cutAnchor(here, accept);
   }
 
-  /** The last cut is an anchor too: what stood before it was synced when it was made. */
+  /** The last truncation is an anchor too: everything before it was synced at that time. */
   private cutAnchor(here: number, accept: (anchor: Anchor) => boolean): Anchor | undefined {
     const { place, previous } = this.cut;
     const position = this.cutPosition;
@@ -270,7 +273,7 @@ export class Scanner {
     return undefined;
   }
 
-  /** Remembers the last byte other than zero among those of [from, to) that are in memory. */
+  /** Records the last non-zero byte in the part of [from, to) that is in memory. */
   private noteDirty(number: number, from: number, to: number, leftovers: Leftovers): void {
     const { bytes, start } = this.window;
     const end = endOfData(bytes, from - start, Math.min(to - start, bytes.length));

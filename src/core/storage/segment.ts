@@ -8,7 +8,7 @@ import type { DiskFile } from "../io/disk.ts";
 import { placeSeed } from "./batch.ts";
 import { formatVersion, positionAt, positionOf, segmentHeaderBytes } from "./format.ts";
 
-/** What opens a segment: whose it is, and the log's end before its first record. Written with the first batch. */
+/** A segment's header: its owner, and the log end before its first record. Written with the first batch. */
 export interface SegmentHeader {
   readonly number: number;
   readonly generation: number;
@@ -28,7 +28,7 @@ export interface SegmentStart {
   readonly generation: number;
   readonly previous: LogEnd;
   readonly syncedPosition: number;
-  /** The file was at least this long once; 0 where that is not told. */
+  /** The file has had at least this length; 0 if not recorded. */
   readonly fileBytes: number;
 }
 
@@ -44,24 +44,27 @@ export interface Segment {
 const magic = 0x716c7331;
 const namePattern = /^segment-(\d{10})$/;
 const unfinishedPattern = /^segment-(\d{10})\.new$/;
-/** Where a page tells how long its file is: at its end, where the first headers had zeros. */
+/** The file length is stored at the end of the page, where early headers had zeros. */
 const fileBytesOffset = segmentHeaderBytes - 4;
 
 export function segmentName(number: number): string {
   return `segment-${String(number).padStart(10, "0")}`;
 }
 
-/** The name of a segment that is being made: it gets its own once its length is durable, so no shorter file ever bears that. */
+/**
+ * The temporary name of a new segment. It is renamed once its length is durable, so a short file never has a
+ * final name.
+ */
 export function unfinishedName(number: number): string {
   return `${segmentName(number)}.new`;
 }
 
-/** @returns undefined when the name is no unfinished segment's. */
+/** @returns undefined if this is not the name of an unfinished segment. */
 export function unfinishedNumber(name: string): number | undefined {
   return numberIn(unfinishedPattern, name);
 }
 
-/** @returns undefined when the name is no segment's. */
+/** @returns undefined if this is not a segment name. */
 export function segmentNumber(name: string): number | undefined {
   return numberIn(namePattern, name);
 }
@@ -106,7 +109,7 @@ export function decodeSegmentHeader(
   if (version !== formatVersion) {
     throw new LogError(
       "wrong-version",
-      `${segmentName(number)} has format version ${version}, where ${formatVersion} is read`,
+      `${segmentName(number)} has format version ${version}; this build reads ${formatVersion}`,
     );
   }
   return {

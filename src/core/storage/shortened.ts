@@ -8,11 +8,12 @@ import { Scanner } from "./scanner.ts";
 import type { Segment } from "./segment.ts";
 
 /**
- * Finds files that something outside has cut short, which a crash never does: a segment has its length before it has its
- * name, and before a header tells it. Where it only lost zeros it gets them back.
+ * Detects files that were truncated externally. A crash cannot do that: a segment's length is durable before
+ * it gets its name, and before a header records the length. A file that lost only zeros is extended again.
  *
- * Before the last segment, records that went are damage, as the headers behind them tell. Behind the end of the last one
- * nothing tells whether there were any: unless zeros follow the log's end, an acknowledged record may be gone.
+ * Records lost from an earlier segment show up as corruption, because later headers prove that they existed.
+ * For the last segment there is no such evidence: unless zeros follow the log's end, an acknowledged record
+ * may be gone.
  * @throws LogError damaged.
  */
 export function* restoreLengths(files: LogFiles, scan: Scan): Task<void> {
@@ -21,12 +22,12 @@ export function* restoreLengths(files: LogFiles, scan: Scan): Task<void> {
   for (const segment of [...files.segments.values()]) {
     const header = yield* scanner.segmentHeader(segment.number);
     const { number, size } = segment;
-    // One whose page is whole but no header was never begun.
+    // A segment with a full first page but no header was never used.
     if (size >= segmentHeaderBytes && size >= (header?.fileBytes ?? 0)) continue;
     const lost = number === last ? size <= scan.used : number > last && header === undefined;
     if (lost) {
       const path = files.path(number);
-      const message = `${path} has been cut short to ${size} bytes, and nothing tells what was behind them`;
+      const message = `${path} has been truncated to ${size} bytes, and the lost content is unknown`;
       throw new LogError("damaged", message, { retry: "never" });
     }
     if (number <= last && header !== undefined) yield* lengthen(files, segment, header.fileBytes);

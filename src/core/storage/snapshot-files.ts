@@ -6,13 +6,13 @@ import { ArrivingSnapshot } from "./arriving-snapshot.ts";
 import type { StateHeader } from "./state-file.ts";
 import { makeEmpty, readState, readStateHeader, writeState } from "./state-file.ts";
 
-/** A snapshot that is on the disk, whole and with its name. */
+/** A complete snapshot on disk, under its final name. */
 export interface SnapshotFile extends StateHeader {
   readonly bytes: number;
 }
 
 const namePattern = /^snapshot-(\d{16})$/;
-/** What is being written, and what is being fetched from a peer. */
+/** Temporary names for a snapshot being written, and for one being received from a peer. */
 const unfinishedName = "snapshot.new";
 const arrivingName = "snapshot.part";
 
@@ -24,7 +24,7 @@ function nameOf({ index }: LogEnd): string {
   return `snapshot-${String(index).padStart(16, "0")}`;
 }
 
-/** The snapshots in a log's directory, each with its last entry in its name. */
+/** The snapshots in a log directory. Each file is named after its last index. */
 export class SnapshotFiles {
   private readonly disk: Disk;
   private readonly directory: string;
@@ -44,7 +44,7 @@ export class SnapshotFiles {
     return `${this.directory}/${nameOf(end)}`;
   }
 
-  /** Looks at what is there. What a crash left half written goes. */
+  /** Lists the snapshots, and removes partial ones left by a crash. */
   *open(names: readonly string[]): Task<void> {
     for (const name of names.filter((one) => one === unfinishedName || one === arrivingName))
       yield* wait<void>((done) => this.disk.remove(`${this.directory}/${name}`, done));
@@ -57,9 +57,9 @@ export class SnapshotFiles {
   }
 
   /**
-   * Writes a snapshot beside the log, one chunk after the other, syncs it and gives it its name.
-   * @param ready is waited for before that: only what the log itself holds, synced, may be named.
-   * @param room is asked for more of it on a full disk; false ends the writing.
+   * Writes a snapshot chunk by chunk, syncs it and gives it its final name.
+   * @param ready is awaited before the rename: a snapshot must not be ahead of the synced log.
+   * @param releaseSpace is called on a full disk. If it yields false, the write fails.
    */
   *write(
     header: StateHeader,
@@ -72,14 +72,14 @@ export class SnapshotFiles {
       const { disk, directory } = this;
       bytes = yield* writeState({ disk, directory, name: unfinishedName }, header, chunks, room);
     } finally {
-      // The program keeps what changes meanwhile for whoever reads its state, until it hears that nobody does.
+      // Close the iterator: until then, the program keeps old versions of its state for this reader.
       chunks.return?.();
     }
     yield* wait<void>(ready);
     return yield* this.name(unfinishedName, { ...header, bytes });
   }
 
-  /** A snapshot that a peer offers. One at a time. */
+  /** Starts receiving a snapshot that a peer offered. One at a time. */
   arriving(offer: SnapshotFile): ArrivingSnapshot {
     return new ArrivingSnapshot(offer, {
       open: () => makeEmpty(this.disk, this.directory, arrivingName),
@@ -97,7 +97,7 @@ export class SnapshotFiles {
     return snapshot;
   }
 
-  /** A piece of the file, for a peer. */
+  /** Reads part of the file, to send it to a peer. */
   *readPiece(snapshot: SnapshotFile, offset: number, bytesMax: number): Task<Uint8Array> {
     const file = yield* wait<DiskFile>((done) => this.disk.open(this.path(snapshot), "existing", done));
     try {

@@ -9,46 +9,46 @@ import type { Segment } from "./segment.ts";
 import { segmentName, unfinishedName } from "./segment.ts";
 
 export interface SpareEvents {
-  /** The spare is there, or the disk has no room for it. */
+  /** The next segment is ready, or the disk has no space for it. */
   changed(): void;
   failed(error: Error, operation: string): void;
 }
 
-/** Ends the making of a spare that is not wanted any more. */
+/** Cancels the creation of a segment that is no longer wanted. */
 class Abandoned extends Error {}
 
-/** Of the room that clients' entries have in a segment, the share by whose end the next one is there. */
+/** The next segment is ready by the time clients have used this fraction of their space in the active one. */
 const aheadShare = 7 / 8;
 
 /**
- * Keeps the next segment ready, in the background, so that appends never wait for room on the disk. It is one whose entries went,
- * if there is any. Else it is written ahead with zeros: bit by bit, as the one in use fills up, for appends would wait for a whole
- * one that is written at once.
+ * Prepares the next segment in the background, so that appends never wait for allocation. It recycles a
+ * trimmed segment if there is one. Otherwise it zero-fills a new file gradually as the active segment fills
+ * up, because writing it all at once would stall appends.
  */
 export class Spare {
   private readonly files: LogFiles;
   private readonly reserveBytes: number;
-  /** Zeros up to here need not wait. */
+  /** Zero-filling may proceed up to this offset. */
   private allowedBytes = 0;
-  /** Told when more is allowed. */
+  /** Resumes zero-filling when more is allowed. */
   private paused: Done<void> | undefined;
-  /** What is being made is not wanted any more, and ends at its next pause. */
+  /** The segment being created is no longer wanted. Creation stops at its next pause. */
   private abandoned = false;
   private readonly events: SpareEvents;
   private segment: Segment | undefined;
-  /** The segment that is wanted next. */
+  /** The number of the next segment. */
   private wanted: number;
   private making = false;
   private stopped = false;
-  /** What the making of one failed with: names in the directory are not known any more. */
+  /** The error with which a creation failed. After one, the directory's content is unknown. */
   private failure: Error | undefined;
   private held = false;
-  /** Its room is somebody else's for a while. */
+  /** The segment's space has been temporarily released for a snapshot. */
   private lent = false;
-  /** The last attempt found no room. */
+  /** The last attempt found the disk full. */
   full = false;
   private waiting: Done<Segment> | undefined;
-  /** Told when it is time to look for room again. */
+  /** Called when it is time to retry on a full disk. */
   private roomWanted: Done<void> | undefined;
   private idle: Done<void>[] = [];
 
@@ -66,14 +66,17 @@ export class Spare {
     return this.segment?.size ?? 0;
   }
 
-  /** An append waits for room: nothing behind it is done before that comes. */
+  /** An append is waiting for space, and blocks all later operations. */
   get isAwaited(): boolean {
     return this.waiting !== undefined || this.roomWanted !== undefined;
   }
 
-  /** A segment could not grow for want of room: `done` is told when it is time to try again, or that there is none to wait for. */
+  /**
+   * A segment could not grow because the disk is full. Calls `done` when it is time to retry, or with an
+   * error if the log is closing.
+   */
   awaitRoom(done: Done<void>): void {
-    assert(this.roomWanted === undefined, "one writer waits for room");
+    assert(this.roomWanted === undefined, "only one writer waits for disk space");
     this.roomWanted = done;
     this.full = true;
     this.lent = false;
@@ -81,7 +84,7 @@ export class Spare {
     this.events.changed();
   }
 
-  /** Looks for room again: whoever waits for it tries once more. */
+  /** Retries everything that is waiting for disk space. */
   look(): void {
     const { roomWanted } = this;
     this.roomWanted = undefined;
@@ -93,7 +96,7 @@ export class Spare {
     this.events.changed();
   }
 
-  /** Makes the spare unless it is there; after `full` this is the retry. */
+  /** Creates the next segment unless it exists. Also the retry after `full`. */
   make(): void {
     if (this.segment !== undefined || this.making || this.stopped || this.held || this.lent) return;
     this.making = true;
@@ -101,7 +104,7 @@ export class Spare {
       this.making = false;
       this.abandoned = false;
       if (isFull(error)) this.full = true;
-      // There was room for this, and not yet for what a segment in use is to grow by.
+      // There was space for this segment, but the active one may still be waiting to grow.
       else if (error === undefined) this.full = this.roomWanted !== undefined;
       else if (!(error instanceof Abandoned) && !isStopping(error)) {
         this.stopped = true;
@@ -121,8 +124,8 @@ export class Spare {
       const again = yield* this.files.useAgain(number);
       this.keep(again ?? (yield* this.files.create(number, (offset) => this.pace(offset))));
     } catch (error) {
-      // The part that was written gives its room back. After a failure nothing is touched any more, and all is told at
-      // once; what is left of the file is removed at the next start.
+      // Remove the partial file to free its space. After an I/O failure, touch nothing and report it
+      // immediately; the next start removes the file.
       if (isFull(error) || error instanceof Abandoned) yield* this.removePart(number);
       throw error;
     }
@@ -139,12 +142,15 @@ export class Spare {
         this.paused = done;
       });
     }
-    // What is there of it is removed at the next start.
+    // The next start removes the partial file.
     if (this.stopped) throw new LogError("stopping", "the log is closing");
     if (this.abandoned) throw new Abandoned();
   }
 
-  /** Somebody waits for the spare, or until none is being made, or for its end; or the disk was full, and clients wait to hear that it has room. */
+  /**
+   * Whether to skip pacing: a caller is waiting for the segment or for idleness, the log is closing, or the
+   * disk was full and clients are waiting for space.
+   */
   private get hurries(): boolean {
     return this.stopped || this.full || this.waiting !== undefined || this.idle.length > 0;
   }
@@ -155,14 +161,20 @@ export class Spare {
     paused?.(undefined, undefined);
   }
 
-  /** The segment in use, of `size` bytes, is filled up to an offset. Before clients have used up their room, the spare is there. */
+  /**
+   * Paces zero-filling: the active segment, of `size` bytes, is filled up to `offset`. The next one is ready
+   * before clients run out of space.
+   */
   keepAheadOf(offset: number, size: number): void {
     const room = (size - this.reserveBytes) * aheadShare;
     this.allowedBytes = room > offset ? (this.files.segmentBytes * offset) / room : this.files.segmentBytes;
     this.goOn();
   }
 
-  /** Want of room may refuse even this; then the name stays, and to go on as on a full disk would leave it behind a gap. */
+  /**
+   * Even the removal can fail on a full disk. That is reported as an I/O error, because continuing could
+   * leave the file after a gap.
+   */
   private *removePart(number: number): Task<void> {
     try {
       yield* this.removeFile(number);
@@ -174,25 +186,25 @@ export class Spare {
   private *removeFile(number: number): Task<void> {
     const { disk, directory } = this.files;
     const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
-    // A name that a full directory could not take is the other one still.
+    // If the rename failed in a full directory, the file still has its temporary name.
     const left = [unfinishedName(number), segmentName(number)].find((name) => names.includes(name));
     if (left === undefined) return;
     yield* wait<void>((done) => disk.remove(`${directory}/${left}`, done));
     yield* this.files.syncDirectory();
   }
 
-  /** Hands the spare to the log once it is there; then the next one is wanted. */
+  /** Hands the next segment to the log once it is ready, and advances to the following number. */
   take(done: Done<Segment>): void {
-    assert(this.waiting === undefined, "one writer waits for the spare");
+    assert(this.waiting === undefined, "only one writer waits for the next segment");
     this.waiting = done;
-    // An entry goes before whoever has its room.
+    // An append has priority over a snapshot that is using the released space.
     this.lent = false;
     this.make();
     this.handOut();
     this.goOn();
   }
 
-  /** Answers whoever waits, when there is a spare for him or will be none. */
+  /** Completes waiting calls when the segment is ready, or when it never will be. */
   private handOut(): void {
     const { waiting, segment, roomWanted } = this;
     if (roomWanted !== undefined && this.stopped) {
@@ -212,8 +224,9 @@ export class Spare {
   }
 
   /**
-   * Calls `done` when no spare is being made: one that is begun is finished first, or abandoned. It is told what the making of one
-   * failed with: that one may be there or not, and what is removed before it would leave a gap.
+   * Calls `done` when no segment is being created; one in progress is finished or abandoned first. `done`
+   * receives the error of a failed creation: that file may or may not exist, so removing earlier segments
+   * could leave a gap.
    */
   whenIdle(done: Done<void>, begun: "finished" | "abandoned" = "finished"): void {
     if (!this.making) return done(this.failure, undefined);
@@ -223,11 +236,11 @@ export class Spare {
   }
 
   /**
-   * Another segment is wanted next; it is not made before `release`.
-   * @returns the spare that was there and does not fit any more.
+   * Changes the number of the next segment. It is not created until `release`.
+   * @returns the preallocated segment, if it no longer has the right number.
    */
   want(number: number): Segment | undefined {
-    assert(!this.making, "the spare is changed while none is being made");
+    assert(!this.making, "the next segment's number changes only while none is being created");
     this.held = true;
     this.wanted = number;
     if (this.segment === undefined || this.segment.number === number) return undefined;
@@ -236,7 +249,10 @@ export class Spare {
     return unfit;
   }
 
-  /** Somebody found the disk full: gives up the spare that is there, for its room. None is made before `takeBack`. */
+  /**
+   * The disk is full: gives up the preallocated segment to free its space. None is created until
+   * `reclaimSpace`.
+   */
   lend(): Segment | undefined {
     this.lent = true;
     this.full = true;
@@ -257,14 +273,14 @@ export class Spare {
     this.make();
   }
 
-  /** Nothing is made or handed out any more. */
+  /** Stops creating and handing out segments. */
   cease(): void {
     this.stopped = true;
     this.handOut();
     this.goOn();
   }
 
-  /** @returns the spare, to be closed. */
+  /** @returns the preallocated segment, for the caller to close. */
   stop(): Segment | undefined {
     this.cease();
     const { segment } = this;
@@ -273,7 +289,7 @@ export class Spare {
   }
 }
 
-/** What waited was given up because the log is being closed. */
+/** Whether an operation was cancelled because the log is closing. */
 export function isStopping(error: Error): boolean {
   return error instanceof LogError && error.code === "stopping";
 }

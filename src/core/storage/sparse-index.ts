@@ -1,25 +1,31 @@
 import type { Place } from "./format.ts";
 import { placeOf } from "./format.ts";
 
-/** Batches that are remembered; with more, every other one is forgotten: memory does not grow with the log. */
+/**
+ * The maximum number of indexed batches. Beyond it every other one is dropped, so memory does not grow with
+ * the log.
+ */
 const rememberedMax = 65_536;
 
-/** Where a batch stands, and its first entry. */
+/** A batch's position and first index. */
 export interface RememberedBatch {
   readonly firstIndex: number;
   readonly position: number;
 }
 
-/** Where to begin reading for an index: some batches' first indexes and positions, both ascending. */
+/**
+ * Maps an entry index to a position at which to start reading. Holds the first indexes and positions of some
+ * batches, ascending.
+ */
 export class SparseIndex {
   private intervalBytes: number;
   private readonly max: number;
   private firsts: number[] = [];
   private positions: number[] = [];
-  /** Positions that stay, whatever their distance. */
+  /** Positions that are never thinned out. */
   private readonly pinned = new Set<number>();
 
-  /** @param intervalBytes the least distance of two remembered batches, at first. */
+  /** @param intervalBytes the initial minimum distance between two indexed batches. */
   constructor(intervalBytes: number, max: number = rememberedMax) {
     this.intervalBytes = intervalBytes;
     this.max = max;
@@ -29,7 +35,10 @@ export class SparseIndex {
     return this.positions.length;
   }
 
-  /** Remembers a batch, unless one that begins shortly before it is known. `always` for the first one behind damage. */
+  /**
+   * Indexes a batch unless it is close to the previous one. Pass `always` for the first batch after
+   * corruption.
+   */
   add(firstIndex: number, position: number, always = false): void {
     const last = this.positions[this.positions.length - 1];
     if (!always && last !== undefined && position - last < this.intervalBytes) return;
@@ -39,7 +48,7 @@ export class SparseIndex {
     while (this.positions.length - this.pinned.size > this.max) this.thin();
   }
 
-  /** Doubles the interval: a read begins up to twice as far before what it wants. */
+  /** Doubles the interval, so a read may start up to twice as far before its target. */
   private thin(): void {
     this.intervalBytes *= 2;
     const { firsts, positions } = this;
@@ -54,7 +63,10 @@ export class SparseIndex {
     }
   }
 
-  /** The last remembered batch that begins at or before `index`, or the one `back` before it; undefined when there is none. */
+  /**
+   * The last indexed batch that starts at or before `index`, or the one `back` steps earlier; undefined if
+   * there is none.
+   */
   find(index: number, back = 0): Place | undefined {
     let low = 0;
     let high = this.firsts.length;
@@ -67,13 +79,13 @@ export class SparseIndex {
     return position === undefined ? undefined : placeOf(position);
   }
 
-  /** The remembered batches before `position`, in order. */
+  /** The indexed batches before `position`, in order. */
   before(position: number): RememberedBatch[] {
     const batches = this.positions.map((one, i) => ({ firstIndex: this.firsts[i] as number, position: one }));
     return batches.filter((batch) => batch.position < position);
   }
 
-  /** Forgets every batch before `position`. */
+  /** Removes all batches before `position`. */
   drop(position: number): void {
     const first = this.positions.findIndex((one) => one >= position);
     const count = first === -1 ? this.positions.length : first;
@@ -81,7 +93,7 @@ export class SparseIndex {
     for (const gone of this.positions.splice(0, count)) this.pinned.delete(gone);
   }
 
-  /** Forgets every batch at or behind `position`. */
+  /** Removes all batches at or after `position`. */
   cut(position: number): void {
     while ((this.positions[this.positions.length - 1] ?? -1) >= position) {
       this.pinned.delete(this.positions.pop() as number);

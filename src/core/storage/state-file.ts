@@ -11,11 +11,11 @@ import { isFull } from "../io/disk.ts";
 import { continues } from "./scanner.ts";
 import { wholeOr } from "./whole.ts";
 
-/** What a state's file begins with. */
+/** The header of a snapshot or checkpoint file. */
 export interface StateHeader {
-  /** The last entry that the state holds. */
+  /** The last entry that the state covers. */
   readonly end: LogEnd;
-  /** When it was asked for. */
+  /** When the snapshot was requested. */
   readonly at: Micros;
 }
 
@@ -23,11 +23,14 @@ export interface StateHeader {
 const magic = 0x716c7333;
 const fileVersion = 1;
 export const stateHeaderBytes = 64;
-/** No chunk is larger: of sessions it ends with the first that passes 64 KiB, and one keeps 65,536 indexes at most. */
+/**
+ * The maximum chunk size. A chunk of sessions ends with the first one that passes 64 KiB, and a session keeps
+ * at most 65,536 indexes.
+ */
 export const chunkBytesMax: number = mebibyte;
 const readBytes = mebibyte;
 
-/** Makes a call again for as long as a full disk is given more room. */
+/** Retries a call on a full disk for as long as more space can be released. */
 function* withRoom(call: Call<void>, room: Call<boolean>): Task<void> {
   for (;;) {
     try {
@@ -38,7 +41,7 @@ function* withRoom(call: Call<void>, room: Call<boolean>): Task<void> {
   }
 }
 
-/** An empty file of that name, in place of what was left of another one. */
+/** Creates an empty file, replacing any leftover with that name. */
 export function* makeEmpty(disk: Disk, directory: string, name: string): Task<DiskFile> {
   const path = `${directory}/${name}`;
   const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
@@ -47,10 +50,10 @@ export function* makeEmpty(disk: Disk, directory: string, name: string): Task<Di
 }
 
 /**
- * Writes a state under a passing name and syncs it: a page of 64 bytes that tells what it holds, then its chunks, each behind its
- * length. What a chunk holds proves itself. Of a state that does not fit on the disk nothing stays.
- * @param room is asked for more of it on a full disk; false ends the writing.
- * @returns how many bytes it takes.
+ * Writes a state under a temporary name and syncs it: a 64-byte header, then length-prefixed chunks, which
+ * carry their own checksums. If the disk is too full, the file is removed.
+ * @param releaseSpace is called on a full disk. If it yields false, the write fails.
+ * @returns the file size.
  */
 export function* writeState(
   place: { readonly disk: Disk; readonly directory: string; readonly name: string },
@@ -81,7 +84,7 @@ export function* writeState(
   }
 }
 
-/** What a state's file tells of itself. @returns undefined when its first page is rotten. */
+/** Reads a state file's header and size. @returns undefined if the header is corrupt. */
 export function* readStateHeader(
   disk: Disk,
   path: string,
@@ -94,7 +97,10 @@ export function* readStateHeader(
   return header && { header, bytes };
 }
 
-/** @throws LogError damaged when it is another one, or a length in it is wrong: what the chunks hold is for their reader to check. */
+/**
+ * @throws LogError damaged if the file holds a different state or has an invalid length. The caller checks
+ * the chunks' content.
+ */
 export function* readState(
   disk: Disk,
   path: string,
@@ -105,12 +111,12 @@ export function* readState(
   try {
     const header = decodeHeader(yield* wait<Uint8Array>((done) => file.read(0, stateHeaderBytes, done)));
     if (header === undefined || !continues(header.end, state.end))
-      throw new LogError("damaged", `${path} is not the snapshot that it should be`);
+      throw new LogError("damaged", `${path} is not the expected snapshot`);
     for (let at = stateHeaderBytes; at < state.bytes; ) {
       const offset = at;
       const piece = yield* wait<Uint8Array>((done) => file.read(offset, readBytes + 4, done));
       const taken = takeChunks(piece, chunks);
-      if (taken === 0) throw new LogError("damaged", `${path} holds no chunk at ${at}`);
+      if (taken === 0) throw new LogError("damaged", `${path} has no valid chunk at offset ${at}`);
       at += taken;
     }
   } finally {
@@ -119,7 +125,7 @@ export function* readState(
   return chunks;
 }
 
-/** Adds the whole chunks of a piece. @returns the bytes that they take. */
+/** Appends the buffer's complete chunks to `chunks`. @returns the bytes consumed. */
 function takeChunks(piece: Uint8Array, chunks: Uint8Array[]): number {
   let at = 0;
   while (piece.length - at > 4) {
@@ -140,7 +146,7 @@ function encodeHeader({ end, at }: StateHeader): Uint8Array {
   return header;
 }
 
-/** @returns undefined when it is rotten. @throws LogError wrong-version. */
+/** @returns undefined if the header is corrupt. @throws LogError wrong-version. */
 function decodeHeader(header: Uint8Array): StateHeader | undefined {
   if (header.length !== stateHeaderBytes || getU32(header, 0) !== magic) return undefined;
   if (crc32c(header, 8, stateHeaderBytes) !== getU32(header, 4)) return undefined;
@@ -153,7 +159,7 @@ function decodeHeader(header: Uint8Array): StateHeader | undefined {
   }));
 }
 
-/** Where a log ended, as these files hold it. */
+/** Encodes a log end in the format of state files. */
 export function writeEnd(w: ByteWriter, { index, term, pos, chainCrc }: LogEnd): ByteWriter {
   return w.index(index).u64(term).u64(pos).u32(chainCrc);
 }

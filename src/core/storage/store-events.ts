@@ -4,26 +4,34 @@ import type { Damage } from "./damage.ts";
 import type { ProgressTold } from "./read-progress.ts";
 import type { Replayer } from "./replay.ts";
 
-/** What the store tells. Each call is a turn of its own, never made inside a call of the store. */
+/** The store's callbacks. Each runs in a separate turn, never synchronously from a call into the store. */
 export interface StoreEvents {
-  /** The log as it is now is durable up to `index`. */
+  /** The current log is durable up to `index`. */
   synced(index: number): void;
   /** Once for each `saveMeta`, in order. */
   saved(): void;
-  /** A write or a sync failed: nothing is acknowledged from here on. Told once. */
+  /** A write or sync failed, and nothing more will be acknowledged. Called once. */
   failed(error: DiskFault, operation: string): void;
-  /** What `space()` tells has changed for a reason of the disk's. */
+  /** The result of `space()` changed because of the disk. */
   spaceChanged?(): void;
-  /** Segments went: the files hold no entry up to the end of `before` any more. */
+  /** Segments were removed: the entries up to and including `before` are no longer on disk. */
   trimmed?(before: LogEnd): void;
-  /** While the log is opened, before anything is replayed: the chunks of the latest snapshot. Throws LogError damaged when they are not whole. */
+  /**
+   * During recovery, before replay: receives the chunks of the latest snapshot. Throws LogError damaged if
+   * they are corrupt.
+   */
   readonly restore?: (chunks: readonly Uint8Array[]) => void;
-  /** While the log is opened: each entry that is known to be committed, from the first one on. False ends it. */
+  /**
+   * During recovery: receives each entry known to be committed, in order. Returning false stops the replay.
+   */
   readonly replay?: Replayer;
-  /** While the log is opened: how many bytes have been read, of how many. */
+  /** During recovery: receives the bytes read so far and the total. */
   readonly progress?: ProgressTold;
-  /** While the log is opened: each entry about the group itself, in order, committed or not. A log that a snapshot replaces is read too. */
+  /**
+   * During recovery: receives each configuration entry in order, committed or not, even from a log that a
+   * snapshot replaces.
+   */
   readonly configured?: (entry: Entry) => void;
-  /** A record was met that cannot be read any more: `damage()` has grown. */
+  /** An unreadable record was found, and `corruptIndexes()` has grown. */
   damaged?(damage: Damage): void;
 }

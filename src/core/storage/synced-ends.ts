@@ -1,11 +1,11 @@
 import type { Mark } from "./meta.ts";
 
-/** Of so many batches is remembered where they end; of more the latest count. */
+/** How many batch ends are kept. The oldest are dropped first. */
 const endsMax = 1_024;
 
 /**
- * Where the log ended after each synced batch that is not known to be committed yet. An index that is committed says nothing of the log
- * that a disk gives back; the end there, with its chained checksum, tells whether it is the one that was committed.
+ * The log end after each synced batch that is not yet known to be committed. A commit index alone does not
+ * show that the log on disk is the one that was committed; the end, with its chained checksum, does.
  */
 export class SyncedEnds {
   private readonly told: (end: Mark) => void;
@@ -13,7 +13,7 @@ export class SyncedEnds {
   private ends: Mark[] = [];
   private commitIndex = -1;
 
-  /** @param told is told each end that is both synced and committed. */
+  /** @param onCommittedEnd receives the latest end that is both synced and committed. */
   constructor(told: (end: Mark) => void) {
     this.told = told;
   }
@@ -21,7 +21,7 @@ export class SyncedEnds {
   synced(end: Mark): void {
     this.ends.push(end);
     if (this.ends.length > endsMax) this.ends.shift();
-    // A leader's own disk may be the last to have it.
+    // Entries can commit before the leader's own disk has synced them.
     if (end.previous.index <= this.commitIndex) this.committed(this.commitIndex);
   }
 

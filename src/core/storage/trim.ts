@@ -7,22 +7,23 @@ import type { LogWriter } from "./log-writer.ts";
 import type { Mark } from "./meta.ts";
 import type { MetaFile } from "./meta-file.ts";
 
-/** What a log's start is moved in. No reading is under way. */
+/** The components that a trim modifies. No read may be in flight. */
 export interface Trimmed {
   readonly writer: LogWriter;
   readonly meta: MetaFile;
 }
 
 /**
- * Where the files may begin once nobody needs the entries up to `index`: at the last segment before which there are no others.
- * @returns undefined when no segment can go.
+ * The new start of the log if the entries up to `index` are obsolete: the last segment that has only such
+ * entries before it.
+ * @returns undefined if no segment can be removed.
  */
 export function startWithout(writer: LogWriter, index: number): LogStart | undefined {
   const { files, holes } = writer;
   for (let segment = files.lastNumber; segment > files.start.place.segment; segment--) {
     const end = files.begins.get(segment);
     if (end === undefined || end.index > index) continue;
-    // Damage over the border: which records lie on which side is not known.
+    // A corrupt range spans the segment boundary, so we do not know which records lie on which side.
     if ((holes.at(end.index)?.after.index ?? end.index) > end.index) continue;
     return { place: { segment, offset: segmentHeaderBytes }, end };
   }
@@ -30,8 +31,8 @@ export function startWithout(writer: LogWriter, index: number): LogStart | undef
 }
 
 /**
- * Removes whole segments that hold no entry behind `index`. First it becomes durable where the log begins: a crash leaves the rest
- * of them to the next opening, and no segment before that place is ever taken for lost. It needs no room.
+ * Removes whole segments that contain no entry after `index`. The new start is made durable first, so after a
+ * crash recovery removes the rest, and does not consider earlier segments lost. Needs no disk space.
  */
 export function* trimLog({ writer, meta }: Trimmed, index: number): Task<void> {
   const start = startWithout(writer, index);
@@ -44,8 +45,9 @@ export function* trimLog({ writer, meta }: Trimmed, index: number): Task<void> {
 }
 
 /**
- * Puts an empty log in place of this one, that begins and ends at `end`: a snapshot holds what was before. One synced write switches
- * from the old log to the new one, and only then the old segments go. It begins right behind the old one, so it needs no room.
+ * Replaces the log with an empty one at `end`; a snapshot covers everything before. One synced write switches
+ * logs, and only then are the old segments removed. The new log starts right after the old one, so it needs
+ * no disk space.
  */
 export function* replaceLog({ writer, meta }: Trimmed, end: LogEnd): Task<void> {
   yield* beginLog(writer.files, meta, { place: writer.place, end });
@@ -53,7 +55,7 @@ export function* replaceLog({ writer, meta }: Trimmed, end: LogEnd): Task<void> 
   yield* writer.files.removeTrimmed();
 }
 
-/** From here on the log begins at a place behind the one before. The caller removes the segments that nobody needs then. */
+/** Starts a new log at a position after the old one. The caller removes the obsolete segments. */
 export function* beginLog(files: LogFiles, meta: MetaFile, start: LogStart): Task<void> {
   yield* wait<void>((done) => meta.saveOther(markOf(start), meta.record.cut.generation + 1, done));
   files.start = start;

@@ -1,7 +1,8 @@
 import { LogError } from "../base/errors.ts";
 
 /**
- * Reads the fields of what a checksum has vouched for. That they are nonsense all the same is no bug of the reader's.
+ * Decodes data whose checksum is valid. If its fields are invalid anyway, that is reported as corruption, not
+ * as a bug.
  * @throws LogError damaged, naming `what`.
  */
 export function wholeOr<T>(what: string, read: () => T): T {

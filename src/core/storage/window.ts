@@ -2,31 +2,34 @@ import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Segment } from "./segment.ts";
 
-/** A read that was begun before anybody asked for its bytes. */
+/** A speculative read. */
 interface Ahead {
   readonly segment: Segment;
   readonly start: number;
   readonly length: number;
   bytes: Uint8Array | undefined;
   failed: boolean;
-  /** Told when it ends. */
+  /** Called when the read completes. */
   waiting: (() => void) | undefined;
 }
 
-/** A piece read ahead begins before the end of the one in use by this part of it: a record that crosses the end is in both. */
+/**
+ * A read-ahead overlaps the current window by 1/16, so that a record that crosses the window's end is
+ * complete in the next.
+ */
 const overlapPart = 16;
 
 /**
- * A piece of a segment in memory, moved along as a reader goes: reading never needs more than this, the piece behind it when
- * that is read ahead, and one record.
+ * A sliding in-memory window over a segment. A reader needs memory only for this, the read-ahead, and one
+ * record.
  */
 export class Window {
   private readonly readBytesMax: number;
-  /** For who reads on to the end: the disk reads the next piece while this one is being checked. */
+  /** For sequential scans: read the next window while this one is being checked. */
   private readonly readsAhead: boolean;
   private ahead: Ahead | undefined;
   private segment: Segment | undefined;
-  /** What is in memory, from file offset `start`. */
+  /** The bytes in memory, starting at file offset `start`. */
   bytes: Uint8Array = new Uint8Array(0);
   start = 0;
 
@@ -57,7 +60,10 @@ export class Window {
     return Math.max(0, this.start + this.bytes.length - offset);
   }
 
-  /** @returns whether what was read ahead is what is wanted. One that failed is read again, to fail where it is waited for. */
+  /**
+   * @returns whether the read-ahead covers the request. A failed one is repeated, so that the error reaches a
+   * waiting caller.
+   */
   private *takeAhead(segment: Segment, offset: number, wanted: number): Task<boolean> {
     const { ahead } = this;
     if (ahead === undefined || ahead.segment !== segment) return false;

@@ -11,15 +11,18 @@ import type { Scan } from "./scan-log.ts";
 import type { Segment } from "./segment.ts";
 
 /**
- * What the files give when they are read need not be on the disk: the process may have been killed before a sync, or the kernel has
- * given a write up after a failed one. So whatever no later header proves to be synced is written again and synced when a log is
- * opened, before anybody counts on it.
+ * Data that a read returns may not be on disk: the process may have been killed before a sync, or the kernel
+ * may have dropped a write after a failed sync. So recovery rewrites and syncs everything that no later
+ * header proves to be synced, before anything relies on it.
  */
 
-/** So often a place is read that reads differently each time. */
+/** How often to reread a range whose reads keep disagreeing. */
 const readingsMax = 4;
 
-/** Writes the unproven records of the segment in use again, and the header of a batch that the last cut went through. */
+/**
+ * Rewrites the unproven records of the active segment, and the header of a batch that the last truncation
+ * split.
+ */
 export function* writeAgain(files: LogFiles, scan: Scan, cut: Cut, pieceBytes: number): Task<void> {
   const { segment: number } = scan.place;
   const segment = files.get(number);
@@ -33,8 +36,8 @@ export function* writeAgain(files: LogFiles, scan: Scan, cut: Cut, pieceBytes: n
 }
 
 /**
- * Writes the zeros behind the last cut again, if that went through the segment in use: dead records may stand on the disk where zeros
- * are read. While it is the last cut they are known by their generation; behind a later one nothing would tell.
+ * Rewrites the zeros after the last truncation point, if it is in the active segment: truncated records may
+ * still be on disk where reads return zeros. Their generation identifies them only until the next truncation.
  */
 export function* zeroAgain(files: LogFiles, { place }: Scan, cut: Cut): Task<void> {
   if (cut.generation === 0 || cut.place.segment !== place.segment) return;
@@ -44,8 +47,9 @@ export function* zeroAgain(files: LogFiles, { place }: Scan, cut: Cut): Task<voi
 }
 
 /**
- * Writes again what a mending wrote last. It lies before what headers prove to be synced, and they say nothing of it. This comes before the
- * log is read, since reading may give what the disk does not hold. A segment that is not there any more was cut since.
+ * Repeats the last repair write. It lies in the part that headers prove to be synced, but that proof predates
+ * it. This runs before the scan, which could otherwise see data that is not on disk. A missing segment has
+ * since been truncated away.
  */
 export function* writeMendedAgain(files: LogFiles, meta: MetaFile, pieceBytes: number): Task<void> {
   const { mending } = meta.record;
@@ -60,8 +64,8 @@ export function* writeMendedAgain(files: LogFiles, meta: MetaFile, pieceBytes: n
 }
 
 /**
- * The caller syncs. Each piece is read until two readings agree: what checked the records has read them before, and a passing fault
- * must not be written over what is good.
+ * The caller syncs. Each chunk is read until two reads agree: the records were verified from an earlier read,
+ * and a transient read error must not overwrite good data.
  */
 function* writeRangeAgain(
   { file }: Segment,
@@ -85,7 +89,7 @@ function* writeRangeAgain(
   }
 }
 
-/** A lost segment header tells nothing that the log does not: it is written again. */
+/** Rewrites lost segment headers. Their content can be derived from the log. */
 export function* healHeaders(files: LogFiles, scan: Scan, generation: number): Task<void> {
   for (const [number, previous] of scan.headless) {
     if (number > scan.place.segment) continue;

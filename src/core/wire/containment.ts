@@ -19,7 +19,7 @@ export class CriticalError extends Error {
   override readonly name = "CriticalError";
 }
 
-/** Whether the process must stop: an invariant is broken, or state may be half changed. */
+/** Whether the process must stop: an invariant was violated, or state may be partially updated. */
 export function isFatal(error: unknown): boolean {
   if (error instanceof LogError) return error.code === "program-failed";
   return error instanceof AssertionError || error instanceof CriticalError;
@@ -39,9 +39,9 @@ export function critical<T>(what: string, change: () => T): T {
 }
 
 /**
- * Runs a part of one request. If it throws, the exception is reported and `failed` answers the request with an error.
- * The request may have taken effect by then, so that answer must not claim the opposite.
- * @throws what `isFatal`.
+ * Runs part of one request. If it throws, the exception is reported and `failed` sends an error response. The
+ * request may already have taken effect, so the response must not claim otherwise.
+ * @throws any exception for which `isFatal` is true.
  */
 export function contain(
   connection: Pick<WireConnection, "report">,

@@ -2,50 +2,56 @@ import { getU32 } from "../base/bytes.ts";
 import type { WireProtocol } from "../io/wire.ts";
 
 const lengthBytes = 4;
-/** A frame that is still coming in has this much memory at least, and at most `growth` times what is there of it. */
+/**
+ * The buffer for a partial frame has at least this size, and otherwise at most `growth` times the bytes
+ * received.
+ */
 const incomingBytesMin = 4_096;
 const growth = 4;
 
-/** Of the frames that one side sends. */
+/** The size limit for frames sent by the server or by the client. */
 export function sentBytesMax({ frameBytesMax, answerBytesMax }: WireProtocol, byServer: boolean): number {
   return byServer ? (answerBytesMax ?? frameBytesMax) : frameBytesMax;
 }
 
-/** Memory for frames that are still coming in, shared by several connections. */
+/** A memory budget for partial frames, shared by several connections. */
 export interface ReadBudget {
-  /** @returns whether there were as many. */
+  /** @returns whether the budget had that many bytes. */
   take(bytes: number): boolean;
   give(bytes: number): void;
 }
 
 /**
- * Takes the bytes of a connection apart, one frame at each call, so that its owner can stop between any two. Memory
- * grows with the bytes that are there: a length that is only claimed takes none.
+ * Splits a byte stream into frames, one per call, so that the caller can pause between any two. Memory grows
+ * with the bytes received, not with the length that a frame claims.
  */
 export class WireReader {
-  /** Why the other end cannot be understood; nothing is read any more. */
+  /** The protocol error, if any. Reading stops after one. */
   fault: string | undefined;
-  /** The word that came in place of the first frame; nothing is read any more. */
+  /** The four-letter command received instead of the first frame, if any. Reading stops after one. */
   word: string | undefined;
   private readonly protocol: WireProtocol;
   private readonly budget: ReadBudget | undefined;
-  /** Of any frame but the first. */
+  /** The limit for all frames but the first. */
   private readonly frameBytesMax: number;
   private bytesMax: number;
   private words: readonly string[];
   private bare = false;
   private started = false;
   private chunks: Uint8Array[] = [];
-  /** Where the first chunk goes on. */
+  /** The read offset in the first chunk. */
   private at = 0;
   private readonly length = new Uint8Array(lengthBytes);
   private lengthFilled = 0;
-  /** The frame that is still coming in: its length, and what is there of it. */
+  /** The partial frame: its full length, its buffer, and the bytes received. */
   private frameBytes = 0;
   private frame: Uint8Array | undefined;
   private filled = 0;
 
-  /** @param accepting whether the other end has to introduce itself: by a word, or by a first frame that is small. */
+  /**
+   * @param accepting true on the server side, where the peer must start with a four-letter command or a small
+   * frame.
+   */
   constructor(protocol: WireProtocol, accepting: boolean, budget?: ReadBudget) {
     this.protocol = protocol;
     this.budget = budget;
@@ -54,18 +60,21 @@ export class WireReader {
     this.words = accepting ? (protocol.words ?? []) : [];
   }
 
-  /** Whether the first frame has not come yet, or only a part of one. */
+  /** Whether the first frame is still outstanding, or a frame is partially received. */
   get isWaiting(): boolean {
     if (this.fault !== undefined || this.word !== undefined) return false;
     return !this.started || this.frame !== undefined || this.lengthFilled > 0;
   }
 
-  /** What comes has no lengths: each chunk is given as it is. */
+  /** Switches to unframed input: each chunk is returned as is. */
   readBare(): void {
     this.bare = true;
   }
 
-  /** @param chunk belongs to the reader: frames that lie in it as a whole are views into it. */
+  /**
+   * @param chunk is owned by the reader from now on. Frames that lie entirely within it are returned as
+   * views.
+   */
   feed(chunk: Uint8Array): void {
     if (chunk.length > 0 && this.fault === undefined && this.word === undefined) this.chunks.push(chunk);
   }
@@ -84,7 +93,7 @@ export class WireReader {
     return undefined;
   }
 
-  /** Gives up whatever is here. */
+  /** Discards all buffered input. */
   release(): void {
     this.chunks = [];
     this.at = 0;
@@ -123,7 +132,7 @@ export class WireReader {
     return undefined;
   }
 
-  /** A length that no frame has. Read as four letters it may be a word. */
+  /** Handles an oversized length prefix, which may in fact be a four-letter command. */
   private refuse(bytes: number): void {
     const letters = String.fromCharCode(...this.length);
     this.word = this.words.find((word) => word === letters);
@@ -150,7 +159,7 @@ export class WireReader {
     if (bytes <= frame.length) return frame;
     const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));
     if (this.budget?.take(larger - frame.length) === false) {
-      this.fault = "the frames that others have half sent leave no room for its own";
+      this.fault = "no memory for its frame: partial frames of other connections have used up the budget";
       return undefined;
     }
     this.frame = new Uint8Array(larger);

@@ -14,37 +14,37 @@ import type { ReadBudget } from "./wire-reader.ts";
 import { sentBytesMax, WireReader } from "./wire-reader.ts";
 
 const lengthBytes = 4;
-/** Frames up to here are copied behind their length. */
+/** Frames up to this size are copied into the slab after their length prefix. */
 const copiedBytesMax = 4_096;
-/** Memory for lengths and small frames is taken at once for many. */
+/** Length prefixes and small frames are allocated from a shared slab. */
 const slabBytes = 2 * copiedBytesMax;
 
-/** What carries the bytes of a connection: a socket, or a simulated wire. */
+/** The byte transport under a connection: a socket or a simulated one. */
 export interface BytePipe {
-  /** Takes all of it. @returns false when it wants no more for now; `writable` follows. */
+  /** Always accepts all the pieces. @returns false to signal backpressure; `writable` follows. */
   write(pieces: readonly Uint8Array[]): boolean;
   /** Sends a FIN after what was written. */
   end(): void;
-  /** As `end`, and drops what still arrives. Within a limit the other end may take its time to read. */
+  /** Like `end`, but also discards further input. The other end gets a limited time to finish reading. */
   close(): void;
-  /** Breaks the connection. */
+  /** Aborts the connection. */
   reset(): void;
-  /** At most a few chunks still arrive, until `resume`. */
+  /** Stops reading until `resume`. A few chunks may still arrive. */
   pause(): void;
   resume(): void;
-  /** Calls `run` soon, outside the present call. */
+  /** Calls `run` soon, but not synchronously. */
   soon(run: () => void): void;
-  /** Called before each event: a turn of the process begins. */
+  /** Called before each event, to start a new turn. */
   turn(): void;
 }
 
-/** What happens on a pipe. */
+/** Events of a `BytePipe`. */
 export interface PipeEvents {
-  /** The dialled connection is up. */
+  /** The outbound connection is established. */
   opened(): void;
-  /** @param chunk belongs to the receiver. */
+  /** @param chunk is owned by the receiver. */
   receive(chunk: Uint8Array): void;
-  /** It takes more. */
+  /** The pipe accepts writes again. */
   writable(): void;
   /** A FIN arrived. */
   ended(): void;
@@ -52,7 +52,7 @@ export interface PipeEvents {
   lost(reason: CloseReason, why?: string): void;
 }
 
-/** A frame on its way out, with its length. */
+/** A queued frame, including its length prefix. */
 interface Outgoing {
   readonly pieces: readonly Uint8Array[];
   readonly bytes: number;
@@ -70,11 +70,11 @@ export interface WireStreamOptions {
   readonly budget?: ReadBudget | undefined;
   /** Receives contained exceptions. Without it they are thrown again, which fails a simulated run or a test. */
   readonly contained?: ((error: unknown) => void) | undefined;
-  /** What the client's certificate does not allow. Without it everything is allowed. */
+  /** Checks a permission against the client's certificate. If absent, everything is allowed. */
   readonly refusal?: ((needs: Permission) => string | undefined) | undefined;
 }
 
-/** Frames over a pipe of bytes, the same in both worlds. */
+/** Length-prefixed framing over a byte pipe. Shared by production and the simulator. */
 export class WireStream implements DialledWire, PipeEvents {
   readonly remote: RemoteEnd;
   private readonly protocol: WireProtocol;
@@ -91,24 +91,24 @@ export class WireStream implements DialledWire, PipeEvents {
   private slab = nothing;
   private slabFilled = 0;
   private isUp: boolean;
-  /** Whether the pipe takes more. */
+  /** False while the pipe signals backpressure. */
   private hasRoom = true;
-  /** A frame was not taken. */
+  /** `send` returned false, so a `drained` event is due. */
   private refused = false;
-  /** What is sent has no length. */
+  /** Output has no length prefixes. */
   private bare = false;
   private paused = false;
   private delivering = false;
-  /** This side sends nothing more, and whether the pipe knows. */
+  /** Whether this side has half-closed, and whether the FIN was passed to the pipe. */
   private endedHere = false;
   private endSent = false;
-  /** The other end sends nothing more, and whether that was told. */
+  /** Whether the other end has half-closed, and whether the owner was notified. */
   private endedThere = false;
   private endTold = false;
-  /** No event follows. */
+  /** No further events are delivered. */
   private over = false;
 
-  /** @param accepting whether the connection was accepted: it is up then. */
+  /** @param accepting true for an accepted connection, which is already established. */
   constructor(pipe: BytePipe, accepting: boolean, options: WireStreamOptions) {
     const { protocol, remote, limits, budget } = options;
     this.contained = options.contained;
@@ -151,13 +151,13 @@ export class WireStream implements DialledWire, PipeEvents {
     return this.over;
   }
 
-  /** Whether the other end should send now: its first frame, or the rest of one. */
+  /** Whether we are waiting for the peer's first frame, or for the rest of a frame. */
   get isWaiting(): boolean {
     return !this.over && !this.paused && !this.endedThere && this.reader.isWaiting;
   }
 
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
-    // What is sent on a connection that has ended is lost, as on one that ends a moment later.
+    // Frames sent on a closed connection are lost, just as if it had closed a moment later.
     if (this.over || this.endedHere) return true;
     let bytes = first.length;
     for (const piece of rest) bytes += piece.length;
@@ -168,7 +168,7 @@ export class WireStream implements DialledWire, PipeEvents {
     }
     const full =
       this.queued + bytes > this.limits.bufferBytesMax || this.queue.length >= this.limits.bufferFramesMax;
-    // A frame larger than the whole buffer passes when it is alone, or it never would.
+    // Accept a frame larger than the whole buffer if the queue is empty; otherwise it could never be sent.
     if (full && this.queue.length > 0) {
       this.refused = true;
       return false;
@@ -178,7 +178,10 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   sendWord(word: string): void {
-    assert(this.protocol.words?.includes(word) === true, "only a word of the protocol is sent as one");
+    assert(
+      this.protocol.words?.includes(word) === true,
+      "a four-letter command is one that the protocol defines",
+    );
     this.bare = true;
     this.reader.readBare();
     this.put([Uint8Array.from(word, (letter) => letter.charCodeAt(0))], word.length);
@@ -213,7 +216,7 @@ export class WireStream implements DialledWire, PipeEvents {
     this.reader.release();
     if (!this.isUp) return this.pipe.reset();
     if (this.paused) this.pipe.resume();
-    // What was taken leaves before the end, whether or not the pipe has room.
+    // Flush queued frames before closing, regardless of backpressure.
     if (this.queue.length > 0) this.pipe.write(this.queue.flatMap(({ pieces }) => pieces));
     this.drop();
     this.pipe.close();
@@ -245,7 +248,7 @@ export class WireStream implements DialledWire, PipeEvents {
 
   ended(): void {
     if (!this.isUp) {
-      // It came in the middle of a handshake.
+      // The FIN arrived during the handshake.
       this.pipe.reset();
       return this.lost("protocol", "the other end hung up before the connection was up: does it speak TLS?");
     }
@@ -309,7 +312,7 @@ export class WireStream implements DialledWire, PipeEvents {
     this.queued = 0;
   }
 
-  /** Gives the owner what is here, until it pauses. */
+  /** Delivers buffered frames to the owner until it pauses. */
   private deliver(): void {
     if (this.delivering) return;
     this.delivering = true;
@@ -341,7 +344,7 @@ export class WireStream implements DialledWire, PipeEvents {
     events?.closed("closed");
   }
 
-  /** One side sent what the protocol does not allow. What was sent before still leaves. */
+  /** Closes the connection after a protocol violation by either side. Queued frames are still flushed. */
   private violated(why: string): void {
     if (this.over) return;
     this.close();

@@ -92,9 +92,12 @@ describe("bytes", () => {
     const writer = new ByteWriter();
     expect(() => new ByteReader(writer.bytes(new Uint8Array(9)).finish()).bytes(8)).to.throw(
       LogError,
-      "at most 8",
+      "limit of 8",
     );
-    expect(() => new ByteReader(writer.ascii("123456789").finish()).ascii(8)).to.throw(LogError, "at most 8");
+    expect(() => new ByteReader(writer.ascii("123456789").finish()).ascii(8)).to.throw(
+      LogError,
+      "limit of 8",
+    );
     expect(new ByteReader(writer.u8(1).finish()).flag()).to.equal(true);
     expect(() => new ByteReader(writer.u8(2).finish()).flag()).to.throw(LogError, "0 or 1");
   });

@@ -41,7 +41,7 @@ function fresh(admitted: Admitted): string[] {
 }
 
 describe("admission", () => {
-  it("lets into the log only what every node will find to be the next of a live session", () => {
+  it("lets into the log only what every node will find to be the next sequence of a live session", () => {
     const request = fc.record({
       pick: fc.nat(5),
       offset: fc.integer({ min: -8, max: 2 }),
@@ -193,16 +193,16 @@ describe("admission", () => {
     }
   });
 
-  it("asserts that it sees every entry of its log, and each append before the next is admitted", () => {
+  it("asserts that it sees every entry of the leader's log, and each append before the next is admitted", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     const gate = leaderAfter(log);
     const skipped = log.append(1, [noOp, noOp]);
-    expect(() => gate.appended(skipped.slice(1))).to.throw(AssertionError, "every entry of its log");
+    expect(() => gate.appended(skipped.slice(1))).to.throw(AssertionError, "every entry of the leader's log");
     const twice = leaderAfter(log);
     expect(() => twice.appended(log.append(1, [data("a", 1, 1), data("a", 1, 1)]))).to.throw(
       AssertionError,
-      "next of a live session",
+      "next sequence of a live session",
     );
   });
 

@@ -7,7 +7,7 @@ import { bytes, data, LogBuilder, noOp, opening } from "./log-builder.ts";
 
 const limits = { sessionsMax: 3, inFlightMax: 4 };
 
-/** A log of sessions and appends in which every session entry is the next of a live session. */
+/** A log of sessions and appends in which every session entry is the next sequence of a live session. */
 function plausibleLog(picks: readonly number[]): LogBuilder {
   const log = new LogBuilder();
   const machine = new CommitLog(limits);
@@ -152,12 +152,15 @@ describe("commit log", () => {
     expect(() => machine.apply(entries.slice(3))).to.throw(AssertionError, "log order");
   });
 
-  it("asserts that an entry of a session is the next of a live session", () => {
+  it("asserts that an entry of a session is the next sequence of a live session", () => {
     for (const bad of [data("again", 1, 1), data("gap", 1, 3), data("nobody", 9, 1)]) {
       const log = new LogBuilder();
       const machine = new CommitLog(limits);
       machine.apply(log.append(1, [noOp, opening, data("a", 1, 1)]));
-      expect(() => machine.apply(log.append(1, [bad]))).to.throw(AssertionError, "next of a live session");
+      expect(() => machine.apply(log.append(1, [bad]))).to.throw(
+        AssertionError,
+        "next sequence of a live session",
+      );
     }
   });
 

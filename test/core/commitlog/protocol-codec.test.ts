@@ -143,7 +143,7 @@ describe("client protocol codec", () => {
     expect(decodeRequest(append(frameItemsMax)))
       .to.have.property("bodies")
       .with.length(frameItemsMax);
-    expect(() => decodeRequest(append(frameItemsMax + 1))).to.throw(LogError, "where 65536 are allowed");
+    expect(() => decodeRequest(append(frameItemsMax + 1))).to.throw(LogError, "exceed the limit of 65536");
   });
 
   it("refuses a session without a sequence, a sequence without a session, and an append of nothing", () => {

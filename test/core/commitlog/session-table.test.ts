@@ -136,7 +136,7 @@ describe("session table", () => {
 
   it("never gives a session the id 0, which stands for none, and never evicts the one that it opens", () => {
     expect(() => new SessionTable(limits).open(0, 2)).to.throw("a session's id is at least 1");
-    expect(() => new SessionTable(limits).open(1, 0)).to.throw("has room itself");
+    expect(() => new SessionTable(limits).open(1, 0)).to.throw("session limit is at least 1");
   });
 
   it("comes back the same from its snapshot, and goes on the same", () => {

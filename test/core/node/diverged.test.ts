@@ -105,7 +105,7 @@ describe("a node whose log differs from its leader's", () => {
     expect(failed, "its directory knows what was committed").to.deep.include({ node: wrong });
     expect(failed)
       .to.have.property("detail")
-      .that.matches(/has another entry at \d+ than was committed there/);
+      .that.matches(/entry at \d+ differs from the one that was committed/);
 
     trio.cluster.crash(wrong, "kill");
     forgetCommitted(trio, wrong, group);

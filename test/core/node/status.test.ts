@@ -48,7 +48,9 @@ describe("status of a group", () => {
       };
       return groupStatus(parts as unknown as StatusParts).reason;
     };
-    expect(reasonOf(["n0", "n2"], false)).to.match(/told to do without this node: .*log add n1=HOST:PORT/);
+    expect(reasonOf(["n0", "n2"], false)).to.match(
+      /this node was removed from group \w+: .*log add n1=HOST:PORT/,
+    );
     expect(reasonOf(["n0", "n1"], true)).to.match(
       /if quorumlog log members does not show n1, it was removed/,
     );

@@ -118,7 +118,7 @@ describe("a program with JSON commands", () => {
 
   it("changes its state in `execute` only, and at once", () => {
     const lists = new Lists();
-    expect(() => lists.lists.set("a", [])).to.throw(TypeError, "only execute changes the state");
+    expect(() => lists.lists.set("a", [])).to.throw(TypeError, "which only execute may change");
     class Late extends Lists {
       override execute(): unknown {
         return Promise.resolve(1);

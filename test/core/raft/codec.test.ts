@@ -197,7 +197,7 @@ describe("Raft's codec", () => {
   it("refuses a chain before the first entry", () => {
     const first = appendFrom(2, makeLog([1]), -1, -1, 0);
     for (const change of [{ prevTerm: 1 }, { prevChainCrc: 1 }, { prevPos: 1 }]) {
-      expect(() => decode(encode({ ...first, ...change }))).to.throw(LogError, /before the first/);
+      expect(() => decode(encode({ ...first, ...change }))).to.throw(LogError, /prevIndex is -1/);
     }
   });
 
@@ -209,7 +209,7 @@ describe("Raft's codec", () => {
     expect(() => decode(many)).to.throw(LogError, /entries in/);
     const few = frame.slice();
     few[countAt + 3] = 1;
-    expect(() => decode(few)).to.throw(LogError, /behind the last entry/);
+    expect(() => decode(few)).to.throw(LogError, /after the last entry/);
   });
 
   it("chains decoded entries as the log does", () => {

@@ -94,7 +94,7 @@ describe("Raft's invariants", () => {
       },
     ],
     [
-      "a wiped or damaged node never leads",
+      "a wiped or corrupt node never leads",
       leading,
       (s) => {
         s.participation = "none";
@@ -108,7 +108,7 @@ describe("Raft's invariants", () => {
       },
     ],
     [
-      "what was verified against a leader's log stays",
+      "the verified index never goes backwards",
       state,
       (s) => {
         s.verifiedIndex = -2;
@@ -127,8 +127,8 @@ describe("Raft's invariants", () => {
 
   it("asserts what single rules build on", () => {
     expect(() => assertOneLeader(leading())).to.throw(/at most one leader/);
-    expect(() => assertDoesNotLead(leading())).to.throw(/never cuts its own log/);
-    expect(() => assertKeepsCommitted(3, 4)).to.throw(/never cut/);
+    expect(() => assertDoesNotLead(leading())).to.throw(/never truncates its own log/);
+    expect(() => assertKeepsCommitted(3, 4)).to.throw(/never truncated/);
     expect(() => assertCommitsOwnTerm(state(), 1)).to.throw(/5.4.2/);
     assertOneLeader(state());
     assertDoesNotLead(state());

@@ -159,10 +159,10 @@ describe("Raft's log", () => {
     const log = recovered(makeLog([1, 2]));
     expect(() => log.append(makeLog([1]))).to.throw(/without a gap/);
     expect(() => log.append(makeLog([1], "", { ...endOfLog(makeLog([1, 2])), term: 1 }))).to.throw(
-      /never falls/,
+      /without a lower term/,
     );
     expect(() => log.synced(2)).to.throw(/does not have/);
-    expect(() => log.truncate(endOfLog(makeLog([1])), 1)).to.throw(/never cut/);
+    expect(() => log.truncate(endOfLog(makeLog([1])), 1)).to.throw(/never truncated/);
     expect(() => new RaftLog(endOfLog(makeLog([1, 2])), termRuns(makeLog([1])))).to.throw(/term runs/);
     expect(() => new RaftLog(emptyLogEnd, [{ firstIndex: 0, term: 1 }])).to.throw(/term runs/);
   });

@@ -43,7 +43,8 @@ describe("a log's directory", () => {
       { options: { ...smallOptions, cluster: "c2" }, names: /cluster c1, not to cluster c2/ },
       {
         options: { ...smallOptions, voters: ["n0" as never] },
-        names: /group of the voters n0, n1, n2, not to a group of the voters n0; .*name exactly those/,
+        names:
+          /group with the voters n0, n1, n2, not to a group with the voters n0; .*configure exactly those/,
       },
     ];
     for (const { options, names } of asked) {

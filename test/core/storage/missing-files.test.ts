@@ -109,7 +109,7 @@ describe("a directory of which a file is gone", () => {
     expectRefused(without(disk, nameOf(1)), nameOf(1));
     const cutShort = disk.crashed(() => 0);
     cutShort.plant(nameOf(1), cutShort.content(nameOf(1)).slice(0, 100));
-    expect(() => new TestLog(cutShort, options)).to.throw(LogError, /cut short to 100 bytes/);
+    expect(() => new TestLog(cutShort, options)).to.throw(LogError, /truncated to 100 bytes/);
   });
 });
 

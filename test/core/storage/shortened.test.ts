@@ -35,7 +35,7 @@ function opened(disk: MemoryDisk): TestLog | undefined {
     return new TestLog(disk);
   } catch (error) {
     expect(error).to.be.instanceOf(LogError).with.property("code", "damaged");
-    expect(String(error)).to.match(/cut short to \d+ bytes/);
+    expect(String(error)).to.match(/truncated to \d+ bytes/);
     return undefined;
   }
 }

@@ -79,7 +79,7 @@ describe("reader of foreign frames", () => {
     reader.feed(lengthOf(mebibyte));
     reader.feed(new Uint8Array(20_000));
     expect(reader.next()).to.equal(undefined);
-    expect(reader.fault).to.contain("leave no room");
+    expect(reader.fault).to.contain("used up the budget");
     expect(meter.taken).to.equal(0);
   });
 });
