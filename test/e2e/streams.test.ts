@@ -133,11 +133,11 @@ describe("e2e: dlog local, and streams as a library", function () {
       (error: unknown) => error,
     );
     expect(fault).to.include({ name: "StreamFault", code: "no-such-stream", retry: "never" });
-    expect((fault as Error).message).to.match(/there is no stream no-such$/);
+    expect((fault as Error).message).to.match(/stream no-such does not exist$/);
     const below = new StreamClient({ namespace: `${namespace}/none` });
     const none = await below.list().catch((error: unknown) => error);
     await below.close();
-    expect((none as Error).message).to.match(/^there is no namespace .*none$/);
+    expect((none as Error).message).to.match(/^namespace .*none does not exist$/);
     const unbound = new StreamClient({ namespace: `distributedlog://${new URL(namespace).host}/nowhere` });
     const refused = await unbound.create("s").catch((error: unknown) => error);
     await unbound.close();

@@ -12,13 +12,13 @@ import { decodeMessage } from "./message.ts";
 import { QueueIndex, queueKey, queueOfKey } from "./queue-index.ts";
 import { Schedule } from "./schedule.ts";
 
-/** Messages of one chunk of a snapshot. */
+/** Messages per snapshot chunk. */
 const chunkMessages = 10_000;
-/** What a topic takes in a registration, besides its name, which appears twice. */
+/** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
 const emptyQueue = new QueueIndex();
 
-/** In front of a snapshot's queues, which follow in this order. */
+/** The header of a snapshot. The queues follow it, in the order listed here. */
 interface SnapshotHead {
   readonly version: 1;
   readonly expired: number;
@@ -30,8 +30,8 @@ interface SnapshotHead {
 }
 
 /**
- * What a group of brokers knows: topics, queues, and how far each consumer group has read. The messages themselves stay in the
- * log.
+ * The replicated state of a broker group: topics, queues and consumer offsets. The messages themselves stay
+ * in the log.
  */
 export class BrokerState implements Application {
   readonly topics: Map<string, Topic> = new Map([
@@ -51,22 +51,25 @@ export class BrokerState implements Application {
   private readonly offsets = new Map<string, number>();
   readonly deliveries: Deliveries = new Deliveries();
   readonly delayed: Schedule = new Schedule();
-  /** Entries before this place are gone, as far as queues know. */
+  /** Messages before this commit log offset have expired from the queues. */
   expired = 0;
-  /** The place of the group's first entry: before it stand the messages of an old master. */
+  /**
+   * The commit log offset of the group's first entry. Lower offsets belong to messages imported from a legacy
+   * master.
+   */
   private readonly firstPlace: number;
-  /** Told of each message, once it can be read. */
+  /** Called for each message once it is readable. */
   arrived: (topic: string, queue: number) => void = () => undefined;
   topicsChanged: () => void = () => undefined;
   roleChanged: () => void = () => undefined;
-  /** Told of the place before which nothing is read any more. */
+  /** Called with the commit log offset before which nothing will be read again. */
   forgotten: (place: number) => void = () => undefined;
 
   constructor(firstPlace = 0) {
     this.firstPlace = firstPlace;
   }
 
-  /** Begins with what an old master had. */
+  /** Initializes the state from a legacy master's data. */
   inherit({ topics, queues, offsets, delayed, held }: Inherited): void {
     for (const topic of topics) this.putTopic(topic);
     for (const [key, queue] of queues) this.queues.set(key, queue);
@@ -78,7 +81,7 @@ export class BrokerState implements Application {
     }
   }
 
-  /** A group that has noted positions goes on from them. */
+  /** A group that has committed offsets resumes from them. */
   private beginDeliveries({ group, topic }: { readonly group: string; readonly topic: string }): void {
     const queues = this.topics.get(topic)?.readQueues ?? 0;
     this.deliveries.begin({ group, topic }, (queue) => this.consumed(group, topic, queue), queues);
@@ -106,7 +109,7 @@ export class BrokerState implements Application {
       case kinds.take: {
         const take = fromJson<Take>(content);
         const again = retryTopicOf(take.group);
-        // Tools find the consumer groups by these topics.
+        // Admin tools discover consumer groups by their retry topics.
         if (!this.topics.has(again)) this.setTopic(usualTopic(again, 1));
         this.beginDeliveries(take);
         return toJson(this.deliveries.take(take, this.queuesOf(take.topic)));
@@ -134,7 +137,10 @@ export class BrokerState implements Application {
     this.topics.set(topic.name, topic);
   }
 
-  /** Whether a topic exists or may be created. The leader asks before it appends; applying an entry never does. */
+  /**
+   * Whether a topic exists or may be created. The leader checks this before it appends; applying an entry
+   * never does.
+   */
   admitsTopic(name: string): boolean {
     const { size } = this.topics;
     const tableBytes = size * registeredTopicBytes + 2 * this.topicNameBytes;
@@ -186,13 +192,13 @@ export class BrokerState implements Application {
     return this.queues.get(queueKey(topic, queue)) ?? emptyQueue;
   }
 
-  /** Those that are read. */
+  /** A topic's read queues. */
   queuesOf(topic: string): readonly QueueIndex[] {
     const queues = this.topics.get(topic)?.readQueues ?? 0;
     return Array.from({ length: queues }, (_, queue) => this.queue(topic, queue));
   }
 
-  /** When the oldest message was stored that is kept. */
+  /** The store time of the oldest retained message. */
   get oldestAt(): number | undefined {
     let oldest: number | undefined;
     for (const queue of this.queues.values()) {
@@ -206,7 +212,7 @@ export class BrokerState implements Application {
     return this.offsets.get(`${group}@${topic}@${queue}`);
   }
 
-  /** Every position that consumer groups have noted. */
+  /** All committed consumer offsets. */
   *positions(): Generator<ConsumerOffset> {
     for (const [key, offset] of this.offsets) {
       const [queue = "", topic = "", ...group] = key.split("@").reverse();
@@ -254,7 +260,7 @@ export class BrokerState implements Application {
   }
 }
 
-/** The head, a zero that ends it, and the queues. */
+/** The header, a terminating zero byte, and the queues. */
 function* chunks(head: Uint8Array, queues: readonly Iterable<Uint8Array>[]): Generator<Uint8Array> {
   for (let at = 0; at < head.length; at += snapshotChunkBytesMax)
     yield head.subarray(at, at + snapshotChunkBytesMax);

@@ -29,32 +29,38 @@ import { Sends } from "./sends.ts";
 
 export interface BrokerOptions {
   readonly self: NodeId;
-  /** Of the group. */
+  /** The name of the broker group. */
   readonly name: string;
-  /** Where clients reach it. */
+  /** The address for clients. */
   readonly address: Host;
   readonly group: () => BrokerGroup | undefined;
-  /** What the group took over from an old master. */
+  /** The commit log that the group imported from a legacy master. */
   readonly old?: OldLog | undefined;
   readonly clock: Clock;
   readonly state: BrokerState;
-  /** Longer than that a message cannot be delayed: the log has to keep it. */
+  /** The longest delay of a message. The log must retain the message for that long. */
   readonly delayMsMax: number;
-  /** Of the delayed messages that are released in one append. Default: 1 MiB. */
+  /** Size limit for the delayed messages that are released in one append. Default: 1 MiB. */
   readonly releaseBytesMax?: number | undefined;
   readonly warn: (text: string) => void;
-  /** Told when it begins or ceases to lead, and when topics changed. */
+  /** Called when the broker gains or loses leadership, and when topics change. */
   readonly changed: () => void;
-  /** For people, by GET_BROKER_RUNTIME_INFO. */
+  /** The table that GET_BROKER_RUNTIME_INFO returns. */
   readonly about: () => Fields;
 }
 
-/** How often it looks whether it leads, besides whenever that changes: what it wrote as a new leader may have been refused. */
+/**
+ * Leadership is checked on every role change and also at this interval, because a new leader's barrier entry
+ * may be refused.
+ */
 const lookEvery: Micros = second;
 /** Retry topics that one heartbeat creates. The next heartbeat creates more. */
 const retryTopicsMax = 1_024;
 
-/** One broker of a group. Its leader takes messages and gives them; all keep them, through the group's log. */
+/**
+ * One broker of a group. The leader accepts and delivers messages; all brokers store them, through the
+ * group's log.
+ */
 export class Broker {
   private readonly options: BrokerOptions;
   private readonly context: BrokerContext;
@@ -66,7 +72,7 @@ export class Broker {
   private readonly locks: QueueLocks;
   private readonly releases: Releases;
   private readonly inspection: Inspection;
-  /** In which it was elected last. */
+  /** The term in which this broker was last elected. */
   term = 0;
   private looks: Timer | undefined;
   private isServing = false;
@@ -93,7 +99,7 @@ export class Broker {
       this.pulls.arrived(topic, queue);
       this.pops.arrived(topic);
     };
-    // A registration carries every topic, so changes that come together share one.
+    // A registration carries every topic, so changes in the same turn share one.
     let isPending = false;
     state.topicsChanged = () => {
       if (isPending) return;
@@ -122,7 +128,7 @@ export class Broker {
     this.cease();
   }
 
-  /** Whether it leads, and has applied everything from before its term. */
+  /** Whether this broker is the leader and has applied all entries from earlier terms. */
   get serves(): boolean {
     return this.isServing;
   }
@@ -131,7 +137,7 @@ export class Broker {
     return this.sends.count;
   }
 
-  /** Messages a second, as RocketMQ's tools expect them. */
+  /** Messages per second, in the format that RocketMQ's tools expect. */
   get rates(): { readonly taken: string; readonly given: string } {
     return { taken: this.sends.rate.text, given: this.given.text };
   }
@@ -252,14 +258,13 @@ export class Broker {
     }
   }
 
-  /** A consumer that acknowledges each message gives one up, by its receipt. */
+  /** A pop consumer sends a message to the dead-letter queue, identified by its receipt. */
   private bury(fields: Fields, reply: Reply): void {
     receiptFields(fields, "header");
     const receipt = receiptOf(fields);
     const { place = -1 } = this.options.state.queue(receipt.topic, receipt.queue).at(receipt.offset) ?? {};
     this.context.log.readFor(reply, [place], 1, ([message]) => {
-      if (message === undefined)
-        return reply(refuse(answers.staleReceipt, "there is no such message any more"));
+      if (message === undefined) return reply(refuse(answers.staleReceipt, "the message no longer exists"));
       const refusal = this.sends.bury({ ...decodeMessage(message), place }, receipt, reply);
       if (refusal !== undefined) reply(refusal);
     });
@@ -278,7 +283,7 @@ export class Broker {
   }
 
   private deleteTopic(topic: string, reply: Reply): void {
-    if (topic === defaultTopic) return reply(refuse(answers.systemError, `${topic} stays`));
+    if (topic === defaultTopic) return reply(refuse(answers.systemError, `${topic} cannot be deleted`));
     this.context.log.append([deleteTopicEntry(topic)], (refusal) => reply(refusal ?? {}));
   }
 }

@@ -1,4 +1,4 @@
-/** Requests of the remoting protocol that are understood here. */
+/** The supported request codes of the remoting protocol. */
 export const requests = {
   sendMessage: 10,
   pullMessage: 11,
@@ -14,7 +14,7 @@ export const requests = {
   viewMessageById: 33,
   heartBeat: 34,
   unregisterClient: 35,
-  /** A consumer could not use a message: it comes again later, or goes to the dead letters. */
+  /** A consumer failed to process a message. It is redelivered later, or goes to the dead-letter queue. */
   sendMessageBack: 36,
   endTransaction: 37,
   getConsumerListByGroup: 38,
@@ -51,11 +51,11 @@ export const answers = {
   unknownRequest: 3,
   illegalMessage: 13,
   notServing: 14,
-  /** What the original answers to transactions where they are switched off. */
+  /** RocketMQ's response to transactions when they are disabled. */
   forbidden: 16,
   noTopic: 17,
   pullNotFound: 19,
-  /** What was looked at did not fit the filter; there is more. */
+  /** The messages that were scanned did not match the filter, but there are more. */
   pullAgain: 20,
   pullOffsetMoved: 21,
   notFound: 22,
@@ -63,19 +63,22 @@ export const answers = {
   groupOffline: 206,
 } as const;
 
-/** The topic whose settings new topics get: producers write to topics that nobody has made. */
+/** The template for topics that are created automatically when a producer first writes to them. */
 export const defaultTopic = "TBW102";
 export const retryTopicOf = (group: string): string => `%RETRY%${group}`;
 export const deadLetterTopicOf = (group: string): string => `%DLQ%${group}`;
 export const topicNameRule: RegExp = /^[%|a-zA-Z0-9_-]{1,127}$/;
-/** The topic of its retries has to have a name that is allowed. */
+/** A group name is valid if the name of its retry topic is. */
 export const isGroupName = (group: string): boolean =>
   group !== "" && topicNameRule.test(retryTopicOf(group));
 
 /** Permissions of a topic's queues. */
 export const permissions = { inherit: 1, write: 2, read: 4 } as const;
 
-/** Bits of a message's `sysFlag`: the body is compressed, its kind, what stage of a transaction it is, and whether addresses are of IPv6. */
+/**
+ * Bits of a message's `sysFlag`: compression and its codec, the transaction state, and whether the addresses
+ * are IPv6.
+ */
 export const sysFlags = {
   compressed: 0x1,
   transaction: 0xc,
@@ -85,22 +88,25 @@ export const sysFlags = {
   compression: 0x700,
 } as const;
 
-/** Names of a message's own properties. */
+/** Names of RocketMQ's system properties. */
 export const propertyNames = {
   uniqueId: "UNIQ_KEY",
   keys: "KEYS",
   tag: "TAGS",
-  /** Messages with the same one are given in order. */
+  /** Messages with the same value are delivered in order. */
   messageGroup: "__SHARDINGKEY",
   delayLevel: "DELAY",
   deliverAtMs: "TIMER_DELIVER_MS",
   delayS: "TIMER_DELAY_SEC",
   delayMs: "TIMER_DELAY_MS",
   transaction: "TRAN_MSG",
-  /** Of a message that comes again: its topic and id before that. */
+  /** On a retried message: its original topic and id. */
   retryTopic: "RETRY_TOPIC",
   originId: "ORIGIN_MESSAGE_ID",
-  /** Of a message that waits in a topic of RocketMQ's own: where it is to go, and for some when. */
+  /**
+   * On a message that waits in a RocketMQ system topic: its destination and, for timer messages, its due
+   * time.
+   */
   realTopic: "REAL_TOPIC",
   realQueue: "REAL_QID",
   dueAtMs: "TIMER_OUT_MS",

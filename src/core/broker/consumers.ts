@@ -16,7 +16,10 @@ import { jsonBody, list, optional, record, text } from "./shapes.ts";
 
 const groupsMax = 4_096;
 const subscriptionsMax = 16_384;
-/** What is only repeated to tools. Clients in different languages write it as a string, a number or a boolean. */
+/**
+ * A value that is only echoed to tools. Clients in different languages write it as a string, a number or a
+ * boolean.
+ */
 const scalar: Shape<unknown> = (value, path) => (typeof value === "object" ? name(value, path) : value);
 const subscriptionShape = record({
   topic: name,
@@ -48,12 +51,12 @@ interface Client {
   readonly groups: ReadonlyMap<string, Subscribing>;
 }
 
-/** Positions that come in within this time share an entry of the log. */
+/** Offset commits that arrive within this time share one log entry. */
 const gatherTime: Micros = 20 * millisecond;
-/** Positions of one entry. Their names are bounded, so the entry stays below 400 KiB. */
+/** Offsets per entry. Names are bounded, so the entry stays below 400 KiB. */
 const gatheredMax = 1_024;
 
-/** Who consumes in which group, and how far each group has read. */
+/** Consumer group membership and consumer offsets. */
 export class ConsumerGroups {
   private readonly context: BrokerContext;
   private readonly clients = new Map<WireConnection, Client>();
@@ -88,7 +91,7 @@ export class ConsumerGroups {
     return { fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
   }
 
-  /** Topics for messages that come again, which the groups of clients here have not got yet. */
+  /** The retry topics that the groups of connected clients do not have yet. */
   missingRetryTopics(): ReadonlySet<string> {
     const groups = [...this.clients.values()].flatMap((client) => [...client.groups.keys()]);
     const topics = groups.filter(isGroupName).map(retryTopicOf);
@@ -96,7 +99,7 @@ export class ConsumerGroups {
     return new Set(topics.filter((topic) => !state.topics.has(topic) && state.admitsTopic(topic)));
   }
 
-  /** What a group's consumers want of a topic; undefined where none has said so. */
+  /** A group's subscription expression for a topic; undefined if it has not subscribed. */
   subscription(group: string, topic: string): string | undefined {
     const [member] = this.members(group);
     const wanted = member?.[1].groups.get(group)?.subscriptionDataSet;
@@ -130,7 +133,7 @@ export class ConsumerGroups {
     };
   }
 
-  /** The group's consumers divide the queues anew. */
+  /** Notifies the group's consumers to rebalance the queues. */
   private tell(consumerGroup: string): void {
     const code = requests.notifyConsumerIdsChanged;
     const notice = {
@@ -155,11 +158,12 @@ export class ConsumerGroups {
     const { state, clock, log } = this.context;
     const queue = Number(queueId);
     if (code === requests.queryConsumerOffset) {
-      // Consumers commit one-way, and ask at once after a rebalance: the query must not overtake the commit.
+      // Consumers commit one-way, and query immediately after a rebalance. The query must not overtake the
+      // commit.
       this.note();
-      // A leader that is none any more may not know the newest position.
+      // A deposed leader may not know the latest offset.
       return log.confirm(reply, () => {
-        // A new group begins with the oldest message that is kept.
+        // A new group starts at the oldest retained message.
         const offset = state.consumed(group, topic, queue) ?? state.queue(topic, queue).first;
         reply({ fields: { offset: String(offset) } });
       });
@@ -178,7 +182,7 @@ export class ConsumerGroups {
     else if (this.gathered.length === gatheredMax) this.note();
   }
 
-  /** Notes the positions that have come in. A consumer is answered once its position outlives the leader. */
+  /** Appends the pending commits. A consumer gets its response once its offset is replicated. */
   private note(): void {
     const { gathered } = this;
     if (gathered.length === 0) return;

@@ -7,7 +7,7 @@ import type { Rate } from "./rate.ts";
 import type { Answer } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 
-/** What a broker answers that does not lead: the client asks the name service who does. */
+/** The response of a broker that is not the leader. The client then asks a name server for the leader. */
 export const doesNotLead: Answer = refuse(answers.notServing, "this broker does not lead its group");
 
 export const tooManyTopics: Answer = refuse(
@@ -15,22 +15,22 @@ export const tooManyTopics: Answer = refuse(
   "cannot create the topic: this broker group has reached its limit of topics; delete unused ones",
 );
 
-/** What the parts of a broker share. */
+/** State shared by the parts of a broker. */
 export interface BrokerContext {
   readonly clock: Clock;
-  /** What the group knows, as of the last entry that was applied here. Read here, changed only by entries of `log`. */
+  /** The replicated state as of the last applied entry. It changes only through entries of `log`. */
   readonly state: BrokerState;
   readonly log: GroupLog;
-  /** Messages that consumers got. */
+  /** The rate of messages delivered to consumers. */
   readonly given: Rate;
-  /** Of the group of brokers. */
+  /** The name of the broker group. */
   readonly name: string;
-  /** Where clients reach it. */
+  /** The address for clients. */
   readonly address: Host;
-  /** Longer than that a message cannot be delayed. */
+  /** The longest delay of a message. */
   readonly delayMsMax: number;
-  /** Of the delayed messages that are released in one append. */
+  /** Size limit for the delayed messages that are released in one append. */
   readonly releaseBytesMax: number;
-  /** Logs what an operator has to know and no response reports. */
+  /** Logs a problem that the operator must know about and that no response reports. */
   readonly warn: (text: string) => void;
 }

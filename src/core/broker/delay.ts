@@ -2,25 +2,25 @@ import { propertyNames } from "./codes.ts";
 
 const second = 1_000;
 const minute = 60 * second;
-/** RocketMQ's levels, from 1 on. */
+/** RocketMQ's delay levels in seconds, starting at level 1. */
 const levels = [1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1_200, 1_800, 3_600, 7_200];
 
-/** @returns milliseconds; levels beyond the last count as that one. */
+/** @returns milliseconds. Higher levels are capped at the last one. */
 export const delayOfLevel = (level: number): number =>
   (levels[Math.min(level, levels.length) - 1] ?? 0) * second;
 
-/** A message that comes again so many times becomes a dead letter. */
+/** A message that has been retried this many times becomes a dead letter. */
 export const retriesMax = 16;
 
-/** A message that a consumer could not use comes again later each time. @param reconsumed times before. */
+/** The backoff before a failed message is redelivered. @param reconsumed the number of earlier retries. */
 export const delayOfRetry = (reconsumed: number): number => delayOfLevel(3 + reconsumed);
 
-/** Longer than that a message cannot be delayed. */
+/** The longest delay of a message. */
 export const delayMsMax: number = 3 * 24 * 60 * minute;
 
 /**
- * When a message is to be given.
- * @returns undefined for now. NaN for what is no time, or too late a one.
+ * When a message is due for delivery.
+ * @returns undefined for immediately; NaN if the time is invalid or too far ahead.
  */
 export function dueOf(
   properties: ReadonlyMap<string, string>,

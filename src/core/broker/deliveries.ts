@@ -1,12 +1,12 @@
-/** One message on its way to one consumer: until a time nobody else gets it. */
+/** A message in flight to one consumer. It is invisible to other consumers until a deadline. */
 export interface Delivery {
   readonly queue: number;
   readonly offset: number;
-  /** From 1. Only the newest one counts: an older receipt acknowledges nothing. */
+  /** Starts at 1. Only the latest attempt counts: an older receipt acknowledges nothing. */
   readonly attempt: number;
   /** Milliseconds since the Unix epoch. */
   readonly until: number;
-  /** Of its message group; left out without one. */
+  /** The hash of its message group; omitted if it has none. */
   readonly order?: number;
 }
 
@@ -16,7 +16,7 @@ export interface Take {
   readonly countMax: number;
   readonly now: number;
   readonly invisibleMs: number;
-  /** Hashes of the tags that the consumer wants; every message without it. */
+  /** Hashes of the tags that the consumer wants. If omitted, every message matches. */
   readonly tags?: readonly number[];
 }
 
@@ -28,27 +28,27 @@ export interface Receipt {
   readonly attempt: number;
 }
 
-/** What deliveries ask of a queue. */
+/** What deliveries need from a queue. */
 export interface Queued {
   readonly first: number;
   readonly end: number;
   at(offset: number): { readonly tag: number; readonly order: number } | undefined;
 }
 
-/** How far one consumer group is with one topic. */
+/** One consumer group's progress on one topic. */
 interface Progress {
-  /** By queue: the first message that nobody has got yet. */
+  /** For each queue, the first offset that has not been delivered yet. */
   readonly next: number[];
   readonly open: Map<string, Delivery>;
-  /** Message groups of which somebody has a message: the next one waits. */
+  /** Message groups with a message in flight. Their next message must wait. */
   readonly held: Set<string>;
 }
 
 type Saved = readonly (readonly [string, { readonly next: number[]; readonly open: readonly Delivery[] }])[];
 
-/** A consumer group that has so many messages and acknowledges none gets no new ones. */
+/** A consumer group with this many unacknowledged messages gets no new ones. */
 export const openMax = 10_000;
-/** Messages that one take passes over, because their tags are not wanted. */
+/** The most messages that one take skips because their tags do not match. */
 const passedMax = 100_000;
 
 const keyOf = ({ queue, offset }: { readonly queue: number; readonly offset: number }): string =>
@@ -56,7 +56,10 @@ const keyOf = ({ queue, offset }: { readonly queue: number; readonly offset: num
 const heldKey = ({ queue, order }: { readonly queue: number; readonly order?: number }): string =>
   `${queue}:${order}`;
 
-/** Which messages consumers have, for those who acknowledge each one. It follows from the log, as all of a broker's state. */
+/**
+ * Tracks the messages in flight to pop consumers, which acknowledge each message. Like all broker state, it
+ * is derived from the log.
+ */
 export class Deliveries {
   private readonly groups = new Map<string, Progress>();
 
@@ -67,7 +70,10 @@ export class Deliveries {
     return known;
   }
 
-  /** A group's first take of a topic. @param consumed how far the group has read a queue in another way. */
+  /**
+   * Initializes a group's progress before its first take of a topic. @param consumed the group's committed
+   * offset in a queue.
+   */
   begin(
     { group, topic }: Pick<Take, "group" | "topic">,
     consumed: (queue: number) => number | undefined,
@@ -84,18 +90,18 @@ export class Deliveries {
     return this.groups.has(`${group}@${topic}`);
   }
 
-  /** Somebody has a message already. */
+  /** Marks a message as already in flight. */
   hold({ group, topic, queue, offset, until }: Omit<Receipt & Delivery, "attempt">, queued: Queued): void {
     const progress = this.progress(group, topic);
     const order = queued.at(offset)?.order;
-    // One that is still to be given for the first time comes by itself.
+    // A message that has not been delivered yet will be delivered normally.
     if (order === undefined || offset >= (progress.next[queue] ?? 0)) return;
     const one = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
     progress.open.set(keyOf(one), one);
     if (order !== 0) progress.held.add(heldKey(one));
   }
 
-  /** Messages whose time is over come before new ones. */
+  /** Messages whose invisible time has expired are delivered before new ones. */
   take(take: Take, queues: readonly Queued[]): readonly Delivery[] {
     const { group, topic, countMax, now, invisibleMs } = take;
     const progress = this.progress(group, topic);
@@ -135,7 +141,7 @@ export class Deliveries {
     return taken;
   }
 
-  /** Whether `take` would give something, or pass over something. */
+  /** Whether `take` would deliver or skip anything. */
   hasSome(group: string, topic: string, now: number, queues: readonly Queued[]): boolean {
     const known = this.groups.get(`${group}@${topic}`);
     if (known === undefined) return queues.some(({ first, end }) => end > first);
@@ -149,7 +155,7 @@ export class Deliveries {
     });
   }
 
-  /** @returns false for a receipt that counts no more. */
+  /** @returns false for a stale receipt. */
   acknowledge(receipt: Receipt): boolean {
     const progress = this.groups.get(`${receipt.group}@${receipt.topic}`);
     const one = progress?.open.get(keyOf(receipt));
@@ -158,7 +164,7 @@ export class Deliveries {
     return true;
   }
 
-  /** Another end of the time in which nobody else gets the message. @returns as `acknowledge`. */
+  /** Changes the deadline until which the message is invisible. @returns as `acknowledge`. */
   extend(receipt: Receipt, until: number): boolean {
     const open = this.groups.get(`${receipt.group}@${receipt.topic}`)?.open;
     const one = open?.get(keyOf(receipt));
@@ -167,7 +173,9 @@ export class Deliveries {
     return true;
   }
 
-  /** How far each group is with a topic: by queue, the first message that nobody has got yet, and how many somebody has. */
+  /**
+   * Each group's progress on a topic: the first undelivered offset of each queue, and the messages in flight.
+   */
   ofTopic(topic: string): readonly {
     readonly group: string;
     readonly next: readonly number[];

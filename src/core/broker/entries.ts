@@ -11,7 +11,7 @@ export interface Topic {
   readonly permission: number;
 }
 
-/** Of a topic for which nobody has said it. */
+/** The number of queues of a topic for which none is specified. */
 export const usualQueues = 8;
 export const usualTopic = (name: string, queues: number): Topic => ({
   name,
@@ -27,21 +27,23 @@ export interface ConsumerOffset {
   readonly offset: number;
 }
 
-/** What the state has to know of a message beside the message itself. */
+/** What the state machine needs to know about a message, besides the message itself. */
 export interface MessageNote {
-  /** Makes the topic, with so many queues, when there is none. */
+  /** If the topic does not exist, create it with this many queues. */
   readonly queues?: number;
   readonly tag?: number;
   readonly order?: number;
-  /** It joins its queue only then, by a second entry. Milliseconds since the Unix epoch. */
+  /**
+   * When the message is due, in milliseconds since the Unix epoch. A second entry then adds it to its queue.
+   */
   readonly due?: number;
-  /** It is the second entry of a delayed message, whose first one stands there. */
+  /** Marks the second entry of a delayed message, and holds the commit log offset of the first. */
   readonly released?: number;
-  /** It takes the place of a message that a consumer has: one to be given again, or a dead letter. */
+  /** Acknowledges the message in flight that this one, a retry or a dead letter, replaces. */
   readonly settles?: Receipt;
 }
 
-/** What queues and consumers choose a message by, without reading it. */
+/** The hashes by which queues and consumers select a message without reading it. */
 export function noteFor(properties: ReadonlyMap<string, string>): MessageNote {
   const tag = hashOf(properties.get(propertyNames.tag));
   const order = hashOf(properties.get(propertyNames.messageGroup));
@@ -72,7 +74,7 @@ function entry(kind: number, content: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Changes nothing: once a leader has applied it, it has applied everything from before its term. */
+/** A no-op. Once a leader has applied it, it has applied all entries from earlier terms. */
 export const barrier: Uint8Array = entry(kinds.barrier, noOutcome);
 
 export function messageEntry(message: Uint8Array, note: MessageNote): Uint8Array {
@@ -95,20 +97,26 @@ export const topicEntry = (topic: Topic): Uint8Array => entry(kinds.topic, toJso
 export const deleteTopicEntry = (topic: string): Uint8Array => entry(kinds.deleteTopic, toJson(topic));
 export const offsetsEntry = (offsets: readonly ConsumerOffset[]): Uint8Array =>
   entry(kinds.offsets, toJson(offsets));
-/** Gives messages to a consumer. */
+/** Delivers messages to a pop consumer. */
 export const takeEntry = (take: Take): Uint8Array => entry(kinds.take, toJson(take));
 export const takenOf = (outcome: Uint8Array): readonly Delivery[] => fromJson<Delivery[]>(outcome);
-/** By its receipt a consumer acknowledges a message; with `until` the message stays with its consumer for longer. The outcome is 1 where the receipt counted. */
+/**
+ * Acknowledges a message by its receipt or, with `until`, changes its invisible time. The outcome is 1 if the
+ * receipt was valid.
+ */
 export const receiptEntry = (receipt: Receipt & { readonly until?: number }): Uint8Array =>
   entry(kinds.receipt, toJson(receipt));
-/** Queues forget the messages whose entries stand before this place: the log has let them go. */
+/**
+ * Drops the messages before this commit log offset from the queues, because retention has deleted them from
+ * the log.
+ */
 export const expireEntry = (place: number): Uint8Array => entry(kinds.expire, toJson(place));
 
-/** Outcomes of a message's entry that are no offset. */
+/** The outcomes of a message entry other than an offset. */
 export const refusals: { readonly noTopic: Uint8Array; readonly stale: Uint8Array } = {
   noTopic: new Uint8Array([1]),
   stale: new Uint8Array([2]),
 };
-/** @returns its offset in the queue, or why it was not taken. */
+/** @returns the message's queue offset, or why it was rejected. */
 export const queueOffsetOf = (outcome: Uint8Array | undefined): number | "no-topic" | "stale" =>
   outcome?.length === 8 ? getU64(outcome, 0) : outcome?.[0] === 1 ? "no-topic" : "stale";

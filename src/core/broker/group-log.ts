@@ -10,10 +10,10 @@ import { barrier, messageOf } from "./entries.ts";
 import type { Answer, Reply } from "./remoting-server.ts";
 import { outcomeUnknown, refuse } from "./remoting-server.ts";
 
-/** What a broker asks of the group on its own node. */
+/** What a broker needs from the Raft group on its own node. */
 export interface BrokerGroup {
   readonly leader: NodeId | "";
-  /** Of an applied entry. */
+  /** The term of an applied entry. */
   termAt(index: number): number;
   append(
     batch: AppendBatch,
@@ -30,29 +30,29 @@ export interface Applied {
   readonly outcome: Uint8Array | undefined;
 }
 
-/** Messages of a master from before the group, which stay in its files. */
+/** The messages of a legacy master that predates the group. They stay in that master's files. */
 export interface OldLog {
-  /** Behind its last byte: the places of the group's entries begin here. */
+  /** The offset after its last byte. The commit log offsets of the group's entries start here. */
   readonly end: number;
-  /** @param done gets undefined for one that cannot be read. */
+  /** @param done receives undefined if the message is unreadable. */
   read(place: number, done: (message: Uint8Array | undefined) => void): void;
-  /** Before this place everything is too old to be kept. */
+  /** All messages before this commit log offset have expired. */
   keptFrom(now: number): number;
 }
 
-/** Undefined stands for one that cannot be read. */
+/** An unreadable message is undefined. */
 export type Messages = readonly (Uint8Array | undefined)[];
 
-/** Messages that are read at once, and before any of their sizes is known. */
+/** Concurrent reads: at most, and before any message size is known. */
 const readsMax = 16;
 const firstReadsMax = 4;
 const tooLarge: readonly FaultCode[] = ["entry-too-large", "batch-too-large"];
 
-/** The log of a broker's group: messages go in, and come out by their places. */
+/** The log of a broker group. Appends messages, and reads them by commit log offset. */
 export class GroupLog {
   private readonly group: () => BrokerGroup | undefined;
   private readonly old: OldLog | undefined;
-  /** The place of the group's first entry. */
+  /** The commit log offset of the group's first entry. */
   private readonly firstPlace: number;
 
   constructor(group: () => BrokerGroup | undefined, old?: OldLog) {
@@ -61,7 +61,10 @@ export class GroupLog {
     this.firstPlace = old?.end ?? 0;
   }
 
-  /** @param done gets the first place that is kept, when the log has let something go that stands at `place` or behind it. */
+  /**
+   * @param done receives the first retained offset, but only if retention has deleted the entry at
+   * `commitLogOffset`.
+   */
   start(place: number, now: number, done: (first: number) => void): void {
     const { old, firstPlace } = this;
     if (old !== undefined && place < firstPlace) {
@@ -74,7 +77,7 @@ export class GroupLog {
     });
   }
 
-  /** Whether a message is in the files of the old master. */
+  /** Whether a message is in the legacy master's files. */
   isOld(place: number): boolean {
     return place < this.firstPlace;
   }
@@ -94,7 +97,8 @@ export class GroupLog {
 
   /**
    * Appends entries in order.
-   * @param done gets the result of each, or what to answer. Only `outcomeUnknown` is answered when any entry may be stored.
+   * @param done receives the result of each, or an error response. If any entry may have been stored, that is
+   * `outcomeUnknown`.
    */
   append(
     bodies: readonly Uint8Array[],
@@ -105,7 +109,7 @@ export class GroupLog {
     const applied: Applied[] = [];
     let failure: Error | undefined;
     let mayBeStored = false;
-    // The loop counts as one, for an append may be refused at once.
+    // The loop itself counts as one, because an append may be refused synchronously.
     let left = 1;
     const settle = (): void => {
       left -= 1;
@@ -129,7 +133,10 @@ export class GroupLog {
     settle();
   }
 
-  /** Calls `read` once this broker has proved that it still leads, and has applied every earlier append. */
+  /**
+   * Calls `read` once this broker has confirmed that it is still the leader, and has applied every earlier
+   * append.
+   */
   confirm(reply: Reply, read: () => void): void {
     this.append(
       [barrier],
@@ -140,7 +147,10 @@ export class GroupLog {
     );
   }
 
-  /** As `read`, for a request: paced by its connection, and an exception fails that request alone. */
+  /**
+   * Like `read`, for a request: it obeys the connection's backpressure, and an exception fails only that
+   * request.
+   */
   readFor(
     reply: Reply,
     places: readonly number[],
@@ -155,7 +165,10 @@ export class GroupLog {
     );
   }
 
-  /** @param done gets the first messages, as many as fit into `bytesMax`. One larger message comes alone. */
+  /**
+   * @param done receives as many of the messages as fit in `bytesMax`. A single larger message is returned
+   * alone.
+   */
   read(places: readonly number[], bytesMax: number, done: (messages: Messages) => void): void {
     const found: (Uint8Array | undefined)[] = [];
     let bytes = 0;
@@ -168,7 +181,7 @@ export class GroupLog {
         bytes += length;
         largest = Math.max(largest, length);
       }
-      // Sizes are not known in advance: the last ones are the estimate.
+      // Sizes are not known in advance, so estimate from the previous batch.
       more(Math.min(readsMax, Math.ceil((bytesMax - bytes) / largest)));
     };
     const more = (count: number): void => {
@@ -189,7 +202,7 @@ export class GroupLog {
   }
 }
 
-/** Where the append that begins at `from` ends: it is bounded by count and by bytes. */
+/** The end of the batch that starts at `from`, which is limited by count and by bytes. */
 function appendEnd(bodies: readonly Uint8Array[], from: number): number {
   let end = from;
   let bytes = 0;
@@ -201,7 +214,7 @@ function appendEnd(bodies: readonly Uint8Array[], from: number): number {
   return end;
 }
 
-/** For an append of which nothing was stored. */
+/** The response to an append of which nothing was stored. */
 function refusalOf(error: Error): Answer {
   const isTooLarge = error instanceof LogError && tooLarge.includes(error.code);
   return refuse(isTooLarge ? answers.illegalMessage : answers.notServing, error.message);

@@ -10,38 +10,41 @@ import type { HeldMessage } from "./old-pops.ts";
 import { isPopLog, OldPops } from "./old-pops.ts";
 import { QueueIndex, queueKey, queueOfKey } from "./queue-index.ts";
 
-/** What a group of brokers begins with, when it goes on for an old master. */
+/** The initial state of a broker group that takes over from a legacy master. */
 export interface Inherited {
   readonly topics: readonly Topic[];
   /** By `queueKey`. */
   readonly queues: ReadonlyMap<string, QueueIndex>;
   readonly offsets: readonly ConsumerOffset[];
   readonly delayed: readonly { readonly place: number; readonly due: number }[];
-  /** What consumers had taken, and not acknowledged. */
+  /** Messages that consumers had popped but not acknowledged. */
   readonly held: readonly HeldMessage[];
-  /** By topic, how many messages consumers of gRPC had given back and not got again. They do not look there any more. */
+  /**
+   * For each retry topic, the number of messages that gRPC consumers had returned and not yet received again.
+   * They no longer read those topics.
+   */
   readonly givenBack: ReadonlyMap<string, number>;
-  /** Messages of transactions that were never decided. */
+  /** The number of half messages whose transactions were never committed or rolled back. */
   readonly undecided: number;
 }
 
 interface Waiting {
   readonly place: number;
   readonly due: number;
-  /** Of RocketMQ's levels, whose positions it notes. */
+  /** The delay level. RocketMQ records a delivery offset for each. */
   readonly level: number | undefined;
   readonly offset: number;
 }
 
-// RocketMQ's own topics, by the names that it gives them, to the letter.
+// RocketMQ's system topics, with their exact names.
 const scheduleTopic = "SCHEDULE_TOPIC_XXXX";
 const timerTopic = "rmq_sys_wheel_timer";
 const halfTopic = "RMQ_SYS_TRANS_HALF_TOPIC";
 const decidedTopic = "RMQ_SYS_TRANS_OP_HALF_TOPIC";
-/** Messages that a queue may lack between two others. */
+/** The largest gap that is tolerated between two offsets of a queue. */
 const gapMax = 1_000_000;
 
-/** Where a message stands that waits for its time, and what it is called there. */
+/** A delayed message with the topic and queue that it will be delivered to. */
 export function asGiven(message: StoredMessage): StoredMessage {
   if (message.topic !== scheduleTopic && message.topic !== timerTopic) return message;
   const properties = propertiesOf(message.properties);
@@ -49,7 +52,7 @@ export function asGiven(message: StoredMessage): StoredMessage {
   return { ...message, topic, queue: Number(properties.get(propertyNames.realQueue)) || 0 };
 }
 
-/** Reads an old master's messages, the oldest first, and learns what its consume queues and timers knew. */
+/** Scans a legacy master's messages, oldest first, and rebuilds its consume queues and timers. */
 export class Inheritance {
   private readonly queues = new Map<string, QueueIndex>();
   /** When the first message of each topic was stored. */
@@ -62,7 +65,7 @@ export class Inheritance {
     const message = decodeMessage(bytes);
     const { topic, place, queue, queueOffset } = message;
     const properties = propertiesOf(message.properties);
-    // Notes of what consumers have taken wait for their time, as messages do.
+    // Pop checkpoints wait in the timer topic, like delayed messages.
     if (isPopLog(properties.get(propertyNames.realTopic) ?? topic))
       return this.pops.note(message, properties);
     if (topic === scheduleTopic || topic === timerTopic) return this.wait(message, properties);
@@ -80,12 +83,13 @@ export class Inheritance {
     const known = this.queues.get(key);
     const index = known ?? new QueueIndex();
     this.queues.set(key, index);
-    // A topic that was deleted and made again begins anew.
+    // A topic that was deleted and recreated starts again at offset 0.
     if (known === undefined || (queueOffset === 0 && index.end > 0)) index.beginAt(queueOffset);
     if (queueOffset < index.end) return;
     if (queueOffset - index.end > gapMax) index.beginAt(queueOffset);
     const { tag = 0, order = 0 } = noteFor(properties);
-    // An offset without a message gives the next one: consumers go on, and may get that one twice.
+    // Point missing offsets at the next message, so that consumers continue. They may receive that message
+    // twice.
     while (index.end <= queueOffset) index.add({ place, storedAt: message.storedAt, tag, order });
   }
 
@@ -95,7 +99,7 @@ export class Inheritance {
     const due =
       level === undefined ? Number(properties.get(propertyNames.dueAtMs)) : storedAt + delayOfLevel(level);
     const key = waitingKey(asGiven(message), properties);
-    // A long delay is noted in several steps: the last one counts.
+    // A long delay is rescheduled in several steps. The last one counts.
     this.waiting.delete(key);
     this.waiting.set(key, { place, due: Number.isSafeInteger(due) ? due : storedAt, level, offset });
   }
@@ -110,7 +114,7 @@ export class Inheritance {
     const offsets = config.offsets
       .filter(({ topic }) => topics.has(topic))
       .map((one) => {
-        // A position behind the end would pass over messages that are still to come.
+        // An offset past the end would skip future messages.
         const end = queues.get(queueKey(one.topic, one.queue))?.end ?? 0;
         return { ...one, offset: Math.min(one.offset, end) };
       });
@@ -133,7 +137,7 @@ export class Inheritance {
       queueCounts.set(topic, Math.max(queueCounts.get(topic) ?? 0, queue + 1));
     }
     const topics = new Map(noted?.table);
-    // RocketMQ makes some topics by itself, which few ever use.
+    // Drop the topics that RocketMQ creates automatically, unless they have messages.
     for (const { name, permission } of [...topics.values()]) {
       const isMadeByItself = name === "BenchmarkTest" || (permission & permissions.inherit) !== 0;
       if (isMadeByItself && !queueCounts.has(name)) topics.delete(name);
@@ -141,7 +145,7 @@ export class Inheritance {
     const add = (name: string, queues: number): void => {
       if (!topics.has(name)) topics.set(name, usualTopic(name, queues));
     };
-    // A topic that the file does not have was deleted, unless the file is older than the topic.
+    // A topic that the file does not list was deleted, unless the file is older than the topic.
     for (const [topic, queues] of queueCounts)
       if (noted === undefined || (this.since.get(topic) ?? 0) > noted.changedAt) add(topic, queues);
     for (const group of groups) add(retryTopicOf(group), 1);
@@ -149,7 +153,7 @@ export class Inheritance {
   }
 }
 
-/** RocketMQ has a topic for each group and topic of such consumers. */
+/** RocketMQ has a retry topic for each group and topic of pop consumers. */
 function givenBackOf(
   groups: readonly string[],
   queues: ReadonlyMap<string, QueueIndex>,
@@ -169,7 +173,10 @@ function givenBackOf(
   return found;
 }
 
-/** A message keeps its id when its time has come. One without an id is known by the position of its level. */
+/**
+ * A delayed message keeps its id when it is released. One without an id is matched by the delivery offset of
+ * its level.
+ */
 function waitingKey(given: StoredMessage, properties: ReadonlyMap<string, string>): string {
   const id = properties.get(propertyNames.uniqueId);
   return id === undefined ? `${given.place}` : `@${id}@${given.topic}@${given.reconsumed}`;

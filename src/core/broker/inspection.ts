@@ -12,12 +12,12 @@ import type { Answer, Reply } from "./remoting-server.ts";
 import { boolean, integer, jsonBody, optional, record } from "./shapes.ts";
 
 const encoder = new TextEncoder();
-/** A search by key looks at so many messages, the newest first. */
+/** A search by key scans this many messages, newest first. */
 const searchedMax = 100_000;
 const searchedAtOnce = 64;
 const foundMax = 64;
 
-/** A queue as a key: the original writes whole objects in front of the colon. */
+/** A queue as a map key. RocketMQ writes entire objects as keys. */
 const queueJson = (brokerName: string, topic: string, queueId: number): string =>
   JSON.stringify({ brokerName, queueId, topic });
 
@@ -32,7 +32,7 @@ export const topicConfig = ({ name, readQueues, writeQueues, permission }: Topic
   attributes: {},
 });
 
-/** What `mqadmin` asks of a group's leader. */
+/** Handles the queries that `mqadmin` sends to a group's leader. */
 export class Inspection {
   private readonly context: BrokerContext;
 
@@ -80,7 +80,7 @@ export class Inspection {
     return groups;
   }
 
-  /** In one pass over the positions, however many topics there are. */
+  /** Takes one pass over the consumer offsets, however many topics there are. */
   private topicsOf(group: string): readonly string[] {
     const { state } = this.context;
     const noted = new Set<string>();
@@ -99,7 +99,7 @@ export class Inspection {
     return { body: encoder.encode(`{"offsetTable":{${rows.join(",")}},"topicPutTps":0}`) };
   }
 
-  /** @param only one topic; every topic that the group reads without it. */
+  /** @param only a single topic, or empty for every topic that the group reads. */
   private consumeStats(group: string, only: string): Answer {
     const { state, name } = this.context;
     const rows: string[] = [];
@@ -210,9 +210,14 @@ const groupShape = record({
   retryMaxTimes: optional(integer(-1, 2 ** 31)),
 });
 
-/** Groups come into being by themselves, and have the original's usual settings. */
+/**
+ * Groups are created automatically and always have RocketMQ's default settings, so any others are refused.
+ */
 function settled(body: Uint8Array): Answer {
   const { consumeEnable = true, retryMaxTimes = 16 } = jsonBody(body, groupShape);
   if (consumeEnable && retryMaxTimes === 16) return {};
-  return { code: answers.systemError, remark: "a group consumes, and tries each message again 16 times" };
+  return {
+    code: answers.systemError,
+    remark: "only the default group settings are supported: consumeEnable=true, retryMaxTimes=16",
+  };
 }

@@ -1,29 +1,40 @@
 import { entryBodyBytesMax } from "../base/entry.ts";
 import { kibibyte, mebibyte } from "../base/units.ts";
 
-/** What a broker accepts, and how much it handles at once. Sizes are bytes, of text in UTF-8. */
+/** A broker's limits. Sizes are in bytes; text is measured in UTF-8. */
 
 export const bodyBytesMax: number = 4 * mebibyte;
 /** Java clients read the length of the properties as a signed 16-bit number. */
 export const propertiesBytesMax = 32_767;
 /** A retry or dead letter is longer than its message by at most this: another topic, two properties and a receipt. */
 const retryOverheadBytes = 576;
-/** The log entry of a new message, so that its retries and its dead letter fit into an entry too. */
+/**
+ * Size limit for the log entry of a new message, so that its retries and its dead letter fit into an entry
+ * too.
+ */
 export const messageEntryBytesMax: number = entryBodyBytesMax - retryOverheadBytes;
 
-/** One batch of a producer. It must fit into what a leader holds uncommitted: 16,384 entries and 8 MiB. */
+/**
+ * Limits for one producer batch. It must fit into what a leader holds uncommitted: 16,384 entries and 8 MiB.
+ */
 export const batchMessagesMax = 16_000;
 export const batchEntryBytesMax: number = 7 * mebibyte;
 
-/** Messages in one answer to a pop or a query. One larger message is sent alone. */
+/** Total size of the messages in one response to a pop or a query. A single larger message is sent alone. */
 export const answerBytesMax: number = 8 * mebibyte;
-/** Delayed messages that are released in one append. One larger message is released alone. */
+/**
+ * Total size of the delayed messages that are released in one append. A single larger message is released
+ * alone.
+ */
 export const releaseBytesMax: number = 1 * mebibyte;
 
 /** Names of clients, brokers and clusters, and of topics and groups that are only looked up. */
 export const nameBytesMax = 255;
 export const expressionBytesMax: number = 32 * kibibyte;
-/** Queues of a topic that is created here. A topic that was taken over, or is on an Apache broker, may have more. */
+/**
+ * Queues of a topic that is created here. A topic that was imported, or is on an Apache broker, may have
+ * more.
+ */
 export const queuesMax = 1_024;
 export const queueIdMax = 65_535;
 

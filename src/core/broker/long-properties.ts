@@ -16,9 +16,9 @@ const markBytes = omittedProperty.length + 8;
 const ownNames: ReadonlySet<string> = new Set(Object.values(propertyNames));
 
 /**
- * A message as clients of the remoting protocol can read it. A Java consumer that meets properties above the limit
- * drops the rest of its pull. Earlier versions stored such messages, and a retry adds properties to a message at the
- * limit. They are delivered without their longest properties; the stored message stays whole.
+ * Encodes a message so that remoting clients can read it. A Java consumer that meets properties above the
+ * limit drops the rest of its pull. Earlier versions stored such messages, and a retry adds properties to a
+ * message at the limit. They are delivered without their longest properties; the stored message is unchanged.
  */
 export function readable(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
   if (propertiesBytesOf(message) <= propertiesBytesMax) return placed(message, queueOffset, place);
@@ -28,7 +28,7 @@ export function readable(message: Uint8Array, queueOffset: number, place: number
     bytes: bytesOf(name) + bytesOf(value) + 2,
     rank: ownNames.has(name) ? 0 : 1,
   }));
-  // RocketMQ's own properties first, then the shortest.
+  // System properties first, then the shortest.
   sized.sort((a, b) => a.rank - b.rank || a.bytes - b.bytes);
   const kept: (readonly [string, string])[] = [];
   let left = propertiesBytesMax - markBytes;

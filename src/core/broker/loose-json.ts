@@ -1,4 +1,7 @@
-/** RocketMQ writes numbers and whole objects as keys without quotes. @throws SyntaxError for what is no JSON beyond that. */
+/**
+ * Parses RocketMQ's JSON, which has unquoted numbers and objects as keys. @throws SyntaxError if it is
+ * otherwise invalid.
+ */
 export function looseJson<T>(text: string): T {
   const quoted = text
     .replace(/([{,]\s*)(\d+)\s*:/g, '$1"$2":')

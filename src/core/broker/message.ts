@@ -3,7 +3,7 @@ import { crc32 } from "../base/crc32.ts";
 import { LogError } from "../base/errors.ts";
 import { sysFlags } from "./codes.ts";
 
-/** A message as a producer sent it, with where and when it came from. */
+/** A message as a producer sent it, with its origin and timestamps. */
 export interface NewMessage {
   readonly topic: string;
   readonly queue: number;
@@ -27,17 +27,17 @@ export interface Host {
 
 export interface StoredMessage extends NewMessage {
   readonly queueOffset: number;
-  /** Index of its entry in the log. */
+  /** The commit log offset, which identifies the message's entry in the log. */
   readonly place: number;
 }
 
-/** In front of a message; the second one has a topic of more than 127 bytes. */
+/** The magic number at the start of a message. The second is for topics longer than 127 bytes. */
 export const magics = { plain: 0xdaa3_20a7, longTopic: 0xdaa3_20ab } as const;
-/** Of a message without body, topic and properties. */
+/** The size of a message without body, topic and properties. */
 export const messageBytesMin = 91;
-/** An address of IPv6 takes so many bytes more than one of IPv4. */
+/** An IPv6 address takes this many bytes more than an IPv4 address. */
 const longHostBytes = 12;
-/** Where the fields stand. */
+/** Field offsets. */
 const at = {
   queue: 12,
   flag: 16,
@@ -51,12 +51,12 @@ const at = {
   reconsumed: 72,
   body: 84,
 };
-/** Stands for an address of IPv6: hosts here have IPv4. */
+/** Replaces an IPv6 address, because `Host` holds only IPv4. */
 const unknownHost: Host = { ip: "0.0.0.0", port: 0 };
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** In RocketMQ's stored layout, without its place. */
+/** Encodes a message in RocketMQ's storage layout, without its offsets. */
 export function encodeMessage(message: NewMessage): Uint8Array {
   const { queue, flag, sysFlag, body, bornAt, bornHost, storedAt, storeHost, reconsumed } = message;
   const topic = encoder.encode(message.topic);
@@ -93,22 +93,25 @@ const hostAt = (from: Uint8Array, position: number): Host => ({
   port: getU32(from, position + 4),
 });
 
-/** Gives a message its place, in a copy. */
+/** Returns a copy of the message with its queue offset and commit log offset set. */
 export function placed(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
-  // Not `slice`: that of a Buffer is a view, and this would write into the log's own entry.
+  // Not `slice`, which returns a view for a Buffer. We would write into the log's own entry.
   const copy = new Uint8Array(message);
   putU64(copy, at.queueOffset, queueOffset);
   putU64(copy, at.place, place);
   return copy;
 }
 
-/** How many bytes the fields behind the two addresses stand further back. RocketMQ's own clients may have addresses of IPv6. */
+/**
+ * How far IPv6 addresses shift the fields after the born host, and after both hosts. RocketMQ's clients may
+ * use IPv6.
+ */
 export function hostBytes(sysFlag: number): { readonly born: number; readonly both: number } {
   const born = (sysFlag & sysFlags.bornHostV6) === 0 ? 0 : longHostBytes;
   return { born, both: born + ((sysFlag & sysFlags.storeHostV6) === 0 ? 0 : longHostBytes) };
 }
 
-/** Where the parts of variable length are. */
+/** The offsets of the variable-length parts. */
 function layoutOf(message: Uint8Array) {
   const { born, both } = hostBytes(getU32(message, at.sysFlag));
   const bodyStart = at.body + both + 4;
@@ -116,14 +119,15 @@ function layoutOf(message: Uint8Array) {
   const isLong = getU32(message, 4) === magics.longTopic;
   const topicStart = bodyEnd + (isLong ? 2 : 1);
   const topicEnd = topicStart + (isLong ? getU16(message, bodyEnd) : (message[bodyEnd] ?? 0));
-  // The properties end with the message. Their own length has 16 bits, and earlier versions stored longer ones.
+  // The properties extend to the end of the message. Their length field has only 16 bits, and earlier
+  // versions stored longer ones.
   const properties = message.subarray(topicEnd + 2, getU32(message, 0));
   return { born, both, bodyStart, bodyEnd, topicStart, topicEnd, properties };
 }
 
 export const propertiesBytesOf = (message: Uint8Array): number => layoutOf(message).properties.length;
 
-/** Whether a message begins here that was stored at this place. */
+/** Whether the bytes start with a message that was stored at this commit log offset. */
 export function beginsMessage(bytes: Uint8Array, place: number): boolean {
   const magic = getU32(bytes, 4);
   const isKnown = magic === magics.plain || magic === magics.longTopic;
@@ -150,12 +154,12 @@ export function decodeMessage(message: Uint8Array): StoredMessage {
   };
 }
 
-/** The messages that stand one behind the other, as a broker answers a pull. @throws LogError malformed-frame */
+/** Decodes consecutive messages, as in the response to a pull. @throws LogError malformed-frame */
 export function decodeMessages(bytes: Uint8Array): readonly StoredMessage[] {
   const messages: StoredMessage[] = [];
   for (let from = 0; from < bytes.length; ) {
     const size = getU32(bytes, from);
-    if (size < messageBytesMin) throw new LogError("malformed-frame", `a message of ${size} bytes`);
+    if (size < messageBytesMin) throw new LogError("malformed-frame", `invalid message size: ${size} bytes`);
     messages.push(decodeMessage(bytes.subarray(from, from + size)));
     from += size;
   }
@@ -178,12 +182,12 @@ export const propertiesOf = (properties: string): ReadonlyMap<string, string> =>
 export const joinProperties = (properties: Iterable<readonly [string, string]>): string =>
   [...properties].map(([name, value]) => `${name}\u0001${value}`).join("\u0002");
 
-/** Tags and message groups are compared by it. @returns 0 for none, and only then. */
+/** The hash by which tags and message groups are compared. @returns 0 if and only if there is no text. */
 export function hashOf(text: string | undefined): number {
   return text === undefined || text === "" ? 0 : crc32(encoder.encode(text)) >>> 0 || 1;
 }
 
-/** How clients name a message: the broker that stored it, and its place there. */
+/** A message id: the address of the broker that stored the message, and its commit log offset. */
 export function messageId({ ip, port }: Host, place: number): string {
   const bytes = new Uint8Array(16);
   putHost(bytes, 0, { ip, port });
@@ -193,13 +197,13 @@ export function messageId({ ip, port }: Host, place: number): string {
     .toUpperCase();
 }
 
-/** The broker that an id names. @param id whose place is known. */
+/** The broker's address in a message id. @param id must be valid. */
 export function hostOfId(id: string): Host {
   const bytes = Uint8Array.from({ length: 8 }, (_, at) => Number.parseInt(id.slice(2 * at, 2 * at + 2), 16));
   return hostAt(bytes, 0);
 }
 
-/** The place that an id names. @returns undefined for no such id. */
+/** The commit log offset in a message id. @returns undefined for an invalid id. */
 export function placeOf(id: string): number | undefined {
   if (!/^[0-9a-fA-F]{32}$/.test(id)) return undefined;
   const place = Number(`0x${id.slice(16)}`);

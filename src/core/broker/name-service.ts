@@ -9,7 +9,7 @@ import { nameServerRules, name as nameShape } from "./request-rules.ts";
 import { integer, jsonBody, optional, record, validEntries } from "./shapes.ts";
 
 const brokersMax = 10_000;
-/** The registrations of all leaders together, as they were sent. */
+/** Total size of all leaders' registrations, as they were sent. */
 const tablesBytesMax = 256 * mebibyte;
 
 const queueCount = integer(0, queueIdMax + 1);
@@ -22,18 +22,18 @@ const topicShape = record({
 });
 const registrationShape = record({
   topicConfigSerializeWrapper: record({
-    // Earlier versions created some invalid topics. They must not cost their broker all its routes.
+    // Earlier versions created some invalid topics. Skip those, so that their broker keeps its other routes.
     topicConfigTable: validEntries(nameShape, topicShape),
     dataVersion: optional(record({ stateVersion: optional(integer(0, Number.MAX_SAFE_INTEGER)) })),
   }),
 });
 type TopicConfig = ReturnType<typeof topicShape>;
 
-/** One broker process, as it registered itself. */
+/** The registration of one broker process. */
 interface Registered {
   readonly cluster: string;
   readonly name: string;
-  /** 0 leads its group. */
+  /** 0 for the leader of its group. */
   readonly id: number;
   readonly address: string;
   readonly connection: WireConnection;
@@ -42,14 +42,16 @@ interface Registered {
 const encoder = new TextEncoder();
 
 /**
- * Tells clients which brokers there are. It keeps nothing: every broker registers itself again and again, and is forgotten once its
- * connection ends.
+ * The name server, which gives clients the routes to brokers. It persists nothing: every broker re-registers
+ * periodically, and is dropped when its connection closes.
  */
 export class NameService {
   private readonly brokers = new Map<string, Registered>();
-  /** The latest term of each group in which somebody said that he leads: one of before is late. */
+  /**
+   * The latest term in which a leader of each group registered. A registration from an earlier term is stale.
+   */
   private readonly terms = new Map<string, number>();
-  /** Of each group, as its leader told them. */
+  /** Each group's topics, as its leader registered them. */
   private readonly topics = new Map<string, ReadonlyMap<string, TopicConfig>>();
   /** The size of the registration that brought each group's topics. */
   private readonly tableBytes = new Map<string, number>();
@@ -68,7 +70,7 @@ export class NameService {
   private forget(address: string): void {
     const name = this.brokers.get(address)?.name ?? "";
     this.brokers.delete(address);
-    // A group that comes back with empty directories begins with the first term.
+    // A group that restarts with empty directories starts again at the first term.
     if (![...this.brokers.values()].some((broker) => broker.name === name)) this.terms.delete(name);
   }
 
@@ -95,7 +97,7 @@ export class NameService {
         return { body: encoder.encode(JSON.stringify({ topicList: [...new Set(names)] })) };
       }
       case requests.deleteTopicInNameService:
-        // Leaders say which topics there are: theirs goes first.
+        // Nothing to do: topics come from the leaders' registrations, and the topic is deleted there first.
         return {};
       default:
         return { code: answers.unknownRequest, remark: `request type ${code} not supported` };
@@ -117,7 +119,7 @@ export class NameService {
       if (term < (this.terms.get(name) ?? 0))
         return { code: answers.systemError, remark: "another broker has been elected since" };
       this.terms.set(name, term);
-      // Of a group one leads.
+      // A group has only one leader.
       for (const [other, broker] of this.brokers)
         if (broker.name === name && broker.id === 0 && other !== address) this.brokers.delete(other);
       this.topics.set(name, topicConfigTable);
@@ -148,7 +150,7 @@ export class NameService {
     return groups;
   }
 
-  /** Numbers stand as keys without quotes here: the original's tools expect it. */
+  /** Numeric keys are unquoted, as RocketMQ's tools expect. */
   private clusterInfo(): string {
     const clusters = new Map<string, readonly string[]>();
     const rows: string[] = [];

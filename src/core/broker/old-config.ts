@@ -1,21 +1,21 @@
 import { defaultTopic } from "./codes.ts";
 import type { ConsumerOffset, Topic } from "./entries.ts";
 
-/** Files of the `config` folder, by their names. */
+/** The names of the files in the `config` folder. */
 export const oldConfigNames = ["topics", "subscriptionGroup", "consumerOffset", "delayOffset"] as const;
 export type OldConfigName = (typeof oldConfigNames)[number];
-/** What the files say; undefined for one that is missing or damaged. */
+/** The parsed content of each file; undefined if it is missing or corrupt. */
 export type OldTables = { readonly [name in OldConfigName]: unknown };
 
-/** What an old master's `config` folder says. */
+/** The content of a legacy master's `config` folder. */
 export interface OldConfig {
-  /** Undefined when that file is missing: then the messages say which topics there are. */
+  /** Undefined if that file is missing. The topics are then derived from the messages. */
   readonly topics: { readonly table: ReadonlyMap<string, Topic>; readonly changedAt: number } | undefined;
   readonly groups: readonly string[];
-  /** Groups with settings that do not hold here. */
+  /** Groups with settings that are not supported here. */
   readonly settledGroups: readonly string[];
   readonly offsets: readonly ConsumerOffset[];
-  /** By delay level: the first message that has not been given yet. */
+  /** For each delay level, the offset of the first undelivered message. */
   readonly delayed: ReadonlyMap<number, number>;
 }
 
@@ -33,11 +33,11 @@ const ownTopics = /^(RMQ_SYS_|rmq_sys_|%SYS%)|^(SCHEDULE_TOPIC_XXXX|SELF_TEST_TO
 const moreOwnTopics = /^TRANS_CHECK_MAX_TIME_TOPIC$|_REPLY_TOPIC$/;
 const ownGroups = /^(CID_ONS|CID_RMQ_SYS_|CID_SYS_)|^(SELF_TEST|TOOLS|FILTERSRV|SCHEDULE|DEFAULT)_/;
 
-/** Whether a topic serves RocketMQ itself. */
+/** Whether a topic is one of RocketMQ's system topics. */
 export const isOwnTopic = (name: string): boolean =>
   name === defaultTopic || ownTopics.test(name) || moreOwnTopics.test(name);
 
-/** The entries of a table that stands in an object under `name`. */
+/** The entries of the table in an object's `name` property. */
 function entriesOf<T>(from: unknown, name: string): readonly (readonly [string, T])[] {
   const table = (from as { readonly [key: string]: unknown } | null | undefined)?.[name];
   return typeof table === "object" && table !== null ? Object.entries(table) : [];

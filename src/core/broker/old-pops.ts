@@ -2,44 +2,51 @@ import { propertyNames } from "./codes.ts";
 import type { StoredMessage } from "./message.ts";
 import type { OldConfig } from "./old-config.ts";
 
-/** A message that a consumer had taken, and not acknowledged yet. */
+/** A message that a consumer had popped but not yet acknowledged. */
 export interface HeldMessage {
   readonly group: string;
   readonly topic: string;
   readonly queue: number;
   readonly offset: number;
-  /** Nobody else is to get it before. Milliseconds since the Unix epoch. */
+  /** It is invisible to other consumers until then. Milliseconds since the Unix epoch. */
   readonly until: number;
 }
 
 interface Noted extends HeldMessage {
   /**
-   * Where the note stands, once its time has come: RocketMQ goes through them one by one, and is done with those that it has passed.
+   * The checkpoint's position in the revive log, once it is due. RocketMQ processes that log in order, and
+   * has finished with the records before its offset.
    */
   readonly at?: { readonly topic: string; readonly queue: number; readonly offset: number };
 }
 
-/** What both kinds of note say, by RocketMQ's short names. */
+/** A pop checkpoint or an acknowledgement, with RocketMQ's short field names. */
 interface Note {
   readonly c: string;
   readonly t: string;
   readonly q: number;
-  /** The first offset that was taken, and when. */
+  /** The first popped offset, and the pop time. */
   readonly so: number;
   readonly pt: number;
-  /** For how long; how many; each one's distance from the first; and a bit for each that is acknowledged already. */
+  /**
+   * The invisible time; the message count; each message's distance from the first; and a bit mask of those
+   * already acknowledged.
+   */
   readonly it?: number;
   readonly n?: number;
   readonly d?: readonly number[] | null;
   readonly bm?: number;
-  /** What an acknowledgement is of. */
+  /** The offset or offsets that an acknowledgement covers. */
   readonly ao?: number;
   readonly aol?: readonly number[] | null;
 }
 
 export const isPopLog = (topic: string): boolean => topic.startsWith("rmq_sys_REVIVE_LOG_");
 
-/** Reads an old broker's notes of messages that consumers acknowledge one by one. They are messages of a topic of its own. */
+/**
+ * Reads a legacy broker's pop checkpoints and acknowledgements, which it stores as messages in its revive
+ * topic.
+ */
 export class OldPops {
   private readonly held = new Map<string, Noted>();
 
@@ -51,7 +58,8 @@ export class OldPops {
       return;
     }
     const { c: group, t: topic, q: queue, pt, so } = note;
-    // A message that is taken for longer is noted anew, and then acknowledged by its former time.
+    // Extending the invisible time writes a new checkpoint, and then acknowledges the old one by its pop
+    // time.
     const key = (offset: number): string => `${group}@${topic}@${queue}@${offset}@${pt}`;
     if (properties.get(propertyNames.tag) !== "ck") {
       for (const offset of [note.ao, ...(note.aol ?? [])])
@@ -60,7 +68,8 @@ export class OldPops {
     }
     const at = { topic: message.topic, queue: message.queue, offset: message.queueOffset };
     const waits = !isPopLog(message.topic);
-    // The same note, which had waited: what was acknowledged meanwhile stays so.
+    // The same checkpoint again, released by the timer. Messages acknowledged in the meantime stay
+    // acknowledged.
     const isAgain = !waits && properties.has(propertyNames.dueAtMs);
     const distances = note.d?.length ? note.d : Array.from({ length: note.n ?? 0 }, (_, n) => n);
     for (const [n, distance] of distances.entries()) {

@@ -2,39 +2,39 @@ import { getU16, getU32, getU64 } from "../base/bytes.ts";
 import { crc32 } from "../base/crc32.ts";
 import { hostBytes, magics, messageBytesMin } from "./message.ts";
 
-/** Where a file's messages end: RocketMQ says so, nothing was written from there on, or it is no message. */
+/** Why a file's messages end: an end-of-file marker, unwritten space, or a corrupt record. */
 export type RecordsEnd = "filled" | "unwritten" | "broken";
 
 export interface OldRecords {
-  /** Views into the bytes, one message behind the other. */
+  /** Consecutive views into the bytes. */
   readonly messages: readonly Uint8Array[];
-  /** How many bytes they take. */
+  /** The number of bytes consumed. */
   readonly used: number;
   /** Undefined when the next message needs more bytes. */
   readonly end?: RecordsEnd;
 }
 
-/** In front of what is left of a file that has no room for the next message. */
+/** Marks the unused rest of a file that was too small for the next message. */
 const fillerMagic = 0xcbd4_3194;
-/** RocketMQ takes 4 MiB unless it is told otherwise. */
+/** RocketMQ's limit is configurable, and defaults to 4 MiB. */
 export const oldMessageBytesMax: number = 256 * 1_024 * 1_024;
 
-/** What stands at some byte of a file: a record, or why no further one does. */
+/** What is at some offset of a file: a record, or the reason why there is none. */
 type Found =
   | {
       readonly size: number;
-      /** Where in the record its message begins; undefined for a record without one. */
+      /** The offset of the message in the record; undefined for a record without one. */
       readonly messageAt: number | undefined;
     }
   | RecordsEnd
-  /** It takes more bytes to say. */
+  /** More bytes are needed to decide. */
   | "unknown";
 
 /**
- * Reads one record behind the other.
- * @param place of the first byte in the log.
- * @param isLast no bytes of the file follow.
- * @param find knows one of RocketMQ's two ways to write a commit log.
+ * Reads consecutive records.
+ * @param commitLogOffset the offset of the first byte in the log.
+ * @param isLast no more bytes of the file follow.
+ * @param find parses one of RocketMQ's two commit log formats.
  */
 function recordsIn(
   bytes: Uint8Array,
@@ -72,11 +72,11 @@ export function oldRecords(bytes: Uint8Array, place: number, isLast: boolean): O
   });
 }
 
-/** Of DLedger's own, in front of each entry: its kind, its size with this header, and at byte 24 its place. */
+/** DLedger's entry header: the kind, the size including this header and, at byte 24, the entry's offset. */
 const entryHeaderBytes = 48;
 const entryKinds = { message: 1, last: 3 };
 
-/** Reads a commit log that was kept in DLedger mode, where messages are the bodies of entries. */
+/** Reads a commit log that was written in DLedger mode, where messages are the bodies of entries. */
 export function dledgerRecords(bytes: Uint8Array, place: number, isLast: boolean): OldRecords {
   return recordsIn(bytes, place, isLast, (used) => {
     const left = bytes.length - used;
@@ -104,12 +104,12 @@ function isWhole(message: Uint8Array, place: number): boolean {
   if (topicEnd + 2 > message.length) return false;
   const propertyBytes = getU16(message, topicEnd);
   if (topicEnd + 2 + propertyBytes !== message.length) return false;
-  // The checksum covers the body alone. Properties are text: zeros at their end were never written.
+  // The checksum covers only the body. Properties are text, so trailing zeros indicate a torn write.
   if (propertyBytes > 0 && message.at(-1) === 0) return false;
   return (crc32(message, bodyAt + 4, end) & 0x7fff_ffff) === getU32(message, 8);
 }
 
-/** @returns the place of the first whole message that stands somewhere in the bytes. */
+/** @returns the commit log offset of the first intact message anywhere in the bytes. */
 export function findRecord(bytes: Uint8Array, place: number): number | undefined {
   const mark = magics.plain >>> 24;
   for (let at = bytes.indexOf(mark, 4); at >= 0; at = bytes.indexOf(mark, at + 1)) {

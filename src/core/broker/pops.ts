@@ -32,7 +32,7 @@ interface Waiting {
 }
 
 const waitMax: Micros = 60_000 * millisecond;
-/** How often those who wait are looked at: the time of a message may be over. */
+/** How often waiting pops are retried, because a message's invisible time may have expired. */
 const lookEvery: Micros = 100 * millisecond;
 const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
 
@@ -42,7 +42,7 @@ export function receiptOf({ consumerGroup: group = "", topic = "", extraInfo = "
   return { group, topic, queue, offset, attempt };
 }
 
-/** Gives messages to consumers that acknowledge each one. */
+/** Delivers messages to pop consumers, which acknowledge each message. */
 export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
@@ -82,7 +82,10 @@ export class Pops {
       return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
     const filter = filterOf(exp, expType);
     if (filter === undefined)
-      return reply({ code: answers.illegalMessage, remark: "only tags are filtered, as TAG1 || TAG2" });
+      return reply({
+        code: answers.illegalMessage,
+        remark: "only tag filters are supported, as in TAG1 || TAG2",
+      });
     if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
     const one: Waiting = {
       connection,
@@ -101,7 +104,7 @@ export class Pops {
     const entry = receiptEntry({ ...receipt, ...(until === undefined ? {} : { until }) });
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
-      // The next message of its message group may be given now.
+      // The next message of its message group can now be delivered.
       if (counted) this.arrived(receipt.topic);
       const stale = {
         code: answers.staleReceipt,
@@ -113,13 +116,13 @@ export class Pops {
     });
   }
 
-  /** @returns false while there is nothing. */
+  /** @returns false if no message is available. */
   private serve(one: Waiting): boolean {
     const { now } = this;
     const { state, log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = one;
     const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
-    // Before any take, which would count another attempt for these.
+    // Serve the surplus first, because a take would count another attempt for these messages.
     const surplus = this.surplus.claim(group, topic, countMax);
     if (surplus.length > 0) {
       this.serveSurplus(one, surplus);
@@ -165,7 +168,7 @@ export class Pops {
     const places = taken.map(({ queue, offset }) => state.queue(topic, queue).at(offset)?.place ?? -1);
     log.readFor(one.reply, places, answerBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
-      // What the answer cannot hold is available to the next pop at once, under a new leader too.
+      // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
       if (this.isOpen) this.surplus.add(group, topic, surplus);
       for (const { queue, offset, attempt } of surplus)
@@ -173,12 +176,12 @@ export class Pops {
       const given: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       for (const [at, delivery] of taken.entries()) {
         const message = messages[at];
-        // What cannot be read now comes again once its time is over.
+        // An unreadable message is redelivered once its invisible time expires.
         if (message === undefined) continue;
         const whole = placed(message, delivery.offset, places[at] ?? -1);
         if (this.isKept(one, delivery, whole)) given.push({ receipt: receiptText(delivery), message: whole });
       }
-      // Somebody else was faster, or nothing was wanted.
+      // Another consumer got there first, or nothing matched the filter.
       if (given.length === 0) return this.wait(one);
       this.context.given.add(given.length);
       one.reply({
@@ -188,18 +191,22 @@ export class Pops {
     });
   }
 
-  /** Settles what this consumer is not to get: a message whose tag only has the same hash, or one that came too often. */
+  /**
+   * Settles the messages that this consumer must not receive: those whose tag matches only by hash, and those
+   * out of retries.
+   */
   private isKept({ group, topic, filter }: Waiting, delivery: Delivery, message: Uint8Array): boolean {
     const { queue, offset, attempt } = delivery;
     const receipt = { group, topic, queue, offset, attempt };
-    // It is settled, or comes again: nobody waits for the answer.
+    // The message is either settled or redelivered, so the response does not matter.
     const answered = (): void => undefined;
     if (!fits(filter, message)) {
       this.settleOrExtend(receipt, undefined, answered);
       return false;
     }
     if (attempt <= retriesMax + 1) return true;
-    // One that cannot become a dead letter is still delivered, or it would block its message group for good.
+    // A message that cannot become a dead letter is still delivered, or it would block its message group
+    // forever.
     return this.sends.bury(decodeMessage(message), receipt, answered) !== undefined;
   }
 
@@ -224,7 +231,7 @@ export class Pops {
     }
   }
 
-  /** Somebody of each group looks whether there is something for him. */
+  /** Wakes one waiting pop of each consumer group. */
   arrived(topic: string): void {
     const groups = new Set<string>();
     for (const one of this.waiting) {
@@ -247,7 +254,7 @@ export class Pops {
     this.isOpen = true;
   }
 
-  /** Sends all that wait to the new leader. */
+  /** Fails all waiting pops, so that their clients go to the new leader. */
   close(): void {
     this.isOpen = false;
     this.surplus.clear();

@@ -31,10 +31,10 @@ interface Waiting extends Pull {
 const countMax = 1_024;
 const bytesMax = 4 * 1_024 * 1_024;
 const waitMax: Micros = 60_000 * millisecond;
-/** Bits of a pull's `sysFlag`: it may wait until there is a message; it names the tags that it wants. */
+/** Bits of a pull's `sysFlag`: the pull may wait for a message; the request includes its tag filter. */
 const pullFlags = { suspends: 2, filters: 4 };
 
-/** Gives consumers what they ask for, and holds back the answer while there is nothing. */
+/** Serves pull requests, with long polling while no message is available. */
 export class Pulls {
   private readonly context: BrokerContext;
   private readonly waiting = new Map<string, Set<Waiting>>();
@@ -43,7 +43,7 @@ export class Pulls {
     this.context = context;
   }
 
-  /** @param subscribed what the consumer's heartbeats say that it wants of a topic. */
+  /** @param subscribed the consumer's subscription for a topic, from its heartbeats. */
   pull(
     connection: WireConnection,
     fields: Fields,
@@ -58,7 +58,10 @@ export class Pulls {
       fields["expressionType"],
     );
     if (filter === undefined)
-      return reply({ code: answers.systemError, remark: "only tags are filtered, as TAG1 || TAG2" });
+      return reply({
+        code: answers.systemError,
+        remark: "only tag filters are supported, as in TAG1 || TAG2",
+      });
     const pull: Pull = {
       topic,
       queue: Number(fields["queueId"]),
@@ -78,7 +81,10 @@ export class Pulls {
     this.wait(connection, pull, Number(suspendTimeoutMillis) || 15_000);
   }
 
-  /** Sends a consumer to where there are messages. One that stands behind the end may know more than a leader that is none any more. */
+  /**
+   * Moves a consumer to a valid offset. Confirms leadership first: a consumer past the end may know more than
+   * a deposed leader.
+   */
   private elsewhere(pull: Pull): void {
     this.context.log.confirm(pull.reply, () => {
       const { first, end } = this.context.state.queue(pull.topic, pull.queue);
@@ -177,7 +183,7 @@ export class Pulls {
       for (const one of all) if (one.connection === connection) this.forget(one);
   }
 
-  /** Sends all that wait to the new leader. */
+  /** Fails all waiting pulls, so that their clients go to the new leader. */
   close(): void {
     for (const all of this.waiting.values())
       for (const one of all) {

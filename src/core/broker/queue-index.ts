@@ -1,21 +1,21 @@
 import { ByteReader, putU32, putU64 } from "../base/bytes.ts";
 
-/** The name by which maps know a queue. Topics have no `@` in theirs. */
+/** The map key of a queue. Topic names contain no `@`. */
 export const queueKey = (topic: string, queue: number): string => `${topic}@${queue}`;
 export function queueOfKey(key: string): { readonly topic: string; readonly queue: number } {
   const end = key.lastIndexOf("@");
   return { topic: key.slice(0, end), queue: Number(key.slice(end + 1)) };
 }
 
-/** One message, as its queue knows it. */
+/** A consume queue's entry for one message. */
 export interface Indexed {
-  /** Index of its entry in the log. */
+  /** The commit log offset, which identifies the message's entry in the log. */
   readonly place: number;
   /** Milliseconds since the Unix epoch. */
   readonly storedAt: number;
   /** Hash of its tag; 0 without one. */
   readonly tag: number;
-  /** Hash of its message group, within which messages are given in order; 0 without one. */
+  /** Hash of its message group, within which messages are delivered in order; 0 without one. */
   readonly order: number;
 }
 
@@ -36,17 +36,20 @@ const columnsOf = (size: number): Columns => ({
   orders: new Uint32Array(size),
 });
 
-/** The messages of one queue, by their offsets. What was written once is never written again, so a snapshot may read on while it grows. */
+/**
+ * The index of one queue's messages, by queue offset. Entries are never overwritten, so a snapshot can keep
+ * reading while it grows.
+ */
 export class QueueIndex {
-  /** The offset of the oldest message that is kept. */
+  /** The offset of the oldest retained message. */
   first = 0;
-  /** The offset behind the last one. */
+  /** The offset after the last message. */
   end = 0;
   private columns: Columns = columnsOf(sizeMin);
-  /** Where the oldest one stands in the columns. */
+  /** The position of the oldest message in the columns. */
   private start = 0;
 
-  /** Forgets all messages. The next one has this offset. */
+  /** Drops all messages. The next one gets this offset. */
   beginAt(offset: number): void {
     this.load(offset, 0, new Uint8Array(0));
   }
@@ -57,7 +60,7 @@ export class QueueIndex {
     const { places, times, tags, orders } = this.columns;
     const at = this.start + count;
     places[at] = place;
-    // Clocks of two leaders differ; searches want times in order.
+    // Keep times monotonic for binary search, although the clocks of successive leaders differ.
     times[at] = count === 0 ? storedAt : Math.max(storedAt, times[at - 1] ?? 0);
     tags[at] = tag;
     orders[at] = order;
@@ -85,7 +88,7 @@ export class QueueIndex {
     };
   }
 
-  /** The first offset whose message `fits`, which all behind it do too. */
+  /** Binary search for the first offset that satisfies `fits`. All later offsets must satisfy it too. */
   private search(fits: (at: number) => boolean): number {
     let [low, high] = [this.first, this.end];
     while (low < high) {
@@ -101,25 +104,25 @@ export class QueueIndex {
     return this.search((at) => (this.columns.times[at] ?? 0) >= time);
   }
 
-  /** @returns the offset of the message there, or of the next one. */
+  /** @returns the queue offset of the message at this commit log offset, or of the next one. */
   offsetOfPlace(place: number): number {
     return this.search((at) => (this.columns.places[at] ?? 0) >= place);
   }
 
-  /** Forgets the messages whose entries stand before a place. */
+  /** Drops the messages before a commit log offset. */
   dropBefore(place: number): void {
     const first = this.offsetOfPlace(place);
     this.start += first - this.first;
     this.first = first;
   }
 
-  /** Its messages as bytes, `countMax` at a time. */
+  /** Serializes the entries, `countMax` at a time. */
   save(countMax: number): Iterable<Uint8Array> {
     const { columns, start, first, end } = this;
     return records(columns, { from: start, to: start + end - first }, countMax);
   }
 
-  /** @param bytes begin with its messages. @returns how many bytes it took. */
+  /** @param bytes start with the serialized entries. @returns the number of bytes consumed. */
   load(first: number, count: number, bytes: Uint8Array): number {
     this.first = first;
     this.end = first;

@@ -23,10 +23,13 @@ interface Lock {
   readonly until: Micros;
 }
 
-/** Clients ask again every 20 s. */
+/** Clients renew their locks every 20 s. */
 const lockTime: Micros = 60 * second;
 
-/** Of the consumers of a group that take messages in order, one has a queue at a time. A new leader knows none; clients ask it again. */
+/**
+ * Queue locks for ordered consumption: one consumer of a group holds a queue at a time. A new leader starts
+ * without locks, and clients reacquire them.
+ */
 export class QueueLocks {
   private readonly clock: Clock;
   private readonly locks = new Map<string, Lock>();

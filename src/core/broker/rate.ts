@@ -1,14 +1,14 @@
 import { second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 
-/** Over so many seconds people ask: RocketMQ's tools expect these three. */
+/** The averaging windows in seconds. RocketMQ's tools expect these three. */
 const spans = [10, 60, 600] as const;
 const kept = 601;
 
-/** How often something has happened lately. */
+/** Measures the recent rate of an event. */
 export class Rate {
   private readonly clock: Clock;
-  /** By the second, in a ring. */
+  /** A ring buffer with one count per second. */
   private readonly counts = new Uint32Array(kept);
   /** The second that is being counted. */
   private latest: number;
@@ -24,7 +24,7 @@ export class Rate {
     this.counts[at] = (this.counts[at] ?? 0) + count;
   }
 
-  /** Empties the seconds in which nothing happened. */
+  /** Clears the buckets of the seconds that passed without events. */
   private pass(): void {
     const now = Math.floor(this.clock.monotonic() / second);
     const from = Math.max(this.latest + 1, now - kept + 1);
@@ -32,7 +32,7 @@ export class Rate {
     this.latest = now;
   }
 
-  /** A second's average over the last 10 seconds, the last minute and the last ten, with blanks between. */
+  /** The average per second over the last 10 seconds, minute and 10 minutes, separated by spaces. */
   get text(): string {
     this.pass();
     const over = (seconds: number): number => {

@@ -11,19 +11,21 @@ export interface BrokerIdentity {
   readonly cluster: string;
   readonly name: string;
   readonly address: Address;
-  /** 0 leads. */
+  /** 0 for the leader. */
   readonly id: number;
-  /** In which it was elected. */
+  /** The term in which it was elected. */
   readonly term: number;
   readonly topics: Iterable<Topic>;
 }
 
 const repeatTime: Micros = 3 * second;
-/** A name service that has not answered by then is gone, whatever the connection says. */
+/**
+ * A name server that does not respond within this time is considered down, even if the connection is open.
+ */
 const answerWithin: Micros = 2 * second;
 const retryTime: Micros = second;
 
-/** Tells one name service of this broker, again and again. */
+/** Periodically registers this broker with one name server. */
 export class Registration {
   private readonly ports: { readonly clock: Clock; readonly network: WireNetwork };
   private readonly service: Address;
@@ -35,7 +37,7 @@ export class Registration {
   private isStopped = false;
   private requests = 0;
 
-  /** @param identity undefined while the group has no leader that it knows. */
+  /** @param identity returns undefined while the broker knows no leader of its group. */
   constructor(
     ports: { readonly clock: Clock; readonly network: WireNetwork },
     service: Address,
@@ -66,7 +68,7 @@ export class Registration {
     });
   }
 
-  /** Says how it is now. */
+  /** Sends the broker's current state. */
   tell(): void {
     const identity = this.identity();
     if (!this.isOpen || this.isStopped) return;
@@ -80,7 +82,7 @@ export class Registration {
         topicName,
         {
           topicName,
-          // Earlier versions let a first send ask for 1.5 queues.
+          // Earlier versions let a first send request a fractional number of queues.
           readQueueNums: Math.floor(readQueues),
           writeQueueNums: Math.floor(writeQueues),
           perm: permission,

@@ -7,17 +7,20 @@ import { expireEntry, messageEntry, noteFor } from "./entries.ts";
 import { asGiven } from "./inheritance.ts";
 import { decodeMessage, encodeMessage, messageId, propertiesOf } from "./message.ts";
 
-/** Between two looks for messages whose time has come: the earliest of those that wait decides. */
+/** Bounds on the interval between checks for due messages. Within them, the earliest due time decides. */
 const lookTimeMin: Micros = 50 * millisecond;
 const lookTimeMax: Micros = 200 * millisecond;
 const expireEvery: Micros = second;
-/** Messages that are released at once. */
+/** Maximum messages per release. */
 const countMax = 64;
-/** A message that cannot be released steps aside for this long, so that it does not block the others. */
+/** A message that cannot be released is postponed for this long, so that it does not block the others. */
 const unreadableWaitMs = 1_000;
 const tooLargeWaitMs = 3_600_000;
 
-/** What a leader does by the clock: delayed messages join their queues, and queues forget what the log has let go. */
+/**
+ * The leader's timed work: moves delayed messages to their queues when due, and drops expired messages from
+ * the queues.
+ */
 export class Releases {
   private readonly context: BrokerContext;
   private looks: Timer | undefined;
@@ -28,7 +31,7 @@ export class Releases {
     this.context = context;
   }
 
-  /** Of a new leader. */
+  /** Call when the broker becomes the leader. */
   start(): void {
     this.look();
   }
@@ -41,7 +44,7 @@ export class Releases {
     const { clock } = this.context;
     this.looks?.cancel();
     if (!this.isBusy) this.release();
-    // What is due goes first: it must not be forgotten with its entry.
+    // Release due messages first, so that they do not expire with their entries.
     if (!this.isBusy) this.expire();
     const wait = this.context.state.delayed.earliest * millisecond - clock.wall();
     const time = Math.min(lookTimeMax, Math.max(lookTimeMin, wait));
@@ -72,7 +75,7 @@ export class Releases {
       const entries = batch.map(({ entry }) => entry);
       log.append(entries, () => {
         this.isBusy = false;
-        // What was released waits no more, and is not put back.
+        // `putBack` ignores the messages that were released.
         for (const { place } of batch) state.delayed.putBack(place);
       });
     });
@@ -83,7 +86,8 @@ export class Releases {
     const { log, state, warn } = this.context;
     if (bytes === undefined) return void state.delayed.putBack(place, now + unreadableWaitMs);
     const stored = decodeMessage(bytes);
-    // Only an old master's message names its destination in its properties. A producer must not choose one that way.
+    // Only a legacy master's message carries its destination in its properties. A producer must not choose
+    // one that way.
     const message = log.isOld(place) ? asGiven(stored) : stored;
     const note = { ...noteFor(propertiesOf(message.properties)), released: place };
     const entry = messageEntry(encodeMessage({ ...message, storedAt: now }), note);

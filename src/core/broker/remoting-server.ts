@@ -12,8 +12,9 @@ export type Answer = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" 
 export const refuse = (code: number, remark: string): Answer => ({ code, remark });
 
 /**
- * Answers a request that may or may not have taken effect. The code is RocketMQ's for a send that no majority confirmed
- * in time; its producers send again. The field distinguishes it from other errors with that code.
+ * The response to a request that may or may not have taken effect. The code is RocketMQ's for a send that no
+ * majority confirmed in time; its producers retry. The field distinguishes it from other errors with that
+ * code.
  */
 export const outcomeUnknown = (why: string): Answer => ({
   code: answers.systemError,
@@ -22,12 +23,15 @@ export const outcomeUnknown = (why: string): Answer => ({
 });
 export const isOutcomeUnknown = ({ fields }: Answer): boolean => fields?.["outcome"] === "unknown";
 
-/** Answers a request, now or later. Only the first answer counts. */
+/** Responds to a request, now or later. Only the first response counts. */
 export interface Reply {
   (answer: Answer): void;
-  /** Wraps a continuation of the request, so that an exception in it fails this request alone. */
+  /** Wraps a continuation of the request, so that an exception in it fails only this request. */
   guard<Args extends readonly unknown[]>(run: (...args: Args) => void): (...args: Args) => void;
-  /** Runs a read of messages once the client has taken its earlier answers. @param read calls `done` when it has answered. */
+  /**
+   * Runs a read of messages once the client has consumed its earlier responses. @param read calls `done`
+   * after it responds.
+   */
   paced(read: (done: () => void) => void): void;
 }
 
@@ -35,21 +39,26 @@ export interface RemotingService {
   readonly rules: RequestRules;
   /** Receives only requests that have passed their rule. @throws InvalidRequest */
   handle(request: RemotingCommand, reply: Reply): void;
-  /** The connection has ended. */
+  /** The connection has closed. */
   gone(): void;
 }
 
-/** Unanswered requests of one connection, long polls included. Beyond these the connection is not read. */
+/**
+ * Limits on one connection's requests in flight, including long polls. Beyond them, the server stops reading.
+ */
 const requestsMax = 65_536;
 const requestBytesMax = 64 * mebibyte;
-/** Reads of messages that one connection has in flight. Each may produce an answer of several megabytes. */
+/** Concurrent message reads per connection. Each may produce a response of several megabytes. */
 const readsMax = 8;
 
-/** One client of a broker or name server: checks its requests, contains their failures, and paces their answers. */
+/**
+ * One client of a broker or name server: validates its requests, contains their failures, and applies
+ * backpressure.
+ */
 export class RemotingConnection implements AcceptedEvents {
   private readonly connection: WireConnection;
   private readonly service: RemotingService;
-  /** Answers for which the connection has no buffer space yet. */
+  /** Responses for which the connection has no buffer space yet. */
   private readonly unsent: Uint8Array[] = [];
   private readonly waitingReads: (() => void)[] = [];
   private reads = 0;
@@ -69,10 +78,10 @@ export class RemotingConnection implements AcceptedEvents {
       request = decodeCommand(frame);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
-      // Without a header there is no request id to answer.
+      // Without a header there is no request id to respond to.
       return this.ended();
     }
-    // Some clients answer the broker's one-way notices.
+    // Some clients respond to the broker's one-way notifications.
     if (request.isAnswer) return;
     const reply = this.replyTo(request.opaque, request.isOneWay, frame.length);
     reply.guard(() => this.serve(request, reply))();
@@ -139,7 +148,9 @@ export class RemotingConnection implements AcceptedEvents {
     );
   }
 
-  /** A client that does not take its answers is not read from, and no messages are read for it. */
+  /**
+   * While a client is not reading its responses, stop reading its requests and stop loading messages for it.
+   */
   private pace(): void {
     if (this.isPacing || !this.isOpen) return;
     this.isPacing = true;
@@ -171,7 +182,7 @@ export class RemotingConnection implements AcceptedEvents {
   }
 }
 
-/** An answer above the protocol's limit would close the connection, and fail every other request on it. */
+/** A response above the protocol's limit would close the connection, and fail every other request on it. */
 function frameOf(
   opaque: number,
   { code = answers.success, remark, fields = {}, body = noBody }: Answer,
@@ -179,6 +190,6 @@ function frameOf(
   const frame = encodeCommand({ code, opaque, isAnswer: true, isOneWay: false, remark, fields, body });
   const { frameBytesMax } = remotingProtocol;
   if (frame.length <= frameBytesMax) return frame;
-  const why = `the answer has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; ask for less`;
+  const why = `the response has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; request less data`;
   return frameOf(opaque, refuse(answers.systemError, why));
 }

@@ -13,25 +13,25 @@ export const remotingProtocol: WireProtocol = {
 
 export type Fields = { readonly [name: string]: string };
 
-/** A request, or the answer to one. */
+/** A request or a response. */
 export interface RemotingCommand {
-  /** Of a request what is asked, of an answer what came of it. */
+  /** The request code, or the response code. */
   readonly code: number;
-  /** Of the request; its answer has the same. */
+  /** The request id, which the response echoes. */
   readonly opaque: number;
   readonly isAnswer: boolean;
-  /** Nobody answers it. */
+  /** A one-way request gets no response. */
   readonly isOneWay: boolean;
   readonly remark?: string | undefined;
   readonly fields: Fields;
   readonly body: Uint8Array;
 }
 
-/** What the header's first byte says of its form. Answers are always JSON, as the original's. */
+/** The header's serialization, given by the frame's first byte. Responses are always JSON, as in RocketMQ. */
 const jsonForm = 0;
 const binaryForm = 1;
 const flags = { answer: 1, oneWay: 2 };
-/** What 5.3.3 calls itself. */
+/** The version number of RocketMQ 5.3.3. */
 export const protocolVersion = 479;
 const headerBytesMax = 1 * mebibyte;
 const encoder = new TextEncoder();
@@ -66,19 +66,19 @@ export function encodeCommand({
 
 /** @throws LogError malformed-frame */
 export function decodeCommand(frame: Uint8Array): RemotingCommand {
-  const malformed = (): LogError => new LogError("malformed-frame", "no command of the remoting protocol");
+  const malformed = (): LogError => new LogError("malformed-frame", "not a command of the remoting protocol");
   if (frame.length < 4) throw malformed();
   const form = frame[0];
   const length = new ByteReader(frame, 1, 4).u8() * 65_536 + new ByteReader(frame, 2, 4).u16();
   if (length > frame.length - 4 || length > headerBytesMax) throw malformed();
   const header = frame.subarray(4, 4 + length);
-  // A copy even of a Buffer, whose `slice` is a view.
+  // Copy explicitly, because `slice` returns a view for a Buffer.
   const body = new Uint8Array(frame.subarray(4 + length));
   try {
     if (form === jsonForm) return { ...jsonHeader(header), body };
     if (form === binaryForm) return { ...binaryHeader(header), body };
   } catch (cause) {
-    throw new LogError("malformed-frame", "no header of the remoting protocol", { cause });
+    throw new LogError("malformed-frame", "invalid remoting protocol header", { cause });
   }
   throw malformed();
 }
@@ -93,7 +93,7 @@ function jsonHeader(bytes: Uint8Array): Omit<RemotingCommand, "body"> {
   } & { readonly extFields?: unknown; readonly remark?: unknown };
   const { code, opaque, flag, extFields, remark } = header;
   if (!Number.isInteger(code) || !Number.isInteger(opaque))
-    throw new TypeError("code and opaque are numbers");
+    throw new TypeError("code and opaque must be integers");
   const given = typeof extFields === "object" && !Array.isArray(extFields) ? extFields : undefined;
   const entries = Object.entries(given ?? {}).filter(([, value]) => value !== null);
   const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));

@@ -4,12 +4,12 @@ import { expressionBytesMax, nameBytesMax, propertiesBytesMax, queueIdMax, queue
 import type { Shape } from "./shapes.ts";
 import { decimal, matching, optional, record, text } from "./shapes.ts";
 
-/** What a request needs before its handler sees it. A request without a rule reaches no handler. */
+/** What a request must satisfy before its handler sees it. A request without a rule reaches no handler. */
 export interface RequestRule {
   readonly needs: Permission;
-  /** Of its header fields. A handler checks a body itself, with `jsonBody`. */
+  /** Validates the header fields. A handler validates the body itself, with `jsonBody`. */
   readonly fields: Shape<unknown>;
-  /** The code that refuses an invalid request. */
+  /** The response code for an invalid request. */
   readonly invalid: number;
 }
 export type RequestRules = ReadonlyMap<number, RequestRule>;
@@ -54,7 +54,7 @@ const receipt = {
 };
 export const receiptFields: Shape<unknown> = record(receipt);
 
-/** The fields of a send by their long names; newer clients write one letter for each. */
+/** Maps the long field names of a send to the single letters that newer clients use. */
 export const shortSendNames = {
   topic: "b",
   defaultTopic: "c",

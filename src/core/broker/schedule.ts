@@ -4,21 +4,24 @@ interface Delayed {
   readonly due: number;
 }
 
-/** So many messages may wait for their time. */
+/** The most delayed messages that can be waiting. */
 export const delayedMax = 1_000_000;
 const sparesMax = 1_024;
 
-/** Messages that join their queues later, by the places of their first entries. */
+/**
+ * The delayed messages that have not reached their queues yet, keyed by the commit log offset of their first
+ * entry.
+ */
 export class Schedule {
   private readonly waiting = new Map<number, number>();
-  /** A heap by time. It may hold messages that wait no more. */
+  /** A min-heap by due time. It may contain messages that are no longer waiting. */
   private readonly heap: Delayed[] = [];
 
   get size(): number {
     return this.waiting.size;
   }
 
-  /** When the first of them is due at the earliest; infinity without any. */
+  /** A lower bound on the next due time; infinity if there is none. */
   get earliest(): number {
     return this.heap[0]?.due ?? Number.POSITIVE_INFINITY;
   }
@@ -28,7 +31,10 @@ export class Schedule {
     this.push(one);
   }
 
-  /** Returns a message that `due` gave and that was not released. It is given again at `notBefore`, or in its old turn. */
+  /**
+   * Requeues a message that `due` returned but that was not released. It is due again at `notBefore` or its
+   * original time, whichever is later.
+   */
   putBack(place: number, notBefore = 0): void {
     const due = this.waiting.get(place);
     if (due !== undefined) this.push({ place, due: Math.max(due, notBefore) });
@@ -44,24 +50,24 @@ export class Schedule {
     heap[at] = one;
   }
 
-  /** @returns false for one that does not wait. */
+  /** @returns false if the message was not waiting. */
   remove(place: number): boolean {
     const waited = this.waiting.delete(place);
-    // Only leaders take from the heap.
+    // Only leaders pop from the heap, so rebuild it when stale entries accumulate.
     if (this.heap.length > 2 * this.waiting.size + sparesMax) this.load(this.save());
     return waited;
   }
 
-  /** Forgets those whose entries are gone. */
+  /** Drops the messages whose entries have been deleted from the log. */
   dropBefore(end: number): void {
     for (const place of this.waiting.keys()) {
-      // They stand in the order of their places.
+      // The map is in commit log order.
       if (place >= end) break;
       this.remove(place);
     }
   }
 
-  /** Takes those whose time has come from the heap. They wait until `remove`. */
+  /** Pops the due messages from the heap. They still count as waiting until `remove`. */
   due(now: number, countMax: number): readonly number[] {
     const found: number[] = [];
     while (found.length < countMax) {

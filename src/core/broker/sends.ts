@@ -49,7 +49,7 @@ function fieldsOf({ code, fields }: RemotingCommand): SendFields {
 }
 
 const propertiesShape = text(propertiesBytesMax);
-const tooManyDelayed = refuse(answers.notServing, `${delayedMax} messages are delayed already`);
+const tooManyDelayed = refuse(answers.notServing, `${delayedMax} messages are already delayed`);
 
 interface Part {
   readonly flag: number;
@@ -57,7 +57,7 @@ interface Part {
   readonly body: Uint8Array;
 }
 
-/** Takes messages of producers, and those that consumers send back. */
+/** Accepts messages from producers, and those that consumers send back. */
 export class Sends {
   private readonly context: BrokerContext;
   /** The number of queues of each topic whose first message is in flight. */
@@ -70,7 +70,7 @@ export class Sends {
     this.rate = new Rate(context.clock);
   }
 
-  /** Since the start of this process. */
+  /** Messages accepted since this process started. */
   get count(): number {
     return this.taken;
   }
@@ -135,12 +135,13 @@ export class Sends {
     );
   }
 
-  /** The queue that the producer names, or one that the broker picks when it names none. */
+  /** The queue that the producer specifies, or one that the broker picks if it specifies none. */
   private queueFor({ topic, queueId }: SendFields, queues: number, properties: string): number | Answer {
     const asked = queueId === "" ? -1 : Number(queueId);
     const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
     if (asked >= 0 && asked < existing) return asked;
-    // Retries have no order, and a consumer that has no route for its retry topic yet names any queue.
+    // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
+    // queue.
     if (asked < 0 || topic.startsWith("%RETRY%")) return this.choose(queues, properties);
     return refuse(
       answers.noTopic,
@@ -148,30 +149,33 @@ export class Sends {
     );
   }
 
-  /** Why a message that needs more than a place in its queue cannot be taken. */
+  /** Refuses transactional messages, and delayed ones once their limit is reached. */
   private refusalOf(properties: ReadonlyMap<string, string>, sysFlag: number): Answer | undefined {
     if ((sysFlag & sysFlags.transaction) !== 0 || properties.get(propertyNames.transaction) === "true")
-      return refuse(answers.forbidden, "transactions are not supported: this broker takes no half messages");
+      return refuse(
+        answers.forbidden,
+        "transactions are not supported: this broker does not accept half messages",
+      );
     if (this.context.state.delayed.size >= delayedMax && dueOf(properties, this.now) !== undefined)
       return tooManyDelayed;
     return undefined;
   }
 
-  /** How many queues the topic has, or would get. */
+  /** The number of queues that the topic has, or would be created with. */
   private queuesFor({ topic, defaultTopic: model, defaultTopicQueueNums }: SendFields): number | Answer {
     const known = this.context.state.topics.get(topic);
-    if (topic === defaultTopic) return refuse(answers.illegalMessage, `${topic} takes no messages`);
+    if (topic === defaultTopic) return refuse(answers.illegalMessage, `${topic} does not accept messages`);
     if (known !== undefined)
       return (known.permission & permissions.write) !== 0
         ? known.writeQueues
-        : refuse(answers.forbidden, `topic ${topic} takes no messages`);
+        : refuse(answers.forbidden, `topic ${topic} does not accept messages`);
     if (topic.startsWith("%RETRY%")) return 1;
     if (model !== defaultTopic) return refuse(answers.noTopic, `there is no topic ${topic}`);
     const asked = Math.min(usualQueues, Math.max(1, Number(defaultTopicQueueNums) || usualQueues));
     return this.creating.get(topic) ?? asked;
   }
 
-  /** Messages of one group go to one queue. */
+  /** Messages of the same message group go to the same queue. */
   private choose(queues: number, properties: string): number {
     const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
     return (group === 0 ? this.taken : group) % queues;
@@ -197,13 +201,13 @@ export class Sends {
     };
   }
 
-  /** A consumer could not use a message. */
+  /** A consumer failed to process a message. */
   sendBack({ fields }: RemotingCommand, reply: Reply): void {
     const { offset = "-1", delayLevel = "0", maxReconsumeTimes } = fields;
     const group = groupName(fields["group"], "header.group");
     const max = maxReconsumeTimes === undefined ? retriesMax : Number(maxReconsumeTimes);
     this.context.log.readFor(reply, [Number(offset)], 1, ([bytes]) => {
-      if (bytes === undefined) return reply(refuse(answers.systemError, "there is no such message any more"));
+      if (bytes === undefined) return reply(refuse(answers.systemError, "the message no longer exists"));
       const message = decodeMessage(bytes);
       const level = Number(delayLevel);
       const isDead = level < 0 || message.reconsumed >= max;
@@ -217,8 +221,8 @@ export class Sends {
   }
 
   /**
-   * Gives up a message that a consumer has: it is acknowledged and becomes a dead letter, in one step.
-   * @returns why it cannot become one. Then `done` is not called.
+   * Atomically acknowledges a message in flight and moves it to the dead-letter queue.
+   * @returns why that is impossible, in which case `done` is not called.
    */
   bury(message: StoredMessage, settles: Receipt, done: (answer: Answer) => void): Answer | undefined {
     return this.again(message, deadLetterTopicOf(settles.group), { settles }, done);
@@ -246,7 +250,7 @@ export class Sends {
       storeHost: this.context.address,
     };
     const entry = messageEntry(encodeMessage(next), { ...noteFor(properties), queues: 1, ...note });
-    // Only a message of an old master or of an earlier version can be this large.
+    // Only a message from a legacy master or an earlier version can be this large.
     if (entry.length > entryBodyBytesMax)
       return refuse(answers.illegalMessage, `the message is too large to be copied to ${topic}`);
     this.context.log.append([entry], (refusal, [applied]) => {
@@ -259,7 +263,7 @@ export class Sends {
   }
 }
 
-/** Where a message goes: one that has come again too often is a dead letter. */
+/** The destination topic of a message. One that has been retried too often goes to the dead-letter queue. */
 function destinationOf({ topic, reconsumeTimes, maxReconsumeTimes }: SendFields): {
   readonly topic: string;
   readonly isDead: boolean;
@@ -278,7 +282,7 @@ function partsOf(bytes: Uint8Array): readonly Part[] {
     do {
       if (parts.length === batchMessagesMax)
         throw new InvalidRequest(`a batch has at most ${batchMessagesMax} messages`);
-      // Its size, its magic and its checksum.
+      // Skip the size, the magic number and the checksum.
       r.skip(12);
       const flag = r.u32();
       const body = r.raw(r.u32());
@@ -295,7 +299,7 @@ function partsOf(bytes: Uint8Array): readonly Part[] {
   return parts;
 }
 
-/** Before anything is appended, so that a batch is never stored in part and then refused as too large. */
+/** Runs before anything is appended, so that a batch is never partly stored and then refused as too large. */
 function checkEntrySizes(entries: readonly Uint8Array[]): void {
   let total = 0;
   for (const { length } of entries) {

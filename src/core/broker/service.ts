@@ -12,29 +12,29 @@ import { remotingProtocol } from "./remoting.ts";
 export interface BrokerServiceOptions {
   readonly self: NodeId;
   readonly cluster: string;
-  /** Of the group. */
+  /** The name of the broker group. */
   readonly name: string;
-  /** Where clients reach it: an IPv4 address and a port. */
+  /** The address for clients: an IPv4 address and a port. */
   readonly address: Address;
   readonly nameServices: readonly Address[];
   readonly group: () => BrokerGroup | undefined;
-  /** What the group took over from an old master; the state is to be told of it too. */
+  /** The commit log that the group imported from a legacy master. The caller must also import its state. */
   readonly old?: OldLog | undefined;
   readonly clock: Clock;
   readonly wires: WireNetwork;
-  /** Longer than that a message cannot be delayed: the log has to keep it. */
+  /** The longest delay of a message. The log must retain the message for that long. */
   readonly delayMsMax: number;
-  /** Of the delayed messages that are released in one append. Default: 1 MiB. */
+  /** Size limit for the delayed messages that are released in one append. Default: 1 MiB. */
   readonly releaseBytesMax?: number | undefined;
-  /** Logs what an operator has to know and no response reports. */
+  /** Logs a problem that the operator must know about and that no response reports. */
   readonly warn: (text: string) => void;
   readonly connectionsMax: number;
   readonly about: () => Fields;
 }
 
-/** What a broker's process runs beside the node of its group, the same in production and in the simulator. */
+/** What a broker process runs alongside the Raft node of its group, in production and in simulation. */
 export class BrokerService {
-  /** The program on the group. */
+  /** The group's state machine. */
   readonly state: BrokerState;
   readonly broker: Broker;
   private readonly options: BrokerServiceOptions;
@@ -55,7 +55,7 @@ export class BrokerService {
     });
   }
 
-  /** @param done is told when it listens, or why it does not. */
+  /** @param done is called once the broker is listening, or with the error. */
   start(done: (error?: Error) => void): void {
     const { clock, wires, address, connectionsMax, nameServices, cluster, name, self } = this.options;
     this.listener = wires.listen(

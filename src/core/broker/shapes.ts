@@ -1,8 +1,8 @@
-/** Checks of outside input. A shape returns the value with its type, or throws `InvalidRequest`. */
+/** Validators for external input. A shape returns the value with its type, or throws `InvalidRequest`. */
 export type Shape<T> = (value: unknown, path: string) => T;
 type Shapes<T> = { readonly [name in keyof T]: Shape<T[name]> };
 
-/** A request that is refused as it stands. Nothing has been changed when this is thrown. */
+/** The request is invalid. Nothing has been changed when this is thrown. */
 export class InvalidRequest extends Error {
   override readonly name = "InvalidRequest";
 }
@@ -37,7 +37,7 @@ export const integer =
       ? value
       : refuse(path, `an integer from ${min} to ${max}`);
 
-/** An integer in a string, as header fields have them. */
+/** An integer in a string, as in header fields. */
 export function decimal(min: number, max: number): Shape<number> {
   const number = integer(min, max);
   return (value, path) =>

@@ -1,11 +1,14 @@
 import type { Retry } from "../base/errors.ts";
 
-/** Whatever a ledger client reports. */
+/** The error codes of a ledger client. */
 export type LedgerFaultCode =
   | "no-such-ledger"
   /** The id that the caller chose is taken. */
   | "ledger-exists"
-  /** Somebody has recovered the ledger, or is doing it. An append that was under way may be in the ledger or not. */
+  /**
+   * Another client has recovered the ledger or is recovering it. An append that was in flight may or may not
+   * be in the ledger.
+   */
   | "ledger-fenced"
   | "ledger-closed"
   | "no-such-entry"
@@ -16,18 +19,18 @@ export type LedgerFaultCode =
   | "entry-too-large"
   /** Fewer bookies are registered than the ensemble needs. */
   | "not-enough-bookies"
-  /** Too few of the bookies that have the entry, or shall have it, answer. */
+  /** Too few of the bookies that store the entry, or should store it, responded. */
   | "bookies-unavailable"
   /** Every copy that could be read fails its digest. */
   | "damaged"
-  /** Appends that wait for bookies have reached the client's limit. */
+  /** The appends in flight have reached the client's limit. */
   | "pending-full"
   | "metadata-unavailable"
-  /** Metadata of a format that this version does not know, or that is none. */
+  /** The metadata is malformed, or in a format that this version does not support. */
   | "bad-metadata"
   | "client-closed";
 
-/** Whether the same call may be made again, provided that it had no effect. */
+/** Whether the same call may be retried, provided that it had no effect. */
 const retries: { readonly [code in LedgerFaultCode]: Retry } = {
   "no-such-ledger": "never",
   "ledger-exists": "never",
@@ -47,7 +50,7 @@ const retries: { readonly [code in LedgerFaultCode]: Retry } = {
   "client-closed": "never",
 };
 
-/** A fault of the world, as a ledger client sees it. Callers branch on the code. */
+/** An operational error of a ledger client, as opposed to a bug. Callers branch on the code. */
 export class LedgerFault extends Error {
   override readonly name = "LedgerFault";
   readonly code: LedgerFaultCode;
@@ -59,12 +62,12 @@ export class LedgerFault extends Error {
     this.retry = retry;
   }
 
-  /** The same fault, as it ends a call that may have taken effect. */
+  /** A copy of this fault for a call that may have taken effect. */
   withUnknownOutcome(what: string): LedgerFault {
     return new LedgerFault(this.code, `${this.message}; ${what}`, this.cause, "unknown");
   }
 
-  /** The same fault, as it ends a call that had no effect and fails again if it is repeated. */
+  /** A copy of this fault for a call that had no effect and would fail again if retried. */
   asPermanent(): LedgerFault {
     return this.retry === "never" ? this : new LedgerFault(this.code, this.message, this.cause, "never");
   }

@@ -2,23 +2,23 @@ import { sha1Base64 } from "../base/sha1.ts";
 import { permissions } from "./codes.ts";
 import type { Acl, Id } from "./records.ts";
 
-/** Who a connection is: the address it comes from, and the users that it has proved to be. */
+/** One identity of a connection: its source address, or a user that it has authenticated as. */
 export interface Identity {
   readonly scheme: string;
   readonly id: string;
 }
 
-/** What a node without limits is given, and what the tree begins with. */
+/** Grants everything to everyone. The initial znodes have this ACL. */
 export const openAcl: readonly Acl[] = [{ perms: permissions.all, id: { scheme: "world", id: "anyone" } }];
 
-/** The user of `name:password`: the name and a hash of both. */
+/** The identity for `name:password`: the name, and a hash of both. */
 export function digestIdentity(credentials: Uint8Array): Identity {
   const colon = credentials.indexOf(58);
   const name = new TextDecoder().decode(colon < 0 ? credentials : credentials.subarray(0, colon));
   return { scheme: "digest", id: `${name}:${sha1Base64(credentials)}` };
 }
 
-/** Whether one of the identities has one of the permissions in `perms`. An empty list lets everybody. */
+/** Whether any of the identities has any of the permissions in `perms`. An empty ACL allows everyone. */
 export function permits(acl: readonly Acl[], perms: number, identities: readonly Identity[]): boolean {
   if (acl.length === 0 || identities.some(({ scheme }) => scheme === "super")) return true;
   if (acl.length > shortAclMax) return (granted(acl, identities) & perms) !== 0;
@@ -26,7 +26,10 @@ export function permits(acl: readonly Acl[], perms: number, identities: readonly
 }
 
 const shortAclMax = 8;
-/** One multi can ask tens of thousands of times about a list of as many entries. Neither array ever changes. */
+/**
+ * Caches the last result per ACL: one multi can check an ACL of tens of thousands of entries as many times.
+ * Both arrays are immutable.
+ */
 const lastGranted = new WeakMap<
   readonly Acl[],
   { readonly to: readonly Identity[]; readonly perms: number }
@@ -49,8 +52,8 @@ function isOneOf({ scheme, id }: Id, identities: readonly Identity[]): boolean {
 }
 
 /**
- * The list as it is stored: each entry once, `auth` replaced by the users of the connection.
- * @returns undefined when the list is not valid.
+ * The ACL as it is stored: without duplicates, and with `auth` replaced by the connection's users.
+ * @returns undefined if the ACL is invalid.
  */
 export function storedAcl(
   asked: readonly Acl[] | null,
@@ -76,7 +79,7 @@ function isId({ scheme, id }: Id): boolean {
   return scheme === "ip" && networkOf(id) !== undefined;
 }
 
-/** Digests are shown to those only who may change the list. */
+/** Masks the digests, which only clients with permission to change the ACL may see. */
 export function withoutDigests(acl: readonly Acl[]): readonly Acl[] {
   return acl.map((entry) => {
     const { scheme, id } = entry.id;
@@ -90,7 +93,7 @@ interface IpNetwork {
   readonly bits: number;
 }
 
-/** `127.0.0.1`, `10.0.0.0/8` or the same of IPv6; undefined for anything else. */
+/** Parses `127.0.0.1`, `10.0.0.0/8` or their IPv6 equivalents; undefined for anything else. */
 function networkOf(text: string): IpNetwork | undefined {
   const [address = "", bits, ...rest] = text.split("/");
   const bytes = address.includes(":") ? ipv6(address) : ipv4(address);

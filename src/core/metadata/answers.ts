@@ -1,12 +1,14 @@
 import type { WireConnection } from "../io/wire.ts";
 
-/** Frames on their way to a client, in order. Those that its connection has no room for wait here. */
+/**
+ * The ordered queue of frames for one client. Frames wait here while the connection's send buffer is full.
+ */
 export class Answers {
   private readonly socket: Pick<WireConnection, "send">;
   private waiting: Uint8Array[] = [];
-  /** Frames that may not be sent before `release`. They follow those in `waiting`. */
+  /** Frames that must not be sent before `release`. They follow those in `waiting`. */
   private held: Uint8Array[] = [];
-  /** Of the frames that wait or are held. */
+  /** Total size of the waiting and held frames. */
   bytes = 0;
   sent = 0;
 
@@ -14,7 +16,7 @@ export class Answers {
     this.socket = socket;
   }
 
-  /** The client does not take what it was answered. */
+  /** The client is not reading its responses. */
   get blocked(): boolean {
     return this.waiting.length > 0;
   }
@@ -23,7 +25,7 @@ export class Answers {
     return this.held.length;
   }
 
-  /** Keeps a frame, and every frame that is sent after it, until `release`. */
+  /** Holds back a frame, and every later one, until `release`. */
   hold(frame: Uint8Array): void {
     this.held.push(frame);
     this.bytes += frame.length;

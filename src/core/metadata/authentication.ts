@@ -8,7 +8,7 @@ import type { Write } from "./write.ts";
 import { readWrite } from "./write.ts";
 
 const encoder = new TextEncoder();
-/** Of an ACL entry, without its scheme and id. */
+/** Size of an ACL entry, without its scheme and id. */
 const aclEntryBytes = 12;
 
 /** @returns the identities of a connection after an auth request; undefined if the request fails. */
@@ -17,7 +17,7 @@ export function authenticated(
   { scheme, auth }: AuthPacket,
   { superDigest, limits }: { readonly superDigest: string; readonly limits: MetadataLimits },
 ): readonly Identity[] | undefined {
-  // The address is known already.
+  // The connection already has its address as an identity.
   if (scheme === "ip") return before;
   if (scheme !== "digest") return undefined;
   const user = digestIdentity(auth ?? new Uint8Array(0));
@@ -29,7 +29,7 @@ export function authenticated(
   return fits ? identities : undefined;
 }
 
-/** What one ACL entry of the scheme `auth` expands to: an entry for each user. */
+/** The size that one `auth` ACL entry expands to: an entry for each user. */
 function userBytes(identities: readonly Identity[]): number {
   let bytes = 0;
   for (const { scheme, id } of identities)
@@ -38,8 +38,9 @@ function userBytes(identities: readonly Identity[]): number {
 }
 
 /**
- * Whether the ACLs of a write would expand beyond a limit. One request can expand to gigabytes, on every server and again
- * at every restart. It is refused before it enters the log, so servers of all versions still apply the same entries alike.
+ * Whether the ACLs of a write would expand beyond a limit. One request can expand to gigabytes, on every
+ * server and again at every restart. It is refused before it enters the log, so servers of all versions still
+ * apply the same entries identically.
  */
 export function expandsBeyond(
   bytesMax: number,

@@ -1,7 +1,7 @@
 import { mebibyte } from "../base/units.ts";
 import type { WireProtocol } from "../io/wire.ts";
 
-/** The numbers of ZooKeeper's protocol. Source: observed on 3.8.0. */
+/** The constants of ZooKeeper's protocol. Source: observed on 3.8.0. */
 
 export const operations = {
   create: 1,
@@ -42,7 +42,7 @@ export const errors = {
   ok: 0,
   /** The server failed to handle the request. */
   systemError: -1,
-  /** What follows the failed operation of a multi. */
+  /** The result of the operations that follow the failed one in a multi. */
   runtimeInconsistency: -2,
   marshalling: -5,
   unimplemented: -6,
@@ -72,26 +72,26 @@ export const createFlags = {
   persistentSequential: 2,
   ephemeralSequential: 3,
   container: 4,
-  /** These two with createTTL only. */
+  /** These two are valid only with createTTL. */
   persistentTtl: 5,
   persistentSequentialTtl: 6,
 } as const;
 
 export const eventTypes = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 export type EventType = (typeof eventTypes)[keyof typeof eventTypes];
-/** The only state that a server tells. */
+/** The only state that a server sends. */
 export const syncConnected = 3;
 
 export const reservedXids = { event: -1, ping: -2, auth: -4 } as const;
 
-/** The words that a server answers, in place of a first frame. */
+/** The commands that a client can send instead of a first frame. */
 export const fourLetterWords: readonly string[] = ["ruok", "stat", "srvr", "mntr", "cons", "envi"];
 
 export const zookeeperProtocol: WireProtocol = {
   name: "zookeeper",
   frameBytesMax: 1_048_575,
   firstFrameBytesMax: 1_024,
-  // Names of many children, and data with their Stat, are longer than what a client may send.
+  // A long list of children, or data plus its Stat, can exceed the limit for requests.
   answerBytesMax: 64 * mebibyte,
   words: fourLetterWords,
 };

@@ -20,25 +20,25 @@ import { answerWord } from "./words.ts";
 import type { Outcome, Write } from "./write.ts";
 import { isWrite, putOutcome } from "./write.ts";
 
-/** A request on its way. What it is answered is known when `settle` can put it. */
+/** A request in flight. Its response is ready once `settle` is set. */
 export interface Call {
   readonly xid: number;
   readonly type: number;
   readonly since: Micros;
-  /** Of its frame. */
+  /** Size of its frame. */
   readonly bytes: number;
-  /** Puts the answer's record; undefined while the log has not come to the request. */
+  /** Writes the response record; undefined until the request has been applied from the log. */
   settle: ((w: ByteWriter) => Settled) | undefined;
 }
 
 export interface Settled {
   readonly err: ErrorCode;
   readonly zxid: number;
-  /** Nothing comes behind this answer. */
+  /** This is the connection's last response. */
   readonly last?: boolean;
 }
 
-/** The session of a connection, and where in the log it got it. */
+/** A connection's session, and the log index at which the connection attached to it. */
 export interface Attachment {
   readonly session: bigint;
   readonly password: Uint8Array;
@@ -47,23 +47,26 @@ export interface Attachment {
 }
 
 const nothingPut: (w: ByteWriter) => void = () => undefined;
-/** Frames are put one at a time, and so are their records: watches may send frames while a record is put. */
+/**
+ * Shared buffers, since frames are encoded one at a time. Records need their own, because a watch may send a
+ * frame while a record is being written.
+ */
 const w = new ByteWriter(64 * 1_024);
 const records = new ByteWriter(64 * 1_024);
 
-/** One client: takes its requests apart, and answers them in their order. */
+/** One client connection. Decodes its requests, and responds in request order. */
 export class ClientConnection implements AcceptedEvents, Watcher {
   identities: readonly Identity[];
   heardAt: Micros;
   readonly openedAt: Micros;
   readonly openedAtMs: number;
-  /** When the leader was last told, through the log, that the session lives. */
+  /** When this server last proposed a heartbeat for the session, to notify the leader through the log. */
   toldAt: Micros = 0;
-  /** The same, once the log has it. */
+  /** The time of the latest such heartbeat that the log has committed. */
   provenAt: Micros = 0;
-  /** When the leader was told that it does not hear from the client. */
+  /** When this server reported to the leader that the client is silent. */
   silenceToldAt: Micros = 0;
-  /** When it took its session over from another connection; 0 if it opened the session. */
+  /** When the connection took over its session from another one; 0 if it created the session. */
   resumedAt: Micros = 0;
   attachment: Attachment | undefined;
   readonly socket: WireConnection;
@@ -76,7 +79,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private sequence = 0;
   private calls: Call[] = [];
   private callBytes = 0;
-  /** The client sends nothing more, and waits for its answers. */
+  /** The client has half-closed the connection and is waiting for its responses. */
   private finished = false;
   /** The last response is encoded: the connection closes once it is sent. */
   private isLastAnswered = false;
@@ -99,7 +102,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     return this.phase === "closed";
   }
 
-  // ---- What the port tells
+  // ---- Events from the network port
 
   frame(frame: Uint8Array): void {
     this.heardAt = this.server.now;
@@ -124,7 +127,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.end();
   }
 
-  /** Reads no further while the session is being opened, and while enough requests or answers are under way. */
+  /**
+   * Stops reading while the session is being opened, and while too many requests or responses are in flight.
+   */
   private pace(): void {
     if (this.isClosed) return;
     const { requestsInFlightMax, bytesInFlightMax } = this.server.limits;
@@ -136,7 +141,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     if (this.finished && !busy && this.inFlight === 0) this.end();
   }
 
-  /** Ends the connection, not the session. */
+  /** Closes the connection but not the session. */
   end(): void {
     if (this.phase === "closed") return;
     this.socket.close();
@@ -165,7 +170,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.server.connect(this, asked);
   }
 
-  /** @param attachment undefined when there is no such session any more. */
+  /** @param attachment undefined if the session no longer exists. */
   attached(attachment: Attachment | undefined): void {
     if (this.isClosed) return;
     connectResponse.put(w, {
@@ -231,7 +236,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     });
   }
 
-  /** What needs nothing of the log. Reads are answered from what there is when all before them is answered. */
+  /** Handles a request that bypasses the log. A read is evaluated once all earlier requests are complete. */
   private begin(call: Call, r: ByteReader): void {
     const { type } = call;
     const { identities } = this;
@@ -258,7 +263,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     call.settle = () => ({ err, zxid, last: true });
   }
 
-  /** Requests behind this one have the user's rights at once, those before it do not. */
+  /** The new identity applies immediately to later requests, but not to earlier ones. */
   private authenticate(call: Call, r: ByteReader): void {
     const asked = readable(() => authPacket.get(r));
     const identities = asked && authenticated(this.identities, asked, this.server);
@@ -284,9 +289,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     return { err, zxid: state.zxid };
   }
 
-  // ---- Answers
+  // ---- Responses
 
-  /** The log has come to a request of this connection. */
+  /** Called when a request of this connection has been applied from the log. */
   applied(call: Call, write: Write, outcome: Outcome, zxid: number): void {
     this.heardByLeader(call.since);
     const last = call.type === operations.closeSession;
@@ -298,7 +303,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.pace();
   }
 
-  /** The log has a sign of life of the client that its server gave at that time. */
+  /** Called when the log has committed the heartbeat that this server proposed at time `at`. */
   prove(at: Micros): void {
     this.heardByLeader(at);
     if (!this.isClosed) this.answer();
@@ -306,16 +311,18 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   private heardByLeader(at: Micros): void {
-    // What the log has behind it says that the client fell silent.
+    // Ignore a heartbeat that is older than our report of the client's silence: the report comes later in the
+    // log and overrides it.
     if (at > this.silenceToldAt) this.provenAt = Math.max(this.provenAt, at);
   }
 
   /**
-   * Responses leave in request order. A read is evaluated as soon as the requests before it are complete, so it sees the
-   * session's earlier writes and none of its later ones.
+   * Responses are sent in request order. A read is evaluated as soon as the requests before it are complete,
+   * so it sees the session's earlier writes and none of its later ones.
    *
-   * While the leader may be about to expire the session, no response is sent, because the client would take it as proof
-   * that the session is alive. Only the bytes are held back: the log goes on applying the session's later writes.
+   * While the leader may be about to expire the session, no response is sent, because the client would take
+   * it as proof that the session is alive. Only the bytes are held back: the session's later writes are still
+   * applied.
    */
   private answer(): void {
     const isAssured = this.server.assures(this);

@@ -9,7 +9,7 @@ import type { AppendBatch } from "../commitlog/admission.ts";
 import type { Standing } from "../io/trace.ts";
 import type { MetadataLog } from "./server.ts";
 
-/** What a server asks of the group on its own node. */
+/** What a server needs from the Raft group on its own node. */
 export interface OwnGroup {
   readonly leader: NodeId | "";
   status(): { readonly standing: Standing };
@@ -22,18 +22,18 @@ interface Waiting {
 }
 
 /**
- * The log of the metadata group for one server. Entries go through one session of a log client, which finds the leader,
- * wherever it is, and keeps their order through elections.
+ * One server's access to the metadata group's log. Entries go through a single session of a log client, which
+ * finds the leader and preserves their order across elections.
  */
 export class GroupLog implements MetadataLog {
   private readonly self: NodeId;
   private readonly group: () => OwnGroup | undefined;
   private readonly client: Client;
   private readonly timeout: Micros;
-  /** Entries for which the client has no room. The limits of connections bound them. */
+  /** Entries that the client cannot accept yet. The per-connection limits bound this queue. */
   private waiting: Waiting[] = [];
 
-  /** @param timeout how long an entry may take; its client is sent away then. */
+  /** @param timeout how long an append may take before its client is disconnected. */
   constructor(options: {
     readonly self: NodeId;
     readonly group: () => OwnGroup | undefined;
@@ -68,7 +68,7 @@ export class GroupLog implements MetadataLog {
     if (this.leads) this.group()?.append({ session: 0, firstSequence: 0, bodies: [body] }, () => undefined);
   }
 
-  /** @returns false while the client has no room for it. */
+  /** @returns false if the client's pending limit is reached. */
   private send({ body, failed }: Waiting): boolean {
     try {
       this.client.append([body], { timeout: this.timeout }, (error) => {

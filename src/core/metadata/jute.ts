@@ -2,12 +2,12 @@ import type { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 
 /**
- * Jute, the encoding of ZooKeeper's records: big-endian and without tags. A field knows both directions, so that servers,
- * clients and tests share one description of each record.
+ * Jute, the encoding of ZooKeeper's records: big-endian and without tags. A field both encodes and decodes,
+ * so that servers, clients and tests share one description of each record.
  */
 export interface Field<T> {
   put(w: ByteWriter, value: T): void;
-  /** @throws LogError malformed-frame when the bytes end too early or say a length that cannot be. */
+  /** @throws LogError malformed-frame if the input is truncated or has an invalid length. */
   get(r: ByteReader): T;
 }
 
@@ -16,7 +16,7 @@ export const int: Field<number> = {
   get: (r) => r.u32() | 0,
 };
 
-/** Session ids and the zxids of others need all 64 bits. */
+/** Session ids, and zxids from other servers, need all 64 bits. */
 export const long: Field<bigint> = {
   put: (w, value) => void w.u32(Number((value >> 32n) & 0xffff_ffffn)).u32(Number(value & 0xffff_ffffn)),
   get: (r) => {
@@ -32,7 +32,7 @@ export const boolean: Field<boolean> = {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** A loop over so many letters of ASCII is faster than the host's decoder. */
+/** For ASCII text up to this length, a loop is faster than TextDecoder. */
 const shortBytesMax = 64;
 
 function textOf(r: ByteReader, length: number): string {
@@ -53,11 +53,11 @@ function lengthOf(r: ByteReader, itemBytesMin: number): number {
   const length = r.u32() | 0;
   if (length === -1) return -1;
   if (length < 0 || length * itemBytesMin > r.remaining)
-    throw new LogError("malformed-frame", `a length of ${length}, where ${r.remaining} bytes are left`);
+    throw new LogError("malformed-frame", `invalid length ${length} with ${r.remaining} bytes remaining`);
   return length;
 }
 
-/** Null is not the empty text. */
+/** Null is distinct from the empty string. */
 export const ustring: Field<string | null> = {
   put: (w, value) => {
     if (value === null) w.u32(-1);
@@ -69,7 +69,7 @@ export const ustring: Field<string | null> = {
   },
 };
 
-/** Null is not the empty buffer. What is read is a copy. */
+/** Null is distinct from the empty buffer. Decoding returns a copy. */
 export const buffer: Field<Uint8Array | null> = {
   put: (w, value) => {
     if (value === null) w.u32(-1);
@@ -81,7 +81,10 @@ export const buffer: Field<Uint8Array | null> = {
   },
 };
 
-/** @param itemBytesMin the fewest bytes of an item: a count that cannot fit is refused before anything is made for it. */
+/**
+ * @param itemBytesMin the minimum size of an item, so that an impossible count is refused before any
+ * allocation.
+ */
 export function vector<T>(item: Field<T>, itemBytesMin = 4): Field<readonly T[] | null> {
   return {
     put: (w, value) => {
@@ -98,7 +101,7 @@ export function vector<T>(item: Field<T>, itemBytesMin = 4): Field<readonly T[] 
   };
 }
 
-/** A record: its fields in the order in which they are written here. */
+/** A record whose fields are encoded in declaration order. */
 export function record<T extends object>(fields: { readonly [K in keyof T]-?: Field<T[K]> }): Field<T> {
   const rows = Object.entries(fields) as [keyof T, Field<T[keyof T]>][];
   return {

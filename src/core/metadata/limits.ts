@@ -2,46 +2,49 @@ import type { Micros } from "../base/units.ts";
 import { kibibyte, mebibyte, second } from "../base/units.ts";
 
 /**
- * What a metadata server keeps of its log behind a snapshot: a server that was away for less goes on where it was, one that was
- * away for longer gets the snapshot.
+ * How much log a metadata server retains before its snapshot. A server that lags by less catches up from the
+ * log; one that lags by more receives the snapshot.
  */
 export const keptLog: { readonly bytesMax: number } = { bytesMax: 64 * mebibyte };
 
-/** Limits and times of a server of ZooKeeper's protocol, by name. */
+/** Limits and timeouts of a metadata server. */
 export interface MetadataLimits {
-  /** The unit of ZooKeeper's times. A session ends at the first tick behind its time-out. */
+  /** ZooKeeper's unit of time. A session expires at the first tick after its timeout. */
   readonly tick: Micros;
   readonly sessionTimeoutMin: Micros;
   readonly sessionTimeoutMax: Micros;
-  /** A server that has had no leader for so long sends its clients away. */
+  /** A server that has had no leader for this long disconnects its clients. */
   readonly leaderlessMax: Micros;
-  /** The same after its start, while the others may still be starting. */
+  /** The same limit after startup, while other servers may still be starting. */
   readonly firstLeaderMax: Micros;
-  /** Who has connected and asked for no session by then is sent away. */
+  /** A client that has not requested a session within this time is disconnected. */
   readonly greetingTimeout: Micros;
-  /** How often the leader looks for containers whose last child went. */
+  /** How often the leader checks for containers whose last child was deleted. */
   readonly sweepInterval: Micros;
-  /** Sessions of the ensemble. Servers count them before they open one, so a few more may come to be. */
+  /**
+   * Sessions in the ensemble. Servers check the count before they propose a new one, so it can be exceeded
+   * slightly.
+   */
   readonly sessionsMax: number;
-  /** Connections of clients to one server. */
+  /** Client connections per server. */
   readonly connectionsMax: number;
-  /** Of these, from one address; 0 for no limit of its own. */
+  /** Client connections per server from one address; 0 for no separate limit. */
   readonly connectionsPerAddressMax: number;
-  /** Watches at one server. Beyond this, the client that has the most is disconnected. */
+  /** Watches per server. Beyond this, the client that has the most is disconnected. */
   readonly watchesMax: number;
-  /** The same for the memory of their paths. */
+  /** The same limit for the memory of their paths. */
   readonly watchBytesMax: number;
-  /** Requests of one connection that are being answered. No more are read meanwhile. */
+  /** Requests in flight per connection. At the limit, the server stops reading. */
   readonly requestsInFlightMax: number;
-  /** The same for the bytes of those requests and of their unsent responses. */
+  /** The same limit for the bytes of those requests and of their unsent responses. */
   readonly bytesInFlightMax: number;
-  /** One response. A read whose result is larger fails with a marshalling error. */
+  /** Size of one response. A read whose result is larger fails with a marshalling error. */
   readonly responseBytesMax: number;
-  /** Answers and events that a client does not take; with more it is sent away. */
+  /** Bytes of responses and events that a client has not read. Beyond this, it is disconnected. */
   readonly answerBytesMax: number;
-  /** Users that one connection proves to be. */
+  /** Identities per connection. */
   readonly identitiesMax: number;
-  /** Their names together. Every write of the connection carries them into the log. */
+  /** Total size of their names. Every write of the connection carries them into the log. */
   readonly identityBytesMax: number;
   /** What the `auth` entries in the ACLs of one write expand to. A larger write fails with an invalid ACL. */
   readonly expandedAclBytesMax: number;

@@ -9,9 +9,12 @@ import type { MetadataLog } from "./server.ts";
 import type { MetadataState } from "./state.ts";
 import { isDue } from "./state.ts";
 
-/** Sessions or paths of one entry, so that it stays small. */
+/** Maximum sessions or paths per entry, to keep entries small. */
 const entryItemsMax = 10_000;
-/** A sweep entry takes no further path from here on. With one more path it is still far below the log's limit. */
+/**
+ * A sweep entry takes no further path once it reaches this size. Even with one more path it is far below the
+ * log's limit.
+ */
 const sweepBytesMax = mebibyte;
 const encoder = new TextEncoder();
 
@@ -23,36 +26,43 @@ export interface LivenessOptions {
   /** The connections of this server, by session. */
   readonly connections: ReadonlyMap<bigint, ClientConnection>;
   tag(): Tag;
-  /** @param applied told once the log has it; never, when it was lost. */
+  /** @param applied is called once the entry is applied; never if it is lost. */
   append(entry: AliveEntry, applied: () => void): void;
 }
 
-/** What the leader knows of a session. */
+/** What the leader knows about a session. */
 interface Heard {
   readonly at: Micros;
-  /** Whether that was the client's last sign of life, or there may be later ones that nobody has told yet. */
+  /**
+   * Whether that was the client's last activity. If false, there may be later activity that has not been
+   * reported yet.
+   */
   readonly isLast: boolean;
-  /** When it last came to a server that may know nothing of what the one before has heard; 0 when it never did. */
+  /**
+   * When the session last moved to another server, which may not know about its earlier activity; 0 if it
+   * never moved.
+   */
   readonly movedAt: Micros;
 }
 
 /**
- * Which sessions live. The leader ends those that it has not heard from for their time-outs: it hears its own clients
- * itself, and those of other servers through the log. Their requests tell enough; for clients that are silent or only
- * read, their server writes one entry for all of them now and then.
+ * Tracks session liveness. The leader expires sessions that have been silent for their timeout. It observes
+ * its own clients directly, and those of other servers through the log. A write counts as a heartbeat; for
+ * clients that only read or ping, their server periodically writes one entry that covers all of them.
  *
- * A client counts on its session for a time-out after the last answer that it got. So the leader waits longer for clients
- * of others, by `untoldMax`, and their server answers only while the last sign that the log has of them is no older.
+ * A client relies on its session for one timeout after the last response that it received. So the leader
+ * gives clients of other servers an extra `reportDelayMax`, and their server responds only while their last
+ * heartbeat in the log is no older than that.
  */
 export class Liveness {
   private readonly options: LivenessOptions;
-  /** Sessions of the log; empty while this node does not lead. */
+  /** Last contact with each session; empty unless this node is the leader. */
   private readonly heardOf = new Map<bigint, Heard>();
-  /** Sessions whose connections have ended here, and when they were heard last. */
+  /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly gone = new Map<bigint, Micros>();
   private leading = false;
   private steps = 0;
-  /** Its start, before the first one. */
+  /** The server's start time, until it has seen a leader. */
   private leaderSeenAt: Micros;
   private hasSeenLeader = false;
   private sweptAt: Micros;
@@ -67,24 +77,27 @@ export class Liveness {
     return this.options.clock.monotonic();
   }
 
-  /** Nobody has led for so long that clients are better off elsewhere. */
+  /** There has been no leader for so long that clients should try another server. */
   get abandoned(): boolean {
     const { leaderlessMax, firstLeaderMax } = this.options.limits;
     return this.now - this.leaderSeenAt > (this.hasSeenLeader ? leaderlessMax : firstLeaderMax);
   }
 
-  /** Whether the session lives for its time-out from now on, should its client not be heard any more. */
+  /**
+   * Whether the session is guaranteed to survive for a full timeout from now, even if its client falls
+   * silent.
+   */
   assures({ attachment, provenAt }: ClientConnection): boolean {
     if (this.options.log.leads || attachment === undefined) return true;
     return this.now <= provenAt + this.untoldMax(attachment.timeoutMs);
   }
 
-  /** Clients that have nothing to say ping after a third of their time-outs. */
+  /** Idle clients ping after a third of their timeout. */
   private untoldMax(timeoutMs: number): Micros {
     return Math.ceil((timeoutMs * millisecond) / 3) + this.options.limits.tick;
   }
 
-  /** Called four times in a tick: what is told late would cost a session with the shortest time-out its life. */
+  /** Called four times per tick, because a late report could expire a session with the minimum timeout. */
   step(): void {
     const { log, limits } = this.options;
     if (log.hasLeader) {
@@ -103,7 +116,9 @@ export class Liveness {
     if (this.now - this.sweptAt >= limits.sweepInterval) this.sweep();
   }
 
-  /** Nobody knows what the last leader heard, so every session has its whole time-out again. */
+  /**
+   * A new leader does not know what its predecessor observed, so every session gets its full timeout again.
+   */
   private lead(): void {
     this.leading = true;
     this.gone.clear();
@@ -111,23 +126,24 @@ export class Liveness {
       this.heardOf.set(session, { at: this.now, isLast: false, movedAt: 0 });
   }
 
-  /** The log has a sign of life. */
+  /** Records a heartbeat from the log. */
   heard(session: bigint, hasMoved = false): void {
     if (!this.leading || !this.options.state.sessions.has(session)) return;
     const movedAt = hasMoved ? this.now : (this.heardOf.get(session)?.movedAt ?? 0);
     this.heardOf.set(session, { at: this.now, isLast: false, movedAt });
   }
 
-  /** The log tells how long a session has been silent. */
+  /** Records a report from the log of how long a session has been silent. */
   silent({ session, ageMs }: Silence): void {
     if (!this.leading || !this.options.state.sessions.has(session)) return;
     const at = this.now - ageMs * millisecond;
     const { movedAt } = this.heardOf.get(session) ?? { movedAt: 0 };
-    // What a server says of the time before the session came to it is no news: the client may have spoken to another one.
+    // Ignore a report that dates from before the session moved: the client may have been active on another
+    // server.
     if (at >= movedAt) this.heardOf.set(session, { at, isLast: true, movedAt });
   }
 
-  /** A connection of this server has ended, and its session goes on without one. */
+  /** A connection to this server has closed. Its session continues without one. */
   left(connection: ClientConnection): void {
     const { attachment } = connection;
     if (attachment === undefined) return;
@@ -173,7 +189,9 @@ export class Liveness {
     if (paths.length > 0) log.propose(encodeEntry({ kind: "sweep", ...tag(), time, paths }));
   }
 
-  /** Tells the leader of clients that it would otherwise take for gone, and with them of all that it does not know of yet. */
+  /**
+   * Reports clients that the leader would otherwise expire soon, along with all other unreported activity.
+   */
   private tell(): void {
     const { connections, tag, append } = this.options;
     const silent = this.silences();
@@ -194,7 +212,7 @@ export class Liveness {
     });
   }
 
-  /** Clients that have left, or were not heard for half of their time-outs. Each is told once. */
+  /** Clients that have disconnected, or have been silent for half of their timeout. Each is reported once. */
   private silences(): Silence[] {
     const silent: Silence[] = [];
     const add = (session: bigint, heardAt: Micros): void =>
@@ -211,7 +229,8 @@ export class Liveness {
       if (!heardOn(connection).isLast) continue;
       if (silent.length >= entryItemsMax) break;
       connection.silenceToldAt = this.now;
-      // From here on the leader waits no longer than it must. Who speaks again is answered once it knows.
+      // The leader will now drop the extra delay, so revoke the lease. If the client resumes, its responses
+      // wait for a new heartbeat.
       connection.provenAt = Number.NEGATIVE_INFINITY;
       add(attachment.session, heardAt);
     }
@@ -220,8 +239,8 @@ export class Liveness {
 }
 
 /**
- * A connect entry can reach the log long after the client gave that connection up and was answered on another one. So
- * until a resumed connection hears from the client, its silence says nothing about the client.
+ * A connect entry can reach the log long after the client abandoned that connection and continued on another
+ * one. So until a resumed connection hears from the client, its silence proves nothing.
  */
 function heardOn({ heardAt, resumedAt }: ClientConnection): Heard {
   return { at: Math.max(heardAt, resumedAt), isLast: heardAt >= resumedAt, movedAt: resumedAt };

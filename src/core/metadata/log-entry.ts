@@ -5,18 +5,19 @@ import type { Identity } from "./acl.ts";
 import { buffer, long, ustring } from "./jute.ts";
 
 /**
- * What servers write to the log of the metadata group. What time and chance decide, ids and passwords among it, the
- * proposer decides, and the entry carries it: each node that applies it comes to the same state.
+ * The entries of the metadata group's log. The proposer chooses everything that depends on time or
+ * randomness, including ids and passwords, and puts it in the entry, so that every node reaches the same
+ * state.
  */
 export type MetadataEntry = ConnectEntry | RequestEntry | SyncEntry | AliveEntry | ExpireEntry | SweepEntry;
 
-/** The process that proposed an entry, by a random number, and the number that it gave it. */
+/** Identifies a proposal: the random id of the proposing process, and its sequence number there. */
 export interface Tag {
   readonly origin: number;
   readonly number: number;
 }
 
-/** A connection opens a session, or takes one over. */
+/** A connection creates or resumes a session. */
 export interface ConnectEntry extends Tag {
   readonly kind: "connect";
   readonly resumes: boolean;
@@ -26,63 +27,66 @@ export interface ConnectEntry extends Tag {
   readonly lastZxidSeen: bigint;
 }
 
-/** A request of a session that may change the tree. */
+/** A session's request that may change the tree. */
 export interface RequestEntry extends Tag {
   readonly kind: "request";
   readonly time: number;
   readonly session: bigint;
-  /** The index of the entry by which the connection got its session. */
+  /** The index of the entry that attached the connection to its session. */
   readonly attachment: number;
   /** Counts the entries of the connection, from 1. */
   readonly sequence: number;
   readonly identities: readonly Identity[];
-  /** Whether its server knows nodes with a time to live. */
+  /** Whether the proposing server has TTL znodes enabled. */
   readonly extended: boolean;
   readonly type: number;
   /** The record as the client sent it. */
   readonly record: ByteReader;
 }
 
-/** Whoever has applied it has applied all that was committed when it was asked for. */
+/**
+ * A barrier: a server that has applied it has applied everything that was committed when the sync was
+ * requested.
+ */
 export interface SyncEntry extends Tag {
   readonly kind: "sync";
 }
 
-/** What a server knows of its clients, and the leader may not. */
+/** A server's report to the leader about its clients. */
 export interface AliveEntry extends Tag {
   readonly kind: "alive";
-  /** They live. */
+  /** Sessions that have been active. */
   readonly sessions: readonly bigint[];
   readonly silent: readonly Silence[];
 }
 
-/** A session that was heard last so long ago. */
+/** A session whose last activity was `ageMs` ago. */
 export interface Silence {
   readonly session: bigint;
   readonly ageMs: number;
 }
 
-/** The leader has not heard from these sessions for their time-outs. */
+/** Expires sessions that have been silent for their timeout. */
 export interface ExpireEntry extends Tag {
   readonly kind: "expire";
-  /** What the leader had applied when it decided so: a session that was heard behind it lives on. */
+  /** The leader's applied index when it decided. A session with activity after that index survives. */
   readonly asOf: number;
   readonly sessions: readonly bigint[];
 }
 
-/** The leader found that these nodes have come to their end. */
+/** Deletes container and TTL znodes that the leader found to be due. */
 export interface SweepEntry extends Tag {
   readonly kind: "sweep";
   readonly time: number;
   readonly paths: readonly string[];
 }
 
-/** "ZK": the group's log takes whatever a client of logs appends, and not all of it is an entry of ours. */
+/** "ZK". Any log client can append to the group's log, so not every entry is ours. */
 const magic = 0x5a4b;
 const version = 1;
 const kinds = ["connect", "request", "sync", "alive", "expire", "sweep"] as const;
 
-/** Entries are put one at a time, and copied into the log's records. */
+/** A shared buffer: entries are encoded one at a time, and copied into the log's records. */
 const w = new ByteWriter();
 
 export function encodeEntry(entry: MetadataEntry): Uint8Array {
@@ -141,14 +145,15 @@ export function hasUnknownVersion(body: Uint8Array): boolean {
 }
 
 /**
- * @returns undefined for what no server wrote. It is left out by every node alike.
- * @throws LogError wrong-version: a newer server wrote it, and going on without it would be a state of one's own.
+ * @returns undefined for an entry that no metadata server wrote. Every node skips it.
+ * @throws LogError wrong-version if a newer server wrote it. Skipping it would make this replica diverge.
  */
 export function decodeEntry(body: Uint8Array): MetadataEntry | undefined {
   if (body.length < 3 || getU16(body, 0) !== magic) return undefined;
   const r = new Reader(body, 2);
   const written = r.u8();
-  if (written !== version) throw new LogError("wrong-version", `a metadata entry of version ${written}`);
+  if (written !== version)
+    throw new LogError("wrong-version", `metadata entry version ${written} is not supported`);
   try {
     return readEntry(r);
   } catch (error) {

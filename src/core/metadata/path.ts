@@ -12,7 +12,10 @@ export function childOf(parent: string, name: string): string {
   return parent === "/" ? `/${name}` : `${parent}/${name}`;
 }
 
-/** Ten digits behind the path: how many children its parent ever had. The count wraps as a number of 32 bits. */
+/**
+ * Appends ten digits: the number of children that the parent has ever had. The count wraps as a signed 32-bit
+ * integer.
+ */
 export function numbered(path: string, count: number): string {
   const number = count | 0;
   const digits = String(Math.abs(number));

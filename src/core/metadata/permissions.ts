@@ -2,7 +2,10 @@ import type { Permission } from "../io/wire.ts";
 import type { OperationName } from "./codes.ts";
 import { operations } from "./codes.ts";
 
-/** What each operation needs of the client's certificate on a TLS port. The ACLs of znodes apply as well. */
+/**
+ * The permission that each operation requires of the client's certificate on a TLS port. Znode ACLs apply as
+ * well.
+ */
 const needs: { readonly [name in OperationName]: Permission } = {
   exists: "read",
   getData: "read",

@@ -22,19 +22,22 @@ import { watchModes } from "./watches.ts";
 import type { Seen } from "./znode.ts";
 import { putStat } from "./znode.ts";
 
-/** What a read is answered from: the state as this server has it now. */
+/** The context of a read: this server's current state. */
 export interface ReadContext {
   readonly tree: Tree;
   readonly watches: Watches;
   readonly watcher: Watcher;
   readonly session: bigint;
-  /** As of the request, which may be older than the watcher's. */
+  /** The identities at the time of the request. The watcher may have gained more since. */
   readonly identities: readonly Identity[];
-  /** Of the response's record. A read that would exceed it stops, and fails. */
+  /** Size limit for the response record. A read that would exceed it stops and fails. */
   readonly bytesMax: number;
 }
 
-/** Reads the request and puts the record of the answer. @returns the error; with one, what was put counts for nothing. */
+/**
+ * Decodes the request and writes the response record. @returns the error code; on error, the output is
+ * discarded.
+ */
 type Read = (context: ReadContext, r: ByteReader, w: ByteWriter) => ErrorCode;
 
 const reads: ReadonlyMap<number, Read> = new Map<number, Read>([
@@ -73,7 +76,7 @@ function find({ tree, identities }: ReadContext, path: string | null, perms: num
 function exists(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   const { path, watch } = pathWatch.get(r);
   if (path === null) return errors.marshalling;
-  // The other reads find no such node.
+  // The other reads report such a path as NoNode.
   if (path.includes("\0")) return errors.badArguments;
   const seen = context.tree.see(path);
   if (watch) context.watches.add("data", path, context.watcher);
@@ -152,7 +155,7 @@ function whoAmI({ identities }: ReadContext, _: ByteReader, w: ByteWriter): Erro
   return errors.ok;
 }
 
-/** Each read stands alone: one that fails spoils only its own answer. */
+/** The reads are independent: a failure affects only its own result. */
 function multiRead(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   for (let header = multiHeader.get(r); !header.done; header = multiHeader.get(r)) {
     const { type } = header;
@@ -184,7 +187,7 @@ function addWatch({ watches, watcher }: ReadContext, r: ByteReader, w: ByteWrite
   return errors.ok;
 }
 
-/** What the types of checkWatches and removeWatches mean. */
+/** The watch kinds for each type of checkWatches and removeWatches. */
 const watchTypes: { readonly [type: number]: readonly WatchKind[] } = {
   1: ["children"],
   2: ["data"],
@@ -200,7 +203,9 @@ function checkWatches({ watches, watcher }: ReadContext, r: ByteReader, remove: 
   return found.length === 0 ? errors.noWatcher : errors.ok;
 }
 
-/** A client that comes back sets its watches again. What it missed since the zxid that it saw last, it is told at once. */
+/**
+ * Restores a reconnected client's watches. Those that it missed since its last seen zxid fire immediately.
+ */
 function restoreWatches({ tree, watches, watcher }: ReadContext, asked: SetWatches): ErrorCode {
   const since = asked.relativeZxid;
   for (const path of asked.dataWatches ?? []) {

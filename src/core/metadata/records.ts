@@ -1,7 +1,7 @@
 import type { Field } from "./jute.ts";
 import { boolean, buffer, int, long, record, ustring, vector } from "./jute.ts";
 
-/** The records of ZooKeeper's client protocol, their fields by their jute names and in the order of the wire. */
+/** The records of ZooKeeper's client protocol. Fields have their jute names and are in wire order. */
 
 export interface ConnectRequest {
   readonly protocolVersion: number;
@@ -11,7 +11,7 @@ export interface ConnectRequest {
   readonly passwd: Uint8Array | null;
 }
 
-/** Old clients leave the flag `readOnly` behind it out. */
+/** A `readOnly` flag follows this record, but old clients omit it. */
 export const connectRequest: Field<ConnectRequest> = record<ConnectRequest>({
   protocolVersion: int,
   lastZxidSeen: long,
@@ -107,7 +107,7 @@ export interface CreateRequest {
   readonly flags: number;
 }
 
-/** Of create, create2 and createContainer. */
+/** For create, create2 and createContainer. */
 export const createRequest: Field<CreateRequest> = record<CreateRequest>({
   path: ustring,
   data: buffer,
@@ -115,7 +115,7 @@ export const createRequest: Field<CreateRequest> = record<CreateRequest>({
   flags: int,
 });
 
-/** createTTL: the same and how long the node lives without children, in milliseconds. */
+/** For createTTL: adds the time to live of a childless znode, in milliseconds. */
 export interface CreateTtlRequest extends CreateRequest {
   readonly ttl: bigint;
 }
@@ -133,7 +133,7 @@ export interface PathVersion {
   readonly version: number;
 }
 
-/** Of delete and check. */
+/** For delete and check. */
 export const pathVersion: Field<PathVersion> = record<PathVersion>({ path: ustring, version: int });
 
 export interface SetDataRequest {
@@ -165,7 +165,7 @@ export interface PathWatch {
   readonly watch: boolean;
 }
 
-/** Of exists, getData, getChildren and getChildren2. */
+/** For exists, getData, getChildren and getChildren2. */
 export const pathWatch: Field<PathWatch> = record<PathWatch>({ path: ustring, watch: boolean });
 
 export interface PathType {
@@ -173,7 +173,7 @@ export interface PathType {
   readonly type: number;
 }
 
-/** Of checkWatches, removeWatches and addWatch, whose `type` is its mode. */
+/** For checkWatches, removeWatches and addWatch. In addWatch, `type` is the mode. */
 export const pathType: Field<PathType> = record<PathType>({ path: ustring, type: int });
 
 export interface AuthPacket {

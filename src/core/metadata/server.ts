@@ -17,15 +17,18 @@ import type { Outcome, Write } from "./write.ts";
 
 /** The log of the metadata group, as its servers use it. */
 export interface MetadataLog {
-  /** Whether this node leads the group. */
+  /** Whether this node is the group's leader. */
   readonly leads: boolean;
-  /** Whether this node knows who leads. */
+  /** Whether this node knows the leader. */
   readonly hasLeader: boolean;
   /** False while this node has lost its disk and not caught up, is repairing corrupt records, or has failed. */
   readonly isMember: boolean;
-  /** Appends an entry once, behind those of earlier calls. @param failed told when it may never come to be. */
+  /**
+   * Appends an entry at most once, after those of earlier calls. @param failed is called if the entry may
+   * never be committed.
+   */
   append(body: Uint8Array, failed: () => void): void;
-  /** Appends an entry if this node leads, and drops it if not. */
+  /** Appends an entry if this node is the leader, and drops it otherwise. */
   propose(body: Uint8Array): void;
 }
 
@@ -33,20 +36,20 @@ export interface MetadataServerOptions {
   readonly state: MetadataState;
   readonly log: MetadataLog;
   readonly clock: Clock;
-  /** Bytes that nobody can guess. */
+  /** Cryptographically random bytes. */
   secret(bytes: number): Uint8Array;
-  /** The number of this server in its ensemble, from 1 to 255. */
+  /** This server's id in its ensemble, from 1 to 255. */
   readonly serverId: number;
   readonly limits: MetadataLimits;
   /** Whether this server is the only one. */
   readonly alone: boolean;
-  /** Whether clients may create nodes with a time to live; the original refuses them unless it is told otherwise. */
+  /** Whether clients may create TTL znodes. ZooKeeper also refuses them by default. */
   readonly extendedTypes: boolean;
-  /** The digest of the user who may do everything, as `name:hash`; empty for nobody. */
+  /** The digest of the superuser, as `name:hash`; empty for none. */
   readonly superDigest: string;
-  /** Four-letter words that it answers. */
+  /** The enabled four-letter words. */
   readonly words: ReadonlySet<string>;
-  /** What `envi` says: \`zookeeper.version\` and what else is known of the host. */
+  /** What `envi` prints: `zookeeper.version` and facts about the host. */
   readonly about: ReadonlyMap<string, string>;
 }
 
@@ -55,10 +58,10 @@ interface Result {
   readonly outcome: Outcome;
 }
 
-/** What waits for the log to come to an entry of this server. */
+/** Called when an entry that this server proposed is applied. */
 type Waiting = (result: Result | undefined) => void;
 
-/** Counts for the four-letter words. Latencies are of requests, from their frame to their answer. */
+/** Statistics for the four-letter words. Latency is measured from the request frame to the response. */
 export interface ServerCounts {
   answered: number;
   latencySum: Micros;
@@ -66,7 +69,7 @@ export interface ServerCounts {
   latencyMax: Micros;
 }
 
-/** A server of ZooKeeper's protocol on a node of the metadata group. */
+/** A ZooKeeper-compatible server on one node of the metadata group. */
 export class MetadataServer implements StateListener {
   readonly state: MetadataState;
   readonly limits: MetadataLimits;
@@ -78,7 +81,7 @@ export class MetadataServer implements StateListener {
     latencyMin: 0,
     latencyMax: 0,
   };
-  /** Connections by the session that they have. */
+  /** Connections by session id. */
   private readonly attached = new Map<bigint, ClientConnection>();
   private readonly options: MetadataServerOptions;
   private readonly liveness: Liveness;
@@ -95,7 +98,8 @@ export class MetadataServer implements StateListener {
     this.limits = options.limits;
     const random = options.secret(6);
     this.origin = random.reduce((sum, byte) => sum * 256 + byte, 0);
-    // The server's number, then the time, then a count: no two servers give one id, nor does one that was started anew.
+    // A session id is the server id, the start time and a counter, so ids are unique across servers and
+    // restarts.
     const startedMs = BigInt(this.wallMs) & 0xff_ffff_ffffn;
     this.nextSession = BigInt.asIntN(64, (BigInt(options.serverId) << 56n) | (startedMs << 16n));
     this.liveness = new Liveness({
@@ -130,7 +134,7 @@ export class MetadataServer implements StateListener {
     return this.options.log.leads ? "leader" : "follower";
   }
 
-  /** Frames of all clients, also of those that have left. */
+  /** Frames of all clients, including those that have disconnected. */
   get packets(): { readonly received: number; readonly sent: number } {
     let { received, sent } = this.former;
     for (const connection of this.connections) {
@@ -164,7 +168,7 @@ export class MetadataServer implements StateListener {
     this.timer = this.options.clock.at(this.now + Math.floor(this.limits.tick / 4), () => this.tick());
   }
 
-  /** Sends all clients away; their sessions go on at other servers. */
+  /** Disconnects all clients. Their sessions continue on other servers. */
   stop(): void {
     this.stopped = true;
     this.timer?.cancel();
@@ -174,7 +178,7 @@ export class MetadataServer implements StateListener {
 
   // ---- Connections
 
-  /** @returns undefined when there is no room for it: the port closes it. */
+  /** @returns undefined to refuse the connection, which the port then closes. */
   accept(socket: WireConnection): ClientConnection | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.limits;
     if (this.stopped || this.liveness.abandoned || this.connections.size >= connectionsMax) return undefined;
@@ -189,7 +193,7 @@ export class MetadataServer implements StateListener {
     return connection;
   }
 
-  /** A connection has ended. */
+  /** Called when a connection has closed. */
   left(connection: ClientConnection): void {
     if (!this.connections.delete(connection)) return;
     this.former.received += connection.received;
@@ -254,7 +258,7 @@ export class MetadataServer implements StateListener {
     });
   }
 
-  /** The client of an entry that is lost learns nothing of what came of it: its connection ends. */
+  /** If the entry is lost, its outcome is unknown, so the client is disconnected. */
   private appendFor(connection: ClientConnection, entry: MetadataEntry, waiting: Waiting): void {
     this.append(entry, waiting, () => connection.end());
   }
@@ -266,7 +270,7 @@ export class MetadataServer implements StateListener {
     });
   }
 
-  /** Disconnects the clients with the most watches until the rest fit. Their sessions stay. */
+  /** Disconnects the clients with the most watches until the rest fit. Their sessions survive. */
   limitWatches(): void {
     const { watches, limits } = this;
     while (watches.count > limits.watchesMax || watches.bytes > limits.watchBytesMax) {
@@ -292,7 +296,7 @@ export class MetadataServer implements StateListener {
     counts.answered += 1;
   }
 
-  // ---- The log goes on
+  // ---- Events from the state machine
 
   changed(changes: readonly Change[]): void {
     for (const change of changes) this.watches.changed(change);
@@ -305,7 +309,7 @@ export class MetadataServer implements StateListener {
     // Every server numbers its entries from 1.
     if (own !== undefined) this.connecting.delete(entry.number);
     const before = this.attached.get(entry.session);
-    // One connection has a session at a time, wherever it is.
+    // A session has one connection at a time, across all servers.
     if (outcome === "resumed" && before !== own?.connection) before?.end();
     if (own === undefined || own.connection.isClosed) return;
     const { connection, asked } = own;
@@ -322,7 +326,7 @@ export class MetadataServer implements StateListener {
   ended(session: bigint, entry: MetadataEntry): void {
     this.liveness.ended(session);
     const connection = this.attached.get(session);
-    // Who asked for the end is answered first.
+    // A client that closed its own session gets its response before it is disconnected.
     const asked = entry.origin === this.origin && entry.kind === "request";
     if (!asked) connection?.end();
   }
@@ -332,7 +336,10 @@ export class MetadataServer implements StateListener {
     this.settle(entry, write === undefined || outcome === undefined ? undefined : { write, outcome });
   }
 
-  /** Clients read and set their watches anew when they come back. What they had under way may be in the snapshot, and is told no more. */
+  /**
+   * Disconnects all clients: their requests in flight may be in the snapshot and will get no response. They
+   * reread and restore their watches when they reconnect.
+   */
   restored(): void {
     this.waiting = new NumberMap();
     this.connecting = new NumberMap();
@@ -342,7 +349,7 @@ export class MetadataServer implements StateListener {
   passed(entry: MetadataEntry): void {
     if (entry.kind === "alive") {
       for (const session of entry.sessions) this.liveness.heard(session);
-      // A session that has moved on is silent at its old server.
+      // Ignore the silence of a session that has since moved to another server.
       for (const silence of entry.silent)
         if (this.state.sessions.get(silence.session)?.origin === entry.origin) this.liveness.silent(silence);
     }

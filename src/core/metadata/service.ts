@@ -17,18 +17,18 @@ export interface MetadataServiceOptions
   readonly group: GroupId;
   /** All nodes of the group, this one included. */
   readonly peers: readonly ClientPeer[];
-  /** The group on this node, once there is one. */
+  /** The group on this node, once it has started. */
   readonly own: () => OwnGroup | undefined;
   readonly ports: ClientPorts;
-  /** Where ZooKeeper's clients connect, at least one. */
+  /** The endpoints for ZooKeeper clients; at least one. */
   readonly doors: readonly { readonly wires: WireNetwork; readonly address: Address }[];
-  /** Told of a connection that the port closed at once. */
+  /** Called when the port rejects a connection. */
   readonly turnedAway?: (host: string, why: string) => void;
 }
 
 /**
- * What a node of the metadata group runs beside its log, the same in both worlds: the state, which the node is given as
- * the group's application, and the server of ZooKeeper's clients.
+ * What a node of the metadata group runs on top of its log, in production and in simulation: the state
+ * machine, which is the group's application, and the server for ZooKeeper clients.
  */
 export class MetadataService {
   readonly state: MetadataState = new MetadataState();
@@ -45,7 +45,7 @@ export class MetadataService {
     this.log = new GroupLog({ self, group: own, client, ports, timeout: limits.leaderlessMax });
   }
 
-  /** Begins to serve clients; the node has started before. */
+  /** Starts serving clients. The node must already be running. */
   start(done: (error: Error | undefined) => void): void {
     const { options, state, log } = this;
     const { clock } = options.ports;
@@ -71,7 +71,7 @@ export class MetadataService {
     this.listeners.push(listener);
   }
 
-  /** Sends the clients away, whose sessions go on at other servers. The node stops after it. */
+  /** Disconnects the clients, whose sessions continue on other servers. Stop the node afterwards. */
   stop(done: () => void): void {
     for (const listener of this.listeners) listener.close();
     this.server?.stop();

@@ -1,14 +1,17 @@
-/** A session as the log knows it. Replaced as a whole when it changes, never in place. */
+/** The replicated state of a session. Immutable: a change replaces the object. */
 export interface Session {
   readonly id: bigint;
   readonly password: Uint8Array;
   readonly timeoutMs: number;
-  /** The server process that its connection came to last. */
+  /** The server process that the session most recently connected to. */
   readonly origin: number;
-  /** The index of the entry by which that connection got it: what an earlier one has under way counts no more. */
+  /**
+   * The index of the entry that attached that connection. Requests still in flight from an earlier connection
+   * are ignored.
+   */
   readonly attachment: number;
-  /** Entries of that connection so far. */
+  /** The number of entries from that connection so far. */
   readonly sequence: number;
-  /** The last entry that showed it to be alive. */
+  /** The index of the last entry that showed the session to be alive. */
   readonly heardIndex: number;
 }

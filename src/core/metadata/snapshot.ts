@@ -11,8 +11,8 @@ import { Tree } from "./tree.ts";
 import type { Znode } from "./znode.ts";
 
 /**
- * A snapshot is a row of parts, each behind its length, cut into chunks without regard to them: a znode may be larger than
- * a chunk. The first part is the head, then come the sessions, then the znodes.
+ * A snapshot is a sequence of length-prefixed parts: the header, the sessions, then the znodes. It is split
+ * into chunks regardless of part boundaries, because a znode may be larger than a chunk.
  */
 const version = 1;
 
@@ -30,7 +30,7 @@ const i32: Field<number> = { put: (w, value) => void w.u32(value), get: (r) => r
 const bytes: Field<Uint8Array> = { put: buffer.put, get: (r) => buffer.get(r) ?? new Uint8Array(0) };
 
 const acl: Field<readonly Acl[]> = {
-  // Nearly all nodes have the open list: it is kept once.
+  // Nearly all znodes have the open ACL, so it is encoded as null and shared on restore.
   put: (w, value) => aclVector.put(w, value === openAcl ? null : value),
   get: (r) => aclVector.get(r) ?? openAcl,
 };
@@ -71,7 +71,7 @@ const znodeField: Field<Znode> = record<Znode>({
   ttl: u64,
 });
 
-/** The state as of this call, not as of the first chunk. */
+/** Captures the state at this call, not when the first chunk is read. */
 export function snapshotChunks({ tree, sessions, zxid, index }: State): Iterator<Uint8Array> {
   const first = { version, zxid, index: Math.max(index, 0), sessions: sessions.size, znodes: tree.size };
   return chunks(first, [...sessions.values()], tree.snapshot());
@@ -111,25 +111,28 @@ function* chunks(
   if (waiting > 0) yield joined(rest);
 }
 
-/** @throws LogError damaged when the chunks are not a whole snapshot, wrong-version when they are another version's. */
+/**
+ * @throws LogError damaged if the snapshot is incomplete or corrupt; wrong-version if another version wrote
+ * it.
+ */
 export function restoreSnapshot(from: Iterable<Uint8Array>): State {
   try {
     return restored(parts(from));
   } catch (cause) {
     if (!(cause instanceof LogError) || cause.code !== "malformed-frame") throw cause;
-    throw new LogError("damaged", "a snapshot of the metadata ends within a field", { cause });
+    throw new LogError("damaged", "the metadata snapshot ends within a field", { cause });
   }
 }
 
 function restored(all: Iterator<ByteReader>): State {
   const next = (): ByteReader => {
     const part = all.next();
-    if (part.done === true) throw new LogError("damaged", "a snapshot of the metadata is cut short");
+    if (part.done === true) throw new LogError("damaged", "the metadata snapshot is truncated");
     return part.value;
   };
   const first = head.get(next());
   if (first.version !== version)
-    throw new LogError("wrong-version", `a snapshot of the metadata of version ${first.version}`);
+    throw new LogError("wrong-version", `metadata snapshot version ${first.version} is not supported`);
   const sessions = new Map<bigint, Session>();
   for (let left = first.sessions; left > 0; left--) {
     const session = sessionField.get(next());
@@ -140,12 +143,11 @@ function restored(all: Iterator<ByteReader>): State {
     const part = next();
     tree.put(ustring.get(part) ?? "", znodeField.get(part));
   }
-  if (all.next().done !== true)
-    throw new LogError("damaged", "a snapshot of the metadata goes on behind its end");
+  if (all.next().done !== true) throw new LogError("damaged", "the metadata snapshot has trailing data");
   return { tree, sessions, zxid: first.zxid, index: first.index };
 }
 
-/** Joins the chunks and gives the parts, holding no more than the part that is still incomplete. */
+/** Reassembles the chunks into parts, buffering only the incomplete part. */
 function* parts(from: Iterable<Uint8Array>): Generator<ByteReader> {
   let waiting: Uint8Array[] = [];
   let there = 0;
@@ -169,5 +171,5 @@ function* parts(from: Iterable<Uint8Array>): Generator<ByteReader> {
     waiting = [all.slice(at)];
     there = all.length - at;
   }
-  if (there > 0) throw new LogError("damaged", "a snapshot of the metadata ends within a part");
+  if (there > 0) throw new LogError("damaged", "the metadata snapshot ends within a part");
 }

@@ -18,34 +18,37 @@ import type { Seen } from "./znode.ts";
 export type Connected = "opened" | "resumed" | "expired" | "taken" | "ahead";
 
 /**
- * What a server hears while an entry is applied, in this order: first what changed, for watches, then whose session
- * ended, then what came of the entry.
+ * The events that a server receives while an entry is applied, in this order: the changes, for watches; the
+ * sessions that ended; the entry's outcome.
  */
 export interface StateListener {
   changed(changes: readonly Change[]): void;
-  /** By its own wish or for its silence. The connection that asked for it is answered behind this. */
+  /**
+   * The session was closed or has expired. If a connection requested the close, its response follows this
+   * event.
+   */
   ended(session: bigint, entry: MetadataEntry): void;
   connected(entry: ConnectEntry, outcome: Connected, attachment: number): void;
-  /** `outcome` is undefined when the entry came too late, or another one of its connection is missing before it. */
+  /** `outcome` is undefined if the entry is stale, or an earlier entry of its connection is missing. */
   answered(entry: RequestEntry, write: Write | undefined, outcome: Outcome | undefined): void;
-  /** The state is another one now: what changed on the way to it is not told. */
+  /** A snapshot has replaced the state. The changes in between are not reported. */
   restored(): void;
-  /** An entry without an outcome of its own. */
+  /** An entry that has no outcome was applied. */
   passed(entry: MetadataEntry): void;
 }
 
 const closing: Write = { op: "refused", err: errors.ok };
 
-/** ZooKeeper's data: the znodes and the sessions, as a program on a Raft group. */
+/** ZooKeeper's data, the znodes and the sessions, as a state machine on a Raft group. */
 export class MetadataState implements Application {
   tree: Tree = Tree.fresh();
-  /** By id, in the order in which they were opened. */
+  /** By id, in order of creation. */
   sessions: Map<bigint, Session> = new Map();
-  /** Of the last transaction. Each one adds 1, those that fail too. */
+  /** The zxid of the last transaction. Every transaction increments it, even one that fails. */
   zxid = 0;
   /** The last entry applied. */
   index = -1;
-  /** Undefined while nobody serves clients here, as during a restart. */
+  /** Undefined while this node serves no clients, for example during a restart. */
   listener: StateListener | undefined;
 
   whyNotAppendable(body: Uint8Array): string | undefined {
@@ -100,7 +103,7 @@ export class MetadataState implements Application {
     lastZxidSeen,
     origin,
   }: ConnectEntry): Connected {
-    // The client has seen what is not in this log: it belongs to another ensemble.
+    // The client has seen a zxid that is not in this log, so it belongs to another ensemble.
     if (lastZxidSeen > this.zxid) return "ahead";
     const known = this.sessions.get(id);
     if (!resumes && known !== undefined) return "taken";
@@ -114,8 +117,8 @@ export class MetadataState implements Application {
   private request(entry: RequestEntry): void {
     const session = this.sessions.get(entry.session);
     const { attachment, sequence } = entry;
-    // A session that has moved on must not be surprised by what its old connection had under way; and what a client sent
-    // second never happens without what it sent first.
+    // Ignore requests from a connection that the session has since left. Also preserve FIFO order: a request
+    // never executes unless its predecessor did.
     if (session === undefined || session.attachment !== attachment || session.sequence + 1 !== sequence) {
       this.listener?.answered(entry, undefined, undefined);
       return;
@@ -145,11 +148,11 @@ export class MetadataState implements Application {
     if (changes.length > 0) this.listener?.changed(changes);
   }
 
-  /** Its ephemeral nodes go with it, in one transaction. */
+  /** Ends a session and deletes its ephemeral znodes, in one transaction. */
   private end({ id }: Session, entry: MetadataEntry): void {
     this.sessions.delete(id);
     const transaction = this.begin(0, { session: id, identities: [] });
-    // Sorted, so that every node tells its watches in one order, whatever it was restored from.
+    // Sort, so that watches fire in the same order on every node, whichever snapshot it was restored from.
     for (const path of [...this.tree.ephemeralsOf(id)].sort()) transaction.remove(path);
     this.tell(transaction);
     this.listener?.ended(id, entry);
@@ -188,7 +191,10 @@ export class MetadataState implements Application {
   }
 }
 
-/** A container ends after its last child: one that never had a child stays. A node with a time to live ends when it is over. */
+/**
+ * A container is due once its last child is deleted, but not if it never had one. A TTL znode is due once it
+ * has no children and its TTL has passed.
+ */
 export function isDue({ znode, children }: Seen, timeMs: number): boolean {
   if (children > 0) return false;
   return (znode.container && znode.created > 0) || (znode.ttl > 0 && timeMs - znode.mtime > znode.ttl);

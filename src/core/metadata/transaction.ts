@@ -19,10 +19,10 @@ import type { Outcome, Write } from "./write.ts";
 import { done } from "./write.ts";
 import type { Znode } from "./znode.ts";
 
-/** What watches are told of. */
+/** A change that watches are notified of. */
 export type Change = {
   readonly path: string;
-  /** Of the node, as of the change. */
+  /** The znode's ACL at the time of the change. */
   readonly acl: readonly Acl[];
 } & (
   | { readonly kind: "data" }
@@ -31,7 +31,7 @@ export type Change = {
 
 export interface TransactionContext {
   readonly zxid: number;
-  /** Milliseconds since the Unix epoch, as the proposer saw it. */
+  /** Milliseconds since the Unix epoch, by the proposer's clock. */
   readonly time: number;
   readonly session: bigint;
   readonly identities: readonly Identity[];
@@ -43,19 +43,19 @@ const sequentialFlags: readonly number[] = [
   createFlags.persistentSequentialTtl,
 ];
 const ttlFlags: readonly number[] = [createFlags.persistentTtl, createFlags.persistentSequentialTtl];
-/** The original keeps it in 40 bits. */
+/** ZooKeeper stores the TTL in 40 bits. */
 const ttlMsMax = (1n << 40n) - 1n;
 const ephemeralFlags: readonly number[] = [createFlags.ephemeral, createFlags.ephemeralSequential];
 
 /**
- * The changes of one zxid: all of them, or none. Each operation sees those before it.
- * The order of the checks is ZooKeeper's: it decides which error a request with several faults gets.
+ * The changes of one zxid, applied atomically. Each operation sees the effects of those before it. The checks
+ * run in ZooKeeper's order, which determines the error for a request with several problems.
  */
 export class Transaction {
   readonly changes: Change[] = [];
   private readonly tree: Tree;
   private readonly context: TransactionContext;
-  /** What was there before, newest last. */
+  /** The undo log, newest last. */
   private readonly before: [path: string, znode: Znode | undefined][] = [];
 
   constructor(tree: Tree, context: TransactionContext) {
@@ -123,7 +123,10 @@ export class Transaction {
     return this.create(request, { ttl: Number(ttl), container: false });
   }
 
-  /** Only a request of its own makes a container: create and create2 take the flag of one, and make an ordinary node. */
+  /**
+   * Only createContainer creates a container. create and create2 accept the container flag, but create an
+   * ordinary znode.
+   */
   private create(
     { path: asked, data, acl, flags }: CreateRequest,
     { ttl, container }: Pick<Znode, "ttl" | "container">,
@@ -170,7 +173,7 @@ export class Transaction {
       return failed(errors.badArguments);
     const parent = this.tree.get(parentOf(path));
     if (parent === undefined) return failed(errors.noNode);
-    // The right to delete a node is one on its parent.
+    // The permission to delete a znode is checked on its parent.
     if (!permits(parent.acl, permissions.delete, this.context.identities)) return failed(errors.noAuth);
     const znode = this.tree.get(path);
     if (znode === undefined) return failed(errors.noNode);
@@ -180,7 +183,7 @@ export class Transaction {
     return done;
   }
 
-  /** Removes a node that has no children, without asking who may. */
+  /** Deletes a childless znode without checking permissions. */
   remove(path: string): void {
     const { tree } = this;
     const znode = tree.get(path) as Znode;
@@ -237,7 +240,7 @@ function failed(err: ErrorCode): Outcome {
   return { err };
 }
 
-/** Only -1 stands for any version. */
+/** Only -1 matches any version. */
 function isVersion(asked: number, version: number): boolean {
   return asked === -1 || asked === version;
 }

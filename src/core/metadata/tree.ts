@@ -8,7 +8,7 @@ import type { Seen, Znode } from "./znode.ts";
 
 const noNames: ReadonlySet<string> = new Set();
 
-/** Nodes that are there before any request, and cannot be deleted. */
+/** Znodes that exist from the start and cannot be deleted. */
 export const reservedPaths: readonly string[] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 const reserved: Znode = {
@@ -27,13 +27,16 @@ const reserved: Znode = {
   ttl: 0,
 };
 
-/** The znodes by path, with who is whose child and which are whose ephemerals. It knows no rules: `Transaction` has them. */
+/**
+ * The znodes by path, with indexes of children and of each session's ephemerals. It enforces no rules;
+ * `Transaction` does.
+ */
 export class Tree {
   private readonly nodes = new SnapshotMap<Znode>();
-  /** Only of nodes that have some. */
+  /** Child names, only for znodes that have children. */
   private readonly names = new Map<string, Set<string>>();
   private readonly ephemerals = new Map<bigint, Set<string>>();
-  /** Paths of containers and of nodes with a time to live, for those who look which have come to their end. */
+  /** Paths of containers and TTL znodes, which the sweep checks. */
   readonly mortal: Set<string> = new Set();
   private dataBytes = 0;
 
@@ -71,7 +74,7 @@ export class Tree {
     return znode === undefined ? undefined : { znode, children: this.childrenOf(path).size };
   }
 
-  /** Names of the children, in no order that means anything. */
+  /** Names of the children, in no particular order. */
   childrenOf(path: string): ReadonlySet<string> {
     return this.names.get(path) ?? noNames;
   }
@@ -99,7 +102,7 @@ export class Tree {
 
   remove(path: string): void {
     const before = this.nodes.get(path);
-    assert(before !== undefined, "a znode that is removed is there");
+    assert(before !== undefined, "only an existing znode is removed");
     this.nodes.delete(path);
     this.dataBytes -= (before.data?.length ?? 0) + path.length;
     takeFrom(this.names, parentOf(path), nameOf(path));
@@ -107,7 +110,7 @@ export class Tree {
     this.mortal.delete(path);
   }
 
-  /** Every node as of this call, however the tree changes while they are read. */
+  /** Every znode as of this call, even if the tree changes during the iteration. */
   snapshot(): IterableIterator<[string, Znode]> {
     return this.nodes.snapshot();
   }

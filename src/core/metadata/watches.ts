@@ -5,16 +5,16 @@ import { eventTypes, permissions } from "./codes.ts";
 import { parentOf } from "./path.ts";
 import type { Change } from "./transaction.ts";
 
-/** Who watches: a connection. */
+/** The owner of a watch: a connection. */
 export interface Watcher {
   readonly identities: readonly Identity[];
   event(type: EventType, path: string): void;
 }
 
-/** How long a watch lasts, as bits: a watcher may have several on one node. */
+/** Watch modes, as bits: a watcher may have several on one znode. */
 export const watchModes = { once: 1, persistent: 2, recursive: 4 } as const;
 
-/** Watches of one kind by path, and by watcher, for its end. */
+/** Watches of one kind, indexed by path, and by watcher for cleanup. */
 class WatchTable {
   private readonly byPath = new Map<string, Map<Watcher, number>>();
   private readonly byWatcher = new Map<Watcher, Set<string>>();
@@ -68,9 +68,9 @@ class WatchTable {
   }
 
   /**
-   * Tells whoever watches the path, and whoever watches all below a path above it. Who may not read the node hears
-   * nothing, and a watch that fires once is used up all the same.
-   * @returns who was to be told.
+   * Notifies the watchers of the path, and the recursive watchers of its ancestors. A watcher without read
+   * permission gets no event, but its one-time watch is still consumed.
+   * @returns the watchers whose watches matched.
    */
   fire(
     type: EventType,
@@ -88,7 +88,7 @@ class WatchTable {
       this.set(path, watcher, modes & ~watchModes.once);
       if ((modes & ~watchModes.recursive) !== 0) tell(watcher);
     }
-    // Who watches all below is told of each node itself, so the news that a node's children changed adds nothing.
+    // A recursive watcher gets an event for each child itself, so it needs no childrenChanged event.
     if (this.recursive === 0 || type === eventTypes.childrenChanged) return told;
     for (let above = path; ; above = parentOf(above)) {
       for (const [watcher, modes] of this.byPath.get(above) ?? [])
@@ -98,7 +98,7 @@ class WatchTable {
   }
 }
 
-/** At most: a string takes one or two bytes per code unit. */
+/** An upper bound: a string takes one or two bytes per code unit. */
 function memoryOf(path: string): number {
   return 2 * path.length;
 }
@@ -115,7 +115,7 @@ function removeFrom(byPath: Map<string, Map<Watcher, number>>, path: string, wat
 
 export type WatchKind = "data" | "children";
 
-/** What clients of this server wait for: changes of nodes, and of the children of nodes. */
+/** The watches of this server's clients, on znodes and on their children. */
 export class Watches {
   private readonly tables = { data: new WatchTable(), children: new WatchTable() };
 
@@ -152,7 +152,7 @@ export class Watches {
     this.tables.children.forget(watcher);
   }
 
-  /** One event for each watcher of a node, then those of its parent. */
+  /** Sends one event to each watcher of the znode, then to the watchers of its parent. */
   changed(change: Change): void {
     const { data, children } = this.tables;
     if (change.kind === "data") {

@@ -2,7 +2,7 @@ import { millisecond } from "../base/units.ts";
 import type { ClientConnection } from "./connection.ts";
 import type { MetadataServer } from "./server.ts";
 
-/** What a server is asked by people and their monitors: words of four letters, answered as ZooKeeper 3.8.0 answers them. */
+/** The four-letter commands for operators and monitoring tools, with the same output as ZooKeeper 3.8.0. */
 const words: { readonly [word: string]: (server: MetadataServer) => string } = {
   ruok: () => "imok",
   envi: ({ about }) => lines(["Environment:", ...pairs(about, "=")]),
@@ -15,7 +15,7 @@ const words: { readonly [word: string]: (server: MetadataServer) => string } = {
   mntr: (server) => lines(pairs(monitored(server), "\t")),
 };
 
-/** Of the process, whether or not it serves clients. */
+/** These describe the process, so they work even when it is not serving clients. */
 const always: ReadonlySet<string> = new Set(["ruok", "envi"]);
 const notServing = "This ZooKeeper instance is not currently serving requests\n";
 

@@ -22,7 +22,7 @@ import {
 import type { Seen } from "./znode.ts";
 import { putStat } from "./znode.ts";
 
-/** A request that changes the tree, or that fails as one. */
+/** A request that changes the tree, or a failed attempt to. */
 export type Write =
   | ({ readonly op: "create" | "create2" | "createContainer" } & CreateRequest)
   | ({ readonly op: "createTTL" } & CreateTtlRequest)
@@ -30,7 +30,7 @@ export type Write =
   | ({ readonly op: "setData" } & SetDataRequest)
   | ({ readonly op: "setACL" } & SetAclRequest)
   | { readonly op: "multi"; readonly parts: readonly Write[] }
-  /** It is known, and always refused. */
+  /** A known operation that is always refused. */
   | { readonly op: "refused"; readonly err: ErrorCode };
 
 const names: ReadonlyMap<number, "create" | "create2" | "createContainer" | "delete" | "check"> = new Map([
@@ -41,7 +41,7 @@ const names: ReadonlyMap<number, "create" | "create2" | "createContainer" | "del
   [operations.check, "check"],
 ]);
 
-/** Requests that go through the log. What cannot be read of them fails there, and takes a zxid too. */
+/** Requests that go through the log. A malformed one fails when it is applied, and still consumes a zxid. */
 export function isWrite(type: number): boolean {
   return names.has(type) || type === operations.multi || otherWrites.has(type);
 }
@@ -56,7 +56,7 @@ const otherWrites: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * @param extended whether the server that took the request knows nodes with a time to live.
+ * @param extended whether the server that received the request has TTL znodes enabled.
  * @throws LogError malformed-frame.
  */
 export function readWrite(type: number, r: ByteReader, extended: boolean): Write {
@@ -96,13 +96,13 @@ function readParts(r: ByteReader, extended: boolean): readonly Write[] {
   const parts: Write[] = [];
   for (let header = multiHeader.get(r); !header.done; header = multiHeader.get(r)) {
     if (!partTypes.has(header.type))
-      throw new LogError("malformed-frame", `operation ${header.type} within a multi`);
+      throw new LogError("malformed-frame", `operation ${header.type} is not allowed in a multi`);
     parts.push(readPart(header.type, r, extended));
   }
   return parts;
 }
 
-/** Within a multi the flags of a new node tell what it becomes, and not the type of its operation. */
+/** Within a multi, the flags determine the kind of a new znode, not the operation type. */
 function readPart(type: number, r: ByteReader, extended: boolean): Write {
   const write = readWrite(type, r, extended);
   if (!("flags" in write)) return write;
@@ -112,23 +112,23 @@ function readPart(type: number, r: ByteReader, extended: boolean): Write {
   return { op: flags === container ? "createContainer" : "create", path, data, acl, flags };
 }
 
-/** What came of a write. */
+/** The result of a write. */
 export interface Outcome {
   readonly err: ErrorCode;
-  /** Of a create. */
+  /** The created path, for a create. */
   readonly path?: string;
   readonly seen?: Seen;
-  /** Of a multi, one for each part; its own `err` is 0 even when it failed. */
+  /** For a multi, the result of each part. The multi's own `err` is 0 even if it failed. */
   readonly parts?: readonly Outcome[];
 }
 
 export const done: Outcome = { err: errors.ok };
 
-/** The record of the answer, behind the header. */
+/** Writes the response record that follows the header. */
 export function putOutcome(w: ByteWriter, write: Write, outcome: Outcome): void {
   if (write.op !== "multi") return putRecord(w, outcome, write.op !== "create");
   const { parts = [] } = outcome;
-  // A multi that failed has errors only, those of the parts that would have worked among them.
+  // A failed multi returns only error codes, even for the parts that would have succeeded.
   const failed = parts.some(({ err }) => err !== errors.ok);
   for (const [at, part] of parts.entries()) {
     const answer = failed ? "error" : partAnswers[(write.parts[at] as Write).op];
@@ -144,7 +144,7 @@ function putRecord(w: ByteWriter, { path, seen }: Outcome, withStat: boolean): v
   if (seen !== undefined && withStat) putStat(w, seen);
 }
 
-/** As what a part of a multi is answered. */
+/** The response type for each kind of part in a multi. */
 const partAnswers = {
   create: "create",
   create2: "create",

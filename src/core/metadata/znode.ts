@@ -2,39 +2,39 @@ import type { ByteWriter } from "../base/bytes.ts";
 import { long } from "./jute.ts";
 import type { Acl } from "./records.ts";
 
-/** A node of the tree. Replaced as a whole when it changes, never in place. */
+/** A node of the tree. Immutable: a change replaces the object. */
 export interface Znode {
   readonly data: Uint8Array | null;
   readonly acl: readonly Acl[];
   readonly czxid: number;
   readonly mzxid: number;
-  /** Of the last create or delete of a child. */
+  /** The zxid of the last create or delete of a child. */
   readonly pzxid: number;
   /** Milliseconds since the Unix epoch. */
   readonly ctime: number;
   readonly mtime: number;
   readonly version: number;
   readonly aversion: number;
-  /** Children that were ever created; the next sequential one gets this number. */
+  /** The number of children ever created. The next sequential child gets this number. */
   readonly created: number;
-  /** The session that an ephemeral node ends with; 0 for all others. */
+  /** The session that owns an ephemeral znode; 0 for all others. */
   readonly owner: bigint;
-  /** Removed some time after its last child went. */
+  /** A container is deleted some time after its last child. */
   readonly container: boolean;
-  /** Milliseconds without a change and without children after which it is removed; 0 for all but a few. */
+  /** A childless znode is deleted after this many milliseconds without a change; 0 for no TTL. */
   readonly ttl: number;
 }
 
-/** A node as it was at one moment, for an answer. */
+/** A znode and its child count at one moment, for a response. */
 export interface Seen {
   readonly znode: Znode;
   readonly children: number;
 }
 
-/** The node's Stat. */
+/** Writes the znode's Stat. */
 export function putStat(w: ByteWriter, { znode, children }: Seen): void {
   w.u64(znode.czxid).u64(znode.mzxid).u64(znode.ctime).u64(znode.mtime);
-  // Each create and each delete of a child adds one.
+  // cversion counts every create and every delete of a child.
   w.u32(znode.version)
     .u32(2 * znode.created - children)
     .u32(znode.aversion);

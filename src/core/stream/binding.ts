@@ -5,8 +5,8 @@ import type { Metadata, Znode, ZnodeStat } from "../io/metadata.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 
 /**
- * What a namespace says of its surroundings: which cluster of bookies keeps its streams, and which metadata servers writers and
- * readers ask. It holds for every namespace below that has none of its own.
+ * A namespace's binding: the BookKeeper cluster that stores its streams, and the metadata servers for writers
+ * and readers. Nested namespaces without their own binding inherit it.
  */
 export interface Binding {
   readonly bkZkServers: string;
@@ -23,7 +23,7 @@ export interface Binding {
 
 const head = "1\nBKDL\n";
 
-/** Fields by number, each under the name of its type: Thrift's JSON. */
+/** Thrift's JSON encoding: fields are keyed by number, and each value by the name of its type. */
 type Field = { readonly str?: string; readonly tf?: number; readonly i64?: number };
 type Fields = { readonly [number: string]: Field };
 
@@ -52,18 +52,18 @@ export function decodeBinding(data: Uint8Array): Binding {
   const text = new TextDecoder().decode(data);
   if (!text.startsWith(head)) {
     const code = /^\d+\n/.test(text) ? "wrong-version" : "malformed-frame";
-    throw new LogError(code, `no binding of a namespace: ${text.slice(0, 50)}`);
+    throw new LogError(code, `not a namespace binding: ${text.slice(0, 50)}`);
   }
   let fields: Fields;
   try {
     fields = JSON.parse(text.slice(head.length)) as Fields;
   } catch (cause) {
-    throw new LogError("malformed-frame", "the binding of a namespace is no JSON", { cause });
+    throw new LogError("malformed-frame", "the namespace binding is not valid JSON", { cause });
   }
   const bkZkServers = fields["1"]?.str;
   const bkLedgersPath = fields["2"]?.str;
   if (bkZkServers === undefined || bkLedgersPath === undefined)
-    throw new LogError("malformed-frame", "the binding of a namespace names no cluster of bookies");
+    throw new LogError("malformed-frame", "the namespace binding does not specify a BookKeeper cluster");
   const dlZkServersForWriter = fields["6"]?.str ?? "";
   return {
     bkZkServers,
@@ -79,13 +79,13 @@ export function decodeBinding(data: Uint8Array): Binding {
   };
 }
 
-/** A binding and the namespace that has it: the one that was asked for, or the nearest above. */
+/** A binding and the namespace that holds it: the requested one or its nearest bound ancestor. */
 export interface Bound {
   readonly binding: Binding;
   readonly path: string;
 }
 
-/** @returns undefined when neither the namespace nor one above it is bound. */
+/** @returns undefined if neither the namespace nor any ancestor is bound. */
 export function* findBinding(metadata: Metadata, namespace: string): Task<Bound | undefined> {
   for (let path = namespace; path !== ""; path = path.slice(0, path.lastIndexOf("/"))) {
     try {
@@ -98,7 +98,7 @@ export function* findBinding(metadata: Metadata, namespace: string): Task<Bound 
   return undefined;
 }
 
-/** Makes a namespace with its binding, and whatever is missing above it. @throws MetadataFault node-exists. */
+/** Creates a namespace with its binding, and any missing ancestors. @throws MetadataFault node-exists. */
 export function* createNamespace(metadata: Metadata, path: string, binding: Binding): Task<void> {
   for (let end = path.indexOf("/", 1); end !== -1; end = path.indexOf("/", end + 1)) {
     const above = path.slice(0, end);

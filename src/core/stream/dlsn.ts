@@ -2,8 +2,8 @@ import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 
 /**
- * The place of a record in a stream: which log segment, which entry of its ledger, which record of that entry. Places of one
- * stream compare in the order of its records.
+ * A DistributedLog sequence number, the position of a record in a stream: the log segment, the entry in its
+ * ledger, and the slot in that entry. The DLSNs of one stream sort in record order.
  */
 export interface Dlsn {
   readonly segment: number;
@@ -11,7 +11,7 @@ export interface Dlsn {
   readonly slot: number;
 }
 
-/** Where every stream begins. */
+/** The first position of every stream. */
 export const firstDlsn: Dlsn = { segment: 1, entryId: 0, slot: 0 };
 
 export function compareDlsn(a: Dlsn, b: Dlsn): number {
@@ -27,7 +27,7 @@ const version = 1;
 const bytes = 25;
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** For names and messages: 36 letters of base64. */
+/** Encodes a DLSN as 36 base64 characters, for names and messages. */
 export function encodeDlsn({ segment, entryId, slot }: Dlsn): string {
   const w = new ByteWriter(bytes);
   const packet = w.u8(version).u64(segment).u64(entryId).u64(slot).finish();
@@ -37,7 +37,7 @@ export function encodeDlsn({ segment, entryId, slot }: Dlsn): string {
     const word = (a << 16) | (b << 8) | c;
     for (const shift of [18, 12, 6, 0]) text += letters[(word >>> shift) & 63];
   }
-  // 25 bytes leave one over.
+  // 25 bytes leave one byte in the last group, which needs padding.
   return `${text.slice(0, -2)}==`;
 }
 
@@ -50,8 +50,7 @@ export function decodeDlsn(text: string): Dlsn {
       for (const letter of text.slice(at, at + 4)) word = (word << 6) | Math.max(0, letters.indexOf(letter));
       packet.set([(word >>> 16) & 255, (word >>> 8) & 255, word & 255], (at / 4) * 3);
     }
-  if (packet[0] !== version)
-    throw new LogError("malformed-frame", `no place in a stream: ${text.slice(0, 50)}`);
+  if (packet[0] !== version) throw new LogError("malformed-frame", `not a valid DLSN: ${text.slice(0, 50)}`);
   const r = new ByteReader(packet, 1, bytes);
   return { segment: r.u64(), entryId: r.u64(), slot: r.u64() };
 }

@@ -3,23 +3,25 @@ import { LogError } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 
-/** Whatever a stream reports. */
+/** The error codes of a stream. */
 export type StreamFaultCode =
   | "no-such-stream"
-  /** Somebody else writes the stream now. A record that was under way may be in it or not. */
+  /**
+   * Another writer has taken over the stream. A record that was in flight may or may not have been stored.
+   */
   | "stream-taken"
-  /** A transaction id below the last one. */
+  /** The transaction id is lower than the previous one. */
   | "txid-too-low"
   | "record-too-large"
   | "pending-full"
   | "end-of-stream"
   | "damaged"
   | "bad-arguments"
-  /** The client's certificate does not let it write. */
+  /** The client's certificate does not permit writes. */
   | "not-authorised"
-  /** Proxies, bookies or metadata servers do not answer. A record that is refused so is not in the stream. */
+  /** Proxies, bookies or metadata servers are unreachable. The record was not stored. */
   | "unavailable"
-  /** Whoever had the record went away, or did not get it stored in time: it may be in the stream or not. */
+  /** The process that had the record failed or timed out. The record may or may not have been stored. */
   | "outcome-unknown"
   | "closed";
 
@@ -42,7 +44,7 @@ export function isStreamFaultCode(text: string): text is StreamFaultCode {
   return Object.hasOwn(retries, text);
 }
 
-/** A fault of the world, as a stream's user sees it. Callers branch on the code. */
+/** An operational error of a stream, as opposed to a bug. Callers branch on the code. */
 export class StreamFault extends Error {
   override readonly name = "StreamFault";
   readonly code: StreamFaultCode;
@@ -55,7 +57,7 @@ export class StreamFault extends Error {
   }
 }
 
-/** What a failed call to bookies or metadata servers means for the stream. */
+/** Converts an error from bookies or metadata servers to a stream fault. */
 export function streamFaultOf(stream: string, error: unknown): StreamFault {
   if (error instanceof StreamFault) return error;
   const told = (code: StreamFaultCode): StreamFault =>
@@ -70,8 +72,8 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
     if (["bad-version", "node-exists"].includes(error.code)) return told("stream-taken");
     if (error.code === "bad-arguments") return told("bad-arguments");
     if (error.code === "no-node")
-      return new StreamFault("no-such-stream", `there is no stream ${stream}`, error);
-    // Which znode it was about helps nobody.
+      return new StreamFault("no-such-stream", `stream ${stream} does not exist`, error);
+    // Omit the znode's path, which is of no use here.
     if (error.code === "connection-lost" || error.code === "session-expired")
       return new StreamFault("unavailable", `stream ${stream}: no metadata server answers`, error);
     return told(error.code === "closed" ? "closed" : "unavailable");
@@ -79,6 +81,6 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
   // Stored records or metadata that cannot be decoded.
   if (error instanceof LogError && ["malformed-frame", "wrong-version", "damaged"].includes(error.code))
     return told("damaged");
-  // A bug is no fault of the world: it goes on up.
+  // Anything else is a bug, so rethrow it.
   throw error;
 }

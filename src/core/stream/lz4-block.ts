@@ -3,22 +3,23 @@ import { LogError } from "../base/errors.ts";
 /** Far more than DistributedLog's writers put into one entry. */
 const unpackedBytesMax = 8 * 1_048_576;
 const shortestMatch = 4;
-/** A length of four bits that has this value goes on in the next bytes. */
+/** A four-bit length with this value continues in the following bytes. */
 const goesOn = 15;
 
 /**
- * Unpacks a block of LZ4: sequences of new bytes, and of bytes repeated from before.
+ * Decompresses an LZ4 block: sequences of literals, each followed by a match in the earlier output.
  *
  * ```
- * sequence   new bytes 4 bits, repeated bytes - 4 in 4 bits | more length | new bytes | distance back 2, little-endian | more length
+ * sequence   token 1 | more literal length | literals | offset 2, little-endian | more match length
+ * token      literal length in 4 bits, match length - 4 in 4 bits
  * ```
  *
- * The last sequence ends with its new bytes. Source: LZ4 block format.
+ * The last sequence ends after its literals. Source: LZ4 block format.
  *
- * @param length of what comes out. @throws LogError malformed-frame.
+ * @param length the decompressed size. @throws LogError malformed-frame.
  */
 export function unpackLz4(packed: Uint8Array, length: number): Uint8Array {
-  const broken = new LogError("malformed-frame", `no block of LZ4 that unpacks to ${length} bytes`);
+  const broken = new LogError("malformed-frame", `not an LZ4 block that decompresses to ${length} bytes`);
   if (length > unpackedBytesMax) throw broken;
   const out = new Uint8Array(length);
   let [from, to] = [0, 0];
@@ -42,7 +43,7 @@ export function unpackLz4(packed: Uint8Array, length: number): Uint8Array {
     from += 2;
     const repeated = lengthOf(token & 15) + shortestMatch;
     if (distance === 0 || distance > to || repeated > length - to) throw broken;
-    // Byte by byte: what is repeated may begin with what this very sequence adds.
+    // Copy byte by byte, because a match may overlap its own output.
     for (let at = 0; at < repeated; at++, to++) out[to] = out[to - distance] ?? 0;
   }
   if (to !== length) throw broken;

@@ -1,8 +1,8 @@
 import { LogError } from "../base/errors.ts";
 
-/** `distributedlog://HOST:PORT[;HOST:PORT...]/PATH`: the metadata servers of a namespace, and its znode there. */
+/** `distributedlog://HOST:PORT[;HOST:PORT...]/PATH`: the metadata servers of a namespace, and its znode. */
 export interface NamespaceUri {
-  /** With commas between them. */
+  /** Comma-separated. */
   readonly servers: string;
   readonly path: string;
 }
@@ -17,7 +17,7 @@ export function parseNamespaceUri(text: string): NamespaceUri {
   if (path === "" || hosts.some((one) => !/^(\[[^\]]+\]|[^:]+):\d{1,5}$/.test(one)))
     throw new LogError(
       "bad-configuration",
-      `no address of a namespace: ${text.slice(0, 200)} (allowed: distributedlog://host:port/path)`,
+      `invalid namespace URI: ${text.slice(0, 200)} (allowed: distributedlog://host:port/path)`,
     );
   return { servers: hosts.join(","), path };
 }

@@ -8,12 +8,12 @@ import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
 type Numbers = StreamCounters["segments"];
 
-/** The stream that a ledger was made for, in the ledger's own metadata. */
+/** The key in a ledger's custom metadata that records the stream it was created for. */
 const ownerKey = "stream";
 
 /**
- * Makes the ledger of a stream's next segment. Its id is noted before it exists: when the writer dies before the segment begins, the next
- * one finds it.
+ * Creates the ledger for a stream's next segment. The id is recorded before the ledger exists, so that if the
+ * writer crashes before the segment starts, the next writer finds it.
  */
 export function* makeNextLedger(
   ports: StreamPorts,
@@ -27,19 +27,20 @@ export function* makeNextLedger(
     try {
       return { segments, ledger: yield* createLedger(ports, config, { ledgerId, customMetadata }) };
     } catch (fault) {
-      // Somebody chose this id himself.
+      // Retry if another client chose this id explicitly.
       if (!(fault instanceof LedgerFault) || fault.code !== "ledger-exists") throw fault;
     }
   }
 }
 
-/** Removes the ledger of a segment that never began. */
+/** Deletes the ledger of a segment that never started. */
 export function* removeLeftLedger(ports: StreamPorts, stream: string, found: StreamSegments): Task<Numbers> {
   const { store, ledgers } = ports;
   const left = yield* store.reserved(stream);
   if (left === undefined || found.all.some(({ ledgerId }) => ledgerId === left)) return found.segments;
   if (!(yield* isOurs(ports, stream, left))) return found.segments;
-  // Its writer may live, and must not begin a segment with it any more.
+  // Its writer may still be alive. Bump the version so that it can no longer start a segment with this
+  // ledger.
   const segments = yield* store.reserve(stream, left, found);
   yield* wait<boolean>((done) => ledgers.remove(left, done));
   return segments;
@@ -50,9 +51,10 @@ function* isOurs(ports: StreamPorts, stream: string, ledgerId: bigint): Task<boo
 }
 
 /**
- * A segment names its ledger by id alone, and ids start again when the bookies' metadata is formatted. A stream that outlives
- * that must not touch the ledgers of newer streams.
- * @returns the stream that the ledger was created for, if that is another one and exists. A renamed stream keeps its ledgers.
+ * A segment refers to its ledger only by id, and ids restart when the bookies' metadata is formatted. A
+ * stream that outlives that must not touch the ledgers of newer streams.
+ * @returns the stream that the ledger was created for, if that is another one and exists. A renamed stream
+ * keeps its ledgers.
  */
 export function* otherOwnerOf(
   ports: StreamPorts,

@@ -3,7 +3,9 @@ import { wait } from "../base/task.ts";
 import type { Metadata } from "../io/metadata.ts";
 import { MetadataFault } from "../io/metadata.ts";
 
-/** Makes the znodes that are missing above one. A namespace that inherits its binding need not have a znode yet. */
+/**
+ * Creates the missing ancestors of a znode. A namespace that inherits its binding may not have a znode yet.
+ */
 export function* makeParents(metadata: Metadata, path: string): Task<void> {
   const parent = path.slice(0, path.lastIndexOf("/"));
   if (parent === "") return;
@@ -12,7 +14,7 @@ export function* makeParents(metadata: Metadata, path: string): Task<void> {
   yield* make(metadata, parent);
 }
 
-/** @returns false when what is above is missing. */
+/** @returns false if the parent is missing. */
 function* make(metadata: Metadata, path: string): Task<boolean> {
   try {
     yield* wait<string>((done) => metadata.create(path, new Uint8Array(0), "persistent", done));

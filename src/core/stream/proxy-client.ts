@@ -17,21 +17,21 @@ interface Write {
   readonly done: Done<Dlsn>;
 }
 
-/** What goes to one stream, in its order. */
+/** The ordered queue of writes to one stream. */
 interface Route {
   readonly stream: string;
   waiting: Write[];
-  /** Without an answer, by id. */
+  /** Writes in flight, by id. */
   readonly sent: Map<number, Write>;
-  /** Turned away. They go out again, in their order, once nothing else is on its way. */
+  /** Writes that a proxy rejected. They are resent in order once nothing else is in flight. */
   turnedAway: Write[];
   attempt: number;
-  /** How often in a row the stream's records were turned away. */
+  /** The number of consecutive times that the stream's records were rejected. */
   turns: number;
   notBefore: Micros;
-  /** What the last proxy said that turned records away without knowing the owner. */
+  /** The error from the last proxy that rejected records without naming the owner. */
   reason: string;
-  /** As a proxy named him. */
+  /** The stream's owner, as reported by a proxy. */
   owner: string | undefined;
   link: Link | undefined;
 }
@@ -40,17 +40,17 @@ interface Link {
   readonly address: string;
   readonly begunAt: Micros;
   readonly link: ProxyLink;
-  /** Which stream an answer is for. */
+  /** The route of each write in flight, by write id. */
   readonly owing: Map<number, Route>;
   isOpen: boolean;
 }
 
 export interface ProxyClientLimits {
-  /** Of all records without an answer. */
+  /** Total size of all unacknowledged records. */
   readonly pendingBytesMax: number;
-  /** A record that no proxy has taken by then is given up: it is surely not written. */
+  /** A record that no proxy has accepted within this time fails. It is certainly not written. */
   readonly takeTime: Micros;
-  /** A proxy that does not answer for so long is left. */
+  /** A proxy that does not respond within this time is abandoned. */
   readonly answerTime: Micros;
   readonly dialTime: Micros;
 }
@@ -63,14 +63,15 @@ export const defaultProxyClientLimits: ProxyClientLimits = {
 };
 
 const sweepEvery: Micros = 250 * millisecond;
-/** A proxy that was lost is not asked again for so long while there are others. */
+/** A failed proxy is avoided for this long. */
 const avoidTime: Micros = 2 * second;
 const pauseMin: Micros = 20 * millisecond;
 const pauseMax: Micros = second;
 
 /**
- * Sends records to whichever proxy owns their stream. Records of one stream are written in the order of the calls; those that a proxy
- * turned away go to the next one. What was on its way to a proxy that went away may be written or not, and is never sent twice.
+ * Sends records to the proxy that owns their stream. The records of one stream are written in call order;
+ * those that a proxy rejects go to the next one. A record that was in flight to a failed proxy may or may not
+ * have been written, and is never resent.
  */
 export class ProxyClient {
   private readonly clock: Clock;
@@ -92,20 +93,25 @@ export class ProxyClient {
     this.limits = limits;
   }
 
-  /** Who the proxies are now, each as `host:port`. */
+  /** Sets the current list of proxies, each as `host:port`. */
   know(proxies: readonly string[]): void {
     this.proxies = proxies;
     for (const route of this.routes.values()) this.pump(route);
   }
 
-  /** @param done is told the record's place, or a fault whose `retry` says whether it may be there all the same. */
+  /**
+   * @param done receives the record's DLSN, or a fault whose `retry` indicates whether the record may have
+   * been stored anyway.
+   */
   write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
     const refuse = (fault: StreamFault): void => this.clock.soon(() => done(fault, undefined as never));
     if (this.isClosed) return refuse(new StreamFault("closed", "the client was closed"));
     const invalid = writeFault(stream, payload);
     if (invalid !== undefined) return refuse(invalid);
     if (this.pendingBytes + payload.length > this.limits.pendingBytesMax)
-      return refuse(new StreamFault("pending-full", `${this.pendingBytes} bytes wait for proxies`));
+      return refuse(
+        new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for proxies`),
+      );
     this.ids += 1;
     this.pending += 1;
     this.pendingBytes += payload.length;
@@ -154,7 +160,10 @@ export class ProxyClient {
     }
   }
 
-  /** To the owner where he is known; else each stream has a proxy that all clients ask first. */
+  /**
+   * Picks the owner if it is known. Otherwise uses rendezvous hashing, so that all clients try the same proxy
+   * first.
+   */
   private linkFor({ stream, owner }: Route): Link | undefined {
     const now = this.clock.monotonic();
     const isAvoided = (address: string): boolean => (this.avoided.get(address) ?? 0) > now;
@@ -207,7 +216,7 @@ export class ProxyClient {
     this.pump(route);
   }
 
-  /** The stream's records go elsewhere, with a growing pause while nobody takes them. */
+  /** Sends the stream's records to another proxy, with exponential backoff while none accepts them. */
   private turn(route: Route, from: Link, owner: string | undefined): void {
     route.owner = owner;
     if (owner === undefined) this.avoid(from.address);
@@ -233,8 +242,8 @@ export class ProxyClient {
       route.reason = `: ${link.address}: ${reason}`;
       const unanswered = [...route.sent.values()];
       route.sent.clear();
-      const why = `the proxy at ${link.address} was lost before it answered: ${reason}`;
-      const fault = new StreamFault("outcome-unknown", `${why}; the record may be in the stream or not`);
+      const why = `lost the connection to the proxy at ${link.address} before it responded: ${reason}`;
+      const fault = new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
       for (const write of unanswered) this.end(write, fault);
       this.pump(route);
     }
@@ -261,11 +270,11 @@ export class ProxyClient {
     const { dialTime, answerTime, takeTime } = this.limits;
     for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
     for (const link of [...this.links.values()])
-      if (!link.isOpen && now - link.begunAt >= dialTime) this.lost(link, "it cannot be reached");
+      if (!link.isOpen && now - link.begunAt >= dialTime) this.lost(link, "it is unreachable");
     for (const route of this.routes.values()) {
       const [oldest] = route.sent.values();
       if (route.link !== undefined && oldest !== undefined && now - oldest.sentAt >= answerTime)
-        this.lost(route.link, "it does not answer");
+        this.lost(route.link, "it does not respond");
       const late = route.waiting.findLastIndex(({ begunAt }) => now - begunAt >= takeTime);
       const fault = new StreamFault("unavailable", this.whyNotTaken(route));
       for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
@@ -273,26 +282,28 @@ export class ProxyClient {
     }
   }
 
-  /** Why records of a stream have no answer yet, as far as anybody has said; undefined when none waits. */
+  /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
   whyWaiting(stream: string): string | undefined {
     const route = this.routes.get(stream);
     if (route === undefined || route.waiting.length + route.sent.size + route.turnedAway.length === 0)
       return undefined;
-    if (this.proxies.length === 0) return "there is no proxy";
-    return route.reason === "" ? "no proxy has answered" : route.reason.slice(": ".length);
+    if (this.proxies.length === 0) return "no proxy is available";
+    return route.reason === "" ? "no proxy has responded" : route.reason.slice(": ".length);
   }
 
   private whyNotTaken({ reason }: Route): string {
-    return this.proxies.length === 0 ? "there is no proxy" : `no proxy took the record in time${reason}`;
+    return this.proxies.length === 0
+      ? "no proxy is available"
+      : `no proxy accepted the record in time${reason}`;
   }
 
-  /** Records without an answer are told `outcome-unknown`, and those that no proxy has got yet `closed`. */
+  /** Fails records in flight with `outcome-unknown`, and unsent ones with `closed`. */
   close(): void {
     this.isClosed = true;
     for (const { link } of this.links.values()) link.close();
     this.links.clear();
     const fault = new StreamFault("closed", "the client was closed");
-    const unsure = new StreamFault("outcome-unknown", "the client was closed before a proxy answered");
+    const unsure = new StreamFault("outcome-unknown", "the client was closed before a proxy responded");
     for (const { sent, turnedAway, waiting } of this.routes.values()) {
       for (const write of sent.values()) this.end(write, unsure);
       for (const write of [...turnedAway, ...waiting]) this.end(write, fault);

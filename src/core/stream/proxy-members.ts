@@ -19,18 +19,18 @@ export interface ProxyMember {
   readonly shard: number;
 }
 
-/** Below a namespace, as DistributedLog names it. */
+/** The znode under a namespace where proxies register. DistributedLog uses the same name. */
 export const proxiesNode = ".write_proxy";
 const retryTime: Micros = second;
 
-/** As Twitter's server sets have it, which other clients read too. */
+/** Uses the format of Twitter's server sets, which other clients read too. */
 export function encodeMember({ service, stats, shard }: ProxyMember): Uint8Array {
   const additionalEndpoints = { stats, service, thrift: service, aurora: stats };
   const member = { serviceEndpoint: service, additionalEndpoints, status: "ALIVE", shard };
   return new TextEncoder().encode(JSON.stringify(member));
 }
 
-/** @returns `host:port`, or undefined for one that is not there to serve. */
+/** @returns `host:port`, or undefined if the member is malformed or not alive. */
 export function memberAddress(data: Uint8Array): string | undefined {
   try {
     const { serviceEndpoint, status } = JSON.parse(new TextDecoder().decode(data)) as {
@@ -45,14 +45,17 @@ export function memberAddress(data: Uint8Array): string | undefined {
   }
 }
 
-/** Makes the znode above the proxies of a namespace, and this proxy's own one there. @returns its path. */
+/**
+ * Registers a proxy under its namespace, creating the parent znode if needed. @returns the path of the
+ * proxy's znode.
+ */
 export function* announce(metadata: Metadata, namespace: string, member: Uint8Array): Task<string> {
   const path = `${namespace}/${proxiesNode}/member_`;
   yield* makeParents(metadata, path);
   return yield* wait<string>((done) => metadata.create(path, member, "ephemeral-sequential", done));
 }
 
-/** Follows who the proxies are. */
+/** Tracks the set of proxies. */
 export class ProxyMembers {
   private readonly clock: Clock;
   private readonly metadata: Metadata;
@@ -63,7 +66,7 @@ export class ProxyMembers {
   private isStale = false;
   private isClosed = false;
 
-  /** @param path of the znode above the proxies. @param changed is told all addresses, each time after a change. */
+  /** @param path the parent znode of the proxies. @param changed receives all addresses after each change. */
   constructor(
     { clock, metadata }: { readonly clock: Clock; readonly metadata: Metadata },
     path: string,
@@ -88,7 +91,7 @@ export class ProxyMembers {
       if (this.isClosed) return;
       if (addresses !== undefined) this.changed(addresses);
       if (this.isStale) this.look();
-      // Without the znode, or a server, there is no watch that would tell.
+      // If the znode is missing or no server is reachable, no watch was set, so poll.
       else if (error !== undefined)
         this.retry = this.clock.at(this.clock.monotonic() + retryTime, () => this.look());
     });

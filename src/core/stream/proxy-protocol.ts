@@ -3,17 +3,17 @@ import { StreamFault } from "./fault.ts";
 import { recordBytesMax } from "./record.ts";
 import { nameFault } from "./stream-name.ts";
 
-/** A record on its way to a proxy. */
+/** A write request to a proxy. */
 export interface ProxyWrite {
-  /** Tells the client which write an answer is for; it rises. */
+  /** Matches a response to its write. Ids increase. */
   readonly id: number;
   /**
-   * Rises each time the client sends records of this stream again that a proxy had turned away. A proxy that turned one
-   * away turns away all behind it, or they would overtake it.
+   * Incremented each time the client resends rejected records of this stream. A proxy that rejects a record
+   * also rejects all later ones of the same attempt, which would otherwise overtake it.
    */
   readonly attempt: number;
   readonly stream: string;
-  /** By default the proxy's time. */
+  /** Defaults to the proxy's current time. */
   readonly txid: bigint | undefined;
   readonly payload: Uint8Array;
 }
@@ -23,37 +23,37 @@ export function writeFault(stream: string, { length }: Uint8Array): StreamFault 
   if (length <= recordBytesMax) return nameFault(stream);
   return new StreamFault(
     "record-too-large",
-    `a record of ${length} bytes, where ${recordBytesMax} are allowed`,
+    `the record has ${length} bytes; the limit is ${recordBytesMax}`,
   );
 }
 
-/** Where the record is; or that it is not there: who owns the stream, or why it was not written. */
+/** The record's DLSN, or the stream's owner if that is another proxy, or a fault. */
 export type ProxyOutcome =
   | { readonly dlsn: Dlsn }
   | { readonly owner: string }
   | { readonly fault: StreamFault };
 
-/** Whether another proxy may take the record: this one has surely not written it. */
+/** Whether the record can be sent to another proxy, because this one has certainly not written it. */
 export function isTurnedAway(outcome: ProxyOutcome): boolean {
   return "owner" in outcome || ("fault" in outcome && ["closed", "unavailable"].includes(outcome.fault.code));
 }
 
 /** How clients reach proxies. */
 export interface ProxyNetwork {
-  /** @param address `host:port`. The events come later, in turns of their own. */
+  /** @param address `host:port`. Events are delivered asynchronously. */
   dial(address: string, events: ProxyLinkEvents): ProxyLink;
 }
 
 export interface ProxyLink {
   /** Only after `opened`. */
   send(write: ProxyWrite): void;
-  /** Nothing is told after this. */
+  /** No events are delivered after this. */
   close(): void;
 }
 
 export interface ProxyLinkEvents {
   opened(): void;
   answered(id: number, outcome: ProxyOutcome): void;
-  /** The last event: what has no answer may have been written or not. */
+  /** The last event. Writes without a response may or may not have been stored. */
   lost(reason: string): void;
 }

@@ -3,7 +3,10 @@ import type { ProxyOutcome, ProxyWrite } from "./proxy-protocol.ts";
 import { isTurnedAway } from "./proxy-protocol.ts";
 import type { WriteProxy } from "./write-proxy.ts";
 
-/** Streams whose records one client had turned away; it is expected to go elsewhere with them. */
+/**
+ * How many rejected streams are remembered per client. The client is expected to send their records
+ * elsewhere.
+ */
 const turnedAwayMax = 100_000;
 
 interface TurnedAway {
@@ -11,7 +14,7 @@ interface TurnedAway {
   readonly outcome: ProxyOutcome;
 }
 
-/** The records of one client's connection: keeps those of each stream in their order. */
+/** One client's connection to a proxy. Preserves the order of each stream's records. */
 export class ProxySession {
   private readonly proxy: WriteProxy;
   private readonly turnedAway = new Map<string, TurnedAway>();

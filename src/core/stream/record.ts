@@ -3,26 +3,29 @@ import { LogError } from "../base/errors.ts";
 import { unpackLz4 } from "./lz4-block.ts";
 
 /**
- * Records of a stream, and the entries of ledgers that carry them:
+ * The records of a stream, and the ledger entries that carry them:
  *
  * ```
- * entry    1 | flags 4 | length 4 | length as it stands here 4 | records
+ * entry    1 | flags 4 | length 4 | stored length 4 | records
  * record   flags 2, position 4 and flags 2 as one number of 8 | transaction id 8 | length 4 | payload
- * set      flags 4 | records 4 | length 4 | length as it stands here 4 | (length 4 | payload) for each record
+ * set      flags 4 | records 4 | length 4 | stored length 4 | (length 4 | payload) for each record
  * ```
  *
- * A set is the payload of a record, and stands for many that have its transaction id. Entries and sets may be packed with LZ4.
- * Source: DistributedLog's enveloped entries and record sets.
+ * A record set is the payload of one record, and represents many that share its transaction id. Entries and
+ * sets may be compressed with LZ4. Source: DistributedLog's enveloped entries and record sets.
  */
 export interface StreamRecord {
-  /** The writer's own number, which never falls. All 64 bits. */
+  /** The transaction id: a non-decreasing 64-bit number that the writer chooses. */
   readonly txid: bigint;
   readonly payload: Uint8Array;
-  /** Among the segment's user records, from 1. A control record has that of the last one before it. */
+  /**
+   * The position among the segment's user records, from 1. A control record repeats that of the preceding
+   * user record.
+   */
   readonly position: number;
   /** Written by the log itself; readers do not see it. */
   readonly control: boolean;
-  /** Nothing comes behind it. */
+  /** No record follows this one. */
   readonly endOfStream: boolean;
 }
 
@@ -34,13 +37,14 @@ const codecs = { none: 0, lz4: 1 } as const;
 const flags = { control: 1, endOfStream: 2, recordSet: 4 } as const;
 
 /**
- * What the sets of one entry may unpack to together, and how many records it may hold. LZ4 expands at most 255-fold, so
- * this allows an entry of a MiB that is compressed once; sets within a compressed entry could otherwise reach gigabytes.
+ * Limits on the total decompressed size of an entry's sets, and on its number of records. LZ4 expands at most
+ * 255-fold, so this allows a 1 MiB entry that is compressed once; sets within a compressed entry could
+ * otherwise reach gigabytes.
  */
 const setBytesMax = 256 * 1_048_576;
 const entryRecordsMax = 2 * 1_048_576;
 
-/** Payload bytes of one record. */
+/** Maximum payload size of one record. */
 export const recordBytesMax: number = 1_040_384 - recordHeadBytes;
 /** The payload of a control record. */
 export const controlPayload: Uint8Array = Uint8Array.from("control", (letter) => letter.charCodeAt(0));
@@ -56,7 +60,7 @@ export function encodeRecords(records: readonly StreamRecord[]): Uint8Array {
   w.u8(envelopeVersion).u32(0).u32(bytes).u32(bytes);
   for (const { txid, payload, position, control, endOfStream } of records) {
     const flag = (control ? flags.control : 0) | (endOfStream ? flags.endOfStream : 0);
-    // The position stands in bits 16 to 47.
+    // The position occupies bits 16 to 47.
     w.u32(position >>> 16).u32(((position & 0xffff) << 16) | flag);
     w.u32(Number(BigInt.asUintN(32, txid >> 32n))).u32(Number(BigInt.asUintN(32, txid)));
     w.bytes(payload);
@@ -64,10 +68,10 @@ export function encodeRecords(records: readonly StreamRecord[]): Uint8Array {
   return w.finish();
 }
 
-/** The slots of a record are those of its place in the list. @throws LogError malformed-frame, wrong-version. */
+/** A record's slot is its index in the result. @throws LogError malformed-frame, wrong-version. */
 export function decodeRecords(entry: Uint8Array): StreamRecord[] {
   const isEnvelope = entry.length >= envelopeBytes && entry[0] === envelopeVersion;
-  if (!isEnvelope) throw new LogError("malformed-frame", "an entry of a stream without its envelope");
+  if (!isEnvelope) throw new LogError("malformed-frame", "a stream entry has no envelope");
   const r = new ByteReader(entry, 1);
   const inside = new ByteReader(unpacked(r, r.u32()));
   const records: StreamRecord[] = [];
@@ -77,27 +81,30 @@ export function decodeRecords(entry: Uint8Array): StreamRecord[] {
     if (setBytes > setBytesMax)
       throw new LogError(
         "malformed-frame",
-        `the record sets of an entry unpack to more than ${setBytesMax} bytes`,
+        `the record sets of an entry decompress to more than ${setBytesMax} bytes`,
       );
   }
   return records;
 }
 
-/** The rest of an entry or a set: its two lengths, and its bytes, which may be packed. */
+/** Reads the rest of an entry or a set: its two lengths, and its bytes, which may be compressed. */
 function unpacked(r: ByteReader, flagsHere: number): Uint8Array {
   const length = r.u32();
   const bytes = r.u32();
   if (bytes !== r.remaining)
-    throw new LogError("malformed-frame", `${r.remaining} bytes of records, where ${bytes} are announced`);
+    throw new LogError(
+      "malformed-frame",
+      `found ${r.remaining} bytes of records, but the header declares ${bytes}`,
+    );
   const at = r.skip(bytes);
   const records = r.buffer.subarray(at, at + bytes);
   const codec = flagsHere & codecMask;
   if (codec === codecs.none) return records;
   if (codec === codecs.lz4) return unpackLz4(records, length);
-  throw new LogError("wrong-version", `the records are packed by codec ${codec}, which is not known here`);
+  throw new LogError("wrong-version", `the records are compressed with unsupported codec ${codec}`);
 }
 
-/** @returns the bytes that its set unpacked to; 0 for a single record. */
+/** @returns the decompressed size of a record set; 0 for a single record. */
 function readRecord(r: ByteReader, records: StreamRecord[]): number {
   const high = r.u32();
   const low = r.u32();
@@ -114,7 +121,7 @@ function readRecord(r: ByteReader, records: StreamRecord[]): number {
   const setFlags = set.u32();
   const count = set.u32();
   if (records.length + count > entryRecordsMax)
-    throw new LogError("malformed-frame", `an entry of more than ${entryRecordsMax} records`);
+    throw new LogError("malformed-frame", `an entry has more than ${entryRecordsMax} records`);
   const inside = new ByteReader(unpacked(set, setFlags));
   for (let at = 0; at < count; at++)
     records.push({ txid, payload: readPayload(inside), position: position + at, control, endOfStream });
@@ -124,7 +131,10 @@ function readRecord(r: ByteReader, records: StreamRecord[]): number {
 function readPayload(r: ByteReader): Uint8Array {
   const length = r.u32();
   if (length > r.remaining)
-    throw new LogError("malformed-frame", `a record of ${length} bytes, where ${r.remaining} are left`);
+    throw new LogError(
+      "malformed-frame",
+      `a record declares ${length} bytes, but only ${r.remaining} remain`,
+    );
   const at = r.skip(length);
   return r.buffer.subarray(at, at + length);
 }

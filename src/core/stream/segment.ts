@@ -1,20 +1,20 @@
 import { LogError } from "../base/errors.ts";
 import type { Dlsn } from "./dlsn.ts";
 
-/** One log segment of a stream: a ledger with a part of its records. */
+/** One log segment of a stream: a ledger that holds a range of its records. */
 export interface Segment {
   readonly ledgerId: bigint;
-  /** From 1, without a gap. */
+  /** Starts at 1, and has no gaps. */
   readonly sequence: number;
   readonly firstTxid: bigint;
-  /** Undefined while records are added. */
+  /** Undefined while the segment is in progress. */
   readonly completed: Completed | undefined;
   readonly truncation: Truncation;
   /** Records before this one are truncated. */
   readonly minActive: Pick<Dlsn, "entryId" | "slot">;
-  /** How many records the stream had before this segment; -1 while the one before is not completed. */
+  /** The number of records in the stream before this segment; -1 until the previous segment is completed. */
   readonly startRecords: number;
-  /** Where it was written, for those who mirror streams. */
+  /** The region where it was written, for tools that mirror streams. */
   readonly region: number;
 }
 
@@ -24,7 +24,7 @@ export interface Completed {
   readonly at: number;
   readonly lastEntryId: number;
   readonly lastSlot: number;
-  /** User records. */
+  /** The number of user records. */
   readonly records: number;
 }
 
@@ -49,7 +49,7 @@ export function isCompletedName(name: string): boolean {
   return name.startsWith("logrecs_");
 }
 
-/** The text of a segment's znode: decimal numbers with semicolons between. */
+/** The text of a segment's znode: decimal numbers separated by semicolons. */
 export function encodeSegment(segment: Segment): string {
   const { ledgerId, sequence, firstTxid, completed, truncation, minActive, startRecords, region } = segment;
   const word =
@@ -70,10 +70,10 @@ const fieldsOf: { readonly [version: number]: readonly [inProgress: number, comp
   5: [7, 11],
 };
 
-/** @throws LogError malformed-frame; wrong-version for a version that is not read. */
+/** @throws LogError malformed-frame; wrong-version for an unsupported version. */
 export function decodeSegment(text: string): Segment {
   const fields = text.trim().split(";");
-  const malformed = new LogError("malformed-frame", `no log segment: ${text.slice(0, 100)}`);
+  const malformed = new LogError("malformed-frame", `invalid log segment metadata: ${text.slice(0, 100)}`);
   if (!fields.every((field) => /^-?\d{1,19}$/.test(field))) throw malformed;
   const word = BigInt(fields[0] ?? 0);
   const written = Number(word & 0xffn);
@@ -81,7 +81,7 @@ export function decodeSegment(text: string): Segment {
   if (counts === undefined)
     throw new LogError(
       "wrong-version",
-      `a log segment of version ${written}; ${versionMin} to ${version} are read`,
+      `log segment version ${written} is not supported; expected ${versionMin} to ${version}`,
     );
   const isCompleted = fields.length === counts[1];
   if (!isCompleted && fields.length !== counts[0]) throw malformed;

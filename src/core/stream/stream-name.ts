@@ -2,9 +2,12 @@ import { LogError } from "../base/errors.ts";
 import { isPath } from "../io/znode-path.ts";
 import { StreamFault } from "./fault.ts";
 
-/** The partition of a stream that has none: the znode below the stream's that holds its metadata. */
+/** The default partition: the child of a stream's znode that holds its metadata. */
 export const partition = "<default>";
-/** Of a stream that another tool created. It keeps every request to a metadata server far below its size limit. */
+/**
+ * The limit for streams that another tool created. It keeps every request to a metadata server far below its
+ * size limit.
+ */
 const existingNameLengthMax = 4_096;
 
 /** Whether a new stream may have this name. */
@@ -36,5 +39,5 @@ function invalidName(name: unknown): string {
     typeof name === "string" ? JSON.stringify(name.slice(0, 100)) : `a value of type ${typeof name}`;
   const rule =
     'Use 1 to 512 characters without spaces, control characters or emoji, not starting with "." or "<"';
-  return `no name for a stream: ${shown}. ${rule}; no part between slashes may be empty, ".", ".." or "${partition}".`;
+  return `invalid stream name: ${shown}. ${rule}; no part between slashes may be empty, ".", ".." or "${partition}".`;
 }

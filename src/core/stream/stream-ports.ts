@@ -8,18 +8,18 @@ import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { CreateLedger, Ledgers } from "../ledger/client/ledgers.ts";
 import type { StreamStore } from "./stream-store.ts";
 
-/** What streams live on. */
+/** The services that streams depend on. */
 export interface StreamPorts {
   readonly clock: Clock;
   readonly store: StreamStore;
   readonly ledgers: Ledgers;
 }
 
-/** Which completed segments the writer removes, with their ledgers. Truncated ones always go. */
+/** Which completed segments the writer deletes, with their ledgers. Truncated segments are always deleted. */
 export interface Retention {
-  /** Older ones go; undefined keeps them for ever. */
+  /** Delete segments older than this. Undefined keeps them forever. */
   readonly span: Micros | undefined;
-  /** Age does not matter: the application truncates its streams itself. */
+  /** Ignore age, because the application truncates its streams itself. */
   readonly truncatedOnly: boolean;
 }
 
@@ -27,10 +27,10 @@ export interface StreamConfig {
   readonly ensembleSize: number;
   readonly writeQuorumSize: number;
   readonly ackQuorumSize: number;
-  /** A segment is closed once it has so many bytes, or is so old, and the next one begun. */
+  /** The writer rolls to a new segment once the current one reaches this size or age. */
   readonly segmentBytesMax: number;
   readonly segmentSpan: Micros;
-  /** Records that wait for bookies. */
+  /** Total size of the records that are waiting for bookies. */
   readonly pendingBytesMax: number;
   readonly retention: Retention;
 }
@@ -74,7 +74,7 @@ export function* createLedger(
   );
 }
 
-/** @param recover shuts its writer out, and closes it. */
+/** @param recover fence the ledger's writer and close the ledger. */
 export function* openLedger(
   { ledgers }: StreamPorts,
   ledgerId: bigint,

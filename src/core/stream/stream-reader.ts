@@ -12,14 +12,17 @@ import type { Segment } from "./segment.ts";
 import type { StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
 
-/** A record as readers get it. */
+/** A record as delivered to readers. */
 export interface ReadRecord {
   readonly dlsn: Dlsn;
   readonly txid: bigint;
   readonly payload: Uint8Array;
 }
 
-/** Where a reader begins: at a place, at the first record with a transaction id not below one, at the last record of now, or behind it. */
+/**
+ * Where a reader starts: at a DLSN, at the first record whose transaction id is at least `txid`, at the
+ * current last record, or after it.
+ */
 export type ReadFrom = { readonly dlsn: Dlsn } | { readonly txid: bigint } | "last" | "end";
 
 interface OpenSegment {
@@ -28,7 +31,7 @@ interface OpenSegment {
   readonly entries: EntryStream;
 }
 
-/** Gives the records of a stream in their order, each once, over all segments, and waits for those to come. */
+/** Delivers a stream's records in order and exactly once, across all segments, and waits for new ones. */
 export class StreamReader {
   readonly stream: string;
   private readonly ports: StreamPorts;
@@ -36,16 +39,16 @@ export class StreamReader {
   private txid: bigint | undefined;
   private begin: ReadFrom | undefined;
   private ledger: OpenSegment | undefined;
-  /** The segment that is being read, or opened. */
+  /** The segment that is being read or opened. */
   private current: Segment | undefined;
   private readonly ready: ReadRecord[] = [];
   private closed = false;
   /** Ends a wait for the next segment. */
   private wake: (() => void) | undefined;
   private segments: readonly Segment[] = [];
-  /** Whether a change of the segments will be told. */
+  /** Whether a watch on the segment list is active. */
   private isWatching = false;
-  /** Of an open segment that has gone, or is about to go. */
+  /** The ledger of an empty in-progress segment that has been deleted, or is about to be. */
   private emptyLedger: bigint | undefined;
 
   constructor(ports: StreamPorts, stream: string, from: ReadFrom) {
@@ -83,11 +86,13 @@ export class StreamReader {
     const entry = yield* wait<Entry | undefined>((done) => entries.next(done));
     if (entry !== undefined) return this.take(segment, entry.entryId, entry.payload);
     if (!reader.isClosed) return;
-    // Nothing will follow in this one.
+    // The segment is finished.
     this.leave(segment, reader.lastConfirmed < 0);
   }
 
-  /** Whether the present segment is gone: truncated, or without a record. The reader then goes on behind it. */
+  /**
+   * Whether the current segment was deleted, because it was truncated or empty. If so, the reader skips it.
+   */
   private *isRemoved(error: unknown): Task<boolean> {
     const { current } = this;
     const code = error instanceof LedgerFault ? error.code : undefined;
@@ -101,7 +106,7 @@ export class StreamReader {
     return true;
   }
 
-  /** An open segment that stays empty goes, and the next one gets its number. */
+  /** An in-progress segment that stays empty is deleted, and the next one reuses its sequence number. */
   private leave({ sequence, ledgerId, completed }: Segment, isEmpty: boolean): void {
     this.ledger?.reader.close();
     this.ledger = undefined;
@@ -119,7 +124,7 @@ export class StreamReader {
     }
   }
 
-  /** The segment to go on with. Waits for it where there is none yet. */
+  /** Opens the next segment, or waits if there is none yet. */
   private *nextLedger(): Task<OpenSegment | undefined> {
     const all = yield* this.readSegments();
     if (this.begin !== undefined) yield* this.place(this.begin, all);
@@ -145,7 +150,7 @@ export class StreamReader {
     return { segment, reader, entries: new EntryStream(reader, this.ports.ledgers.limits, options) };
   }
 
-  /** They are read again only after a change: there may be thousands. */
+  /** Rereads the list only after a change, because there may be thousands of segments. */
   private *readSegments(): Task<readonly Segment[]> {
     if (this.isWatching) return this.segments;
     this.isWatching = true;
@@ -183,7 +188,7 @@ export class StreamReader {
     }
   }
 
-  /** The newest record that is surely there. Undefined in an empty stream. */
+  /** The newest confirmed record. Undefined in an empty stream. */
   private *lastRecord(all: readonly Segment[]): Task<Dlsn | undefined> {
     for (const { sequence, completed, ledgerId } of [...all].reverse()) {
       if (completed !== undefined)

@@ -10,12 +10,12 @@ import type { Segment } from "./segment.ts";
 import type { Retention, StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
 
-/** A stream that is deleted may get new segments meanwhile, from a writer that takes it over again. */
+/** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;
 
 /**
- * Readers no longer get the records before a place. Only completed segments are marked: of the one in progress all records stay.
- * The room is freed when the stream's writer next begins a segment.
+ * Hides the records before a DLSN from readers. Only completed segments are marked; the one in progress keeps
+ * all of its records. Disk space is freed when the stream's writer next starts a segment.
  */
 export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<void> {
   const { all } = yield* store.read(stream);
@@ -30,7 +30,10 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
   }
 }
 
-/** Removes a segment and its ledger. It is marked first, so that no reader takes the ledger's absence for damage. */
+/**
+ * Deletes a segment and its ledger. Marks it as truncated first, so that no reader mistakes the missing
+ * ledger for data loss.
+ */
 export function* removeSegment(ports: StreamPorts, stream: string, segment: Segment): Task<void> {
   const { store, ledgers } = ports;
   if (segment.completed !== undefined && segment.truncation !== "truncated")
@@ -54,24 +57,25 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
   }
   throw new StreamFault(
     "unavailable",
-    `stream ${stream} is being written all the time: stop its writers first`,
+    `cannot delete stream ${stream} while it is being written: stop its writers first`,
   );
 }
 
-/** Whoever writes the segment learns at once that it is over. */
+/** Fences the segment's ledger, so that its writer fails immediately. */
 function* shutOut(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
   try {
     (yield* openLedger(ports, ledgerId, true)).close();
   } catch (fault) {
-    // A stream whose bookies are gone for good can be deleted all the same.
+    // A stream can be deleted even if its bookies are permanently lost.
     if (!(fault instanceof LedgerFault)) throw fault;
   }
 }
 
 /**
- * Removes segments that are truncated or too old, from the stream's beginning up to the first one that is neither. The newest
- * completed segment always stays: it says how many segments and records the stream had.
- * @returns how many are gone.
+ * Deletes segments that are truncated or expired, from the start of the stream up to the first one that is
+ * neither. The newest completed segment is always kept, because it records how many segments and records the
+ * stream has had.
+ * @returns the number of segments deleted.
  */
 export function* removeExpired(ports: StreamPorts, stream: string, retention: Retention): Task<number> {
   const { store, clock } = ports;

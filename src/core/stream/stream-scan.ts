@@ -12,16 +12,16 @@ import type { StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
 import type { ReadRecord } from "./stream-reader.ts";
 
-/** A segment that is not truncated, or only in part. */
+/** A segment that is not truncated, or only partially. */
 export interface ActiveSegment {
   readonly segment: Segment;
-  /** Where its first active record may be. */
+  /** The earliest possible position of its first active record. */
   readonly first: Dlsn;
   /** How many records the stream had before this segment. */
   readonly before: number;
 }
 
-/** A record with its number among all that the stream ever had, from 0. */
+/** A record with its sequence id: its position, from 0, among all records that the stream has ever had. */
 export interface ScannedRecord extends ReadRecord {
   readonly sequenceId: number;
 }
@@ -41,8 +41,8 @@ export function activeSegments(all: readonly Segment[]): readonly ActiveSegment[
 }
 
 /**
- * Gives the records that a stream has now, and does not wait for more.
- * @param each is given those of one entry after the other, and waited for. False ends the scan.
+ * Scans the records that a stream has now, without waiting for more.
+ * @param each receives the records of one entry at a time, and is awaited. Returning false ends the scan.
  */
 export function* scanStream(
   ports: StreamPorts,
@@ -60,7 +60,7 @@ export function* scanStream(
   }
 }
 
-/** @returns whether to go on with the next segment. */
+/** @returns whether to continue with the next segment. */
 function* scanSegment(
   ports: StreamPorts,
   { segment, first, before }: ActiveSegment,
@@ -91,7 +91,7 @@ function* scanSegment(
   }
 }
 
-/** The newest record that is surely there; undefined where none is active. */
+/** The newest confirmed record; undefined if no record is active. */
 export function* lastRecordOf(ports: StreamPorts, all: readonly Segment[]): Task<ReadRecord | undefined> {
   for (const { segment, first } of [...activeSegments(all)].reverse()) {
     const reader = yield* openLedger(ports, segment.ledgerId, false);
@@ -115,7 +115,7 @@ function* recordsAt(reader: LedgerReader, entryId: number): Task<readonly Stream
   return decodeRecords((yield* wait<Entry>((done) => reader.read(entryId, done))).payload);
 }
 
-/** Counts the active records from a place on and before another. Reads two entries of a segment at most times. */
+/** Counts the active records in [from, before). Usually reads at most two entries per segment. */
 export function* countRecords(
   ports: StreamPorts,
   all: readonly Segment[],
@@ -133,7 +133,7 @@ export function* countRecords(
   return count;
 }
 
-/** How many records of a segment are before a place. Each record says which one of its segment it is. */
+/** The number of a segment's records before a position. Each record stores its position in the segment. */
 function* recordsBefore(ports: StreamPorts, segment: Segment, place: Dlsn): Task<number> {
   const isBehind = place.segment > segment.sequence;
   if (isBehind && segment.completed !== undefined) return segment.completed.records;

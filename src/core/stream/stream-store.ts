@@ -14,18 +14,24 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const text = (value: string | number | bigint): Uint8Array => encoder.encode(String(value));
 
-/** Numbers that every writer of a stream changes under their versions: of two writers one is refused. */
+/**
+ * Counters that every writer of a stream updates with compare-and-set, so that one of two concurrent writers
+ * fails.
+ */
 export interface StreamCounters {
   readonly segments: { readonly last: number; readonly version: number };
   readonly txid: { readonly last: bigint; readonly version: number };
 }
 
 export interface StreamSegments extends StreamCounters {
-  /** In their order. */
+  /** In sequence order. */
   readonly all: readonly Segment[];
 }
 
-/** A stream of many segments takes many reads. A connection that breaks does not end them all. */
+/**
+ * A stream with many segments takes many reads. Retry each one, so that a lost connection does not fail them
+ * all.
+ */
 function* retried<T>(call: Call<T>): Task<T> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -36,7 +42,7 @@ function* retried<T>(call: Call<T>): Task<T> {
   }
 }
 
-/** The streams of one namespace, as DistributedLog keeps them. */
+/** The streams of one namespace, in DistributedLog's znode layout. */
 export class StreamStore {
   private readonly metadata: Metadata;
   private readonly namespace: string;
@@ -46,12 +52,15 @@ export class StreamStore {
     this.namespace = namespace;
   }
 
-  /** The znode above all that is known of a stream. */
+  /** The root znode of a stream's metadata. */
   pathOf(stream: string): string {
     return `${this.namespace}/${stream}/${partition}`;
   }
 
-  /** Makes a stream, all of it or nothing. @returns false when there was one. @throws LogError bad-configuration for a name that none may have. */
+  /**
+   * Creates a stream atomically. @returns false if it already exists. @throws LogError bad-configuration for
+   * an invalid name.
+   */
   *create(stream: string): Task<boolean> {
     checkNewName(stream);
     const root = `${this.namespace}/${stream}`;
@@ -100,14 +109,17 @@ export class StreamStore {
       return names.filter((name) => !name.startsWith("."));
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
-      throw new StreamFault("no-such-stream", `there is no namespace ${this.namespace}`, fault);
+      throw new StreamFault("no-such-stream", `namespace ${this.namespace} does not exist`, fault);
     }
   }
 
-  /** @throws MetadataFault no-node when there is no such stream. @param watch is told once when segments come or go. */
+  /**
+   * @throws MetadataFault no-node when there is no such stream. @param watch fires once when a segment is
+   * added or removed.
+   */
   *read(stream: string, watch?: Watch): Task<StreamSegments> {
     const base = this.pathOf(stream);
-    // Counters first: a change behind them makes the next conditional write fail.
+    // Read the counters first, so that any later change makes the next conditional write fail.
     const segments = yield* retried<Znode>((done) => this.metadata.get(`${base}/ledgers`, done));
     const txid = yield* retried<Znode>((done) => this.metadata.get(`${base}/maxtxid`, done));
     const names = yield* retried<readonly string[]>((done) =>
@@ -129,7 +141,7 @@ export class StreamStore {
     };
   }
 
-  /** @param name of its znode. @returns undefined when it was completed, or removed, meanwhile. */
+  /** @param name the segment's znode. @returns undefined if it has since been completed or deleted. */
   *segment(stream: string, name: string): Task<Segment | undefined> {
     const path = `${this.pathOf(stream)}/ledgers/${name}`;
     try {
@@ -141,14 +153,14 @@ export class StreamStore {
     }
   }
 
-  /** Names of the znodes of completed segments, in their order. */
+  /** The znode names of the completed segments, in order. */
   *completedNames(stream: string): Task<readonly string[]> {
     const path = `${this.pathOf(stream)}/ledgers`;
     const names = yield* wait<readonly string[]>((done) => this.metadata.children(path, done));
     return names.filter(isCompletedName).sort();
   }
 
-  /** Notes which ledger the next segment will have. @throws MetadataFault as `begin`. */
+  /** Records the ledger id for the next segment. @throws MetadataFault as `begin`. */
   *reserve(stream: string, ledgerId: bigint, { segments }: StreamCounters): Task<StreamCounters["segments"]> {
     const base = this.pathOf(stream);
     const { last, version } = segments;
@@ -158,14 +170,14 @@ export class StreamStore {
     try {
       [set] = yield* this.multi([count, { ...note, type: "set", version: anyVersion }]);
     } catch (fault) {
-      // DistributedLog makes this znode for some streams only.
+      // DistributedLog creates this znode only for some streams.
       if (!isMetadataFault(fault, "no-node") || fault.path !== note.path) throw fault;
       [set] = yield* this.multi([count, { ...note, type: "create", kind: "persistent" }]);
     }
     return { last, version: versionOf(set) };
   }
 
-  /** The ledger that is noted: its segment has not begun. */
+  /** The reserved ledger, whose segment has not started. */
   *reserved(stream: string): Task<bigint | undefined> {
     const path = `${this.pathOf(stream)}/allocation`;
     try {
@@ -178,7 +190,7 @@ export class StreamStore {
     }
   }
 
-  /** Adds a segment in progress. @throws MetadataFault bad-version when another writer was faster. */
+  /** Adds an in-progress segment. @throws MetadataFault bad-version if another writer got there first. */
   *begin(stream: string, segment: Segment, { segments }: StreamCounters): Task<StreamCounters["segments"]> {
     const base = `${this.pathOf(stream)}/ledgers`;
     const [, set] = yield* this.multi([
@@ -189,13 +201,13 @@ export class StreamStore {
         kind: "persistent",
       },
       { type: "set", path: base, data: text(segment.sequence), version: segments.version },
-      // DistributedLog's next writer would delete the ledger that is noted here.
+      // Clear the reservation, or DistributedLog's next writer would delete this ledger.
       { type: "set", path: `${this.pathOf(stream)}/allocation`, data: nothing, version: anyVersion },
     ]);
     return { last: segment.sequence, version: versionOf(set) };
   }
 
-  /** Puts a completed segment in the place of the one in progress. @throws MetadataFault as `begin`. */
+  /** Replaces the in-progress segment with a completed one. @throws MetadataFault as `begin`. */
   *complete(stream: string, segment: Segment, counters: StreamCounters): Task<StreamCounters> {
     const base = this.pathOf(stream);
     const { segments, txid } = counters;
@@ -218,7 +230,7 @@ export class StreamStore {
     };
   }
 
-  /** Changes a completed segment: how far it is truncated. One that was removed meanwhile stays so. */
+  /** Updates the truncation state of a completed segment. Does nothing if the segment has been deleted. */
   *replace(stream: string, segment: Segment): Task<void> {
     const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
     const data = text(encodeSegment(segment));
@@ -229,7 +241,7 @@ export class StreamStore {
     }
   }
 
-  /** Forgets a segment. Its ledger is the caller's to delete. */
+  /** Deletes a segment's znode. The caller deletes its ledger. */
   *forget(stream: string, segment: Segment): Task<void> {
     const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
     try {
@@ -240,8 +252,8 @@ export class StreamStore {
   }
 
   /**
-   * Removes a stream that has no segments, all of it or nothing. Streams and namespaces below it stay.
-   * @returns false when something was added meanwhile, as a segment.
+   * Atomically deletes a stream that has no segments. Nested streams and namespaces are kept.
+   * @returns false if something, such as a segment, was added concurrently.
    */
   *remove(stream: string): Task<boolean> {
     const root = `${this.namespace}/${stream}`;
@@ -258,7 +270,7 @@ export class StreamStore {
     }
   }
 
-  /** A znode and what is below it, which comes first. Segments are left out. */
+  /** A znode and its descendants, children first. Segments are skipped. */
   private *treeOf(path: string): Task<readonly string[]> {
     const names = yield* wait<readonly string[]>((done) => this.metadata.children(path, done));
     const paths: string[] = [];
@@ -277,7 +289,7 @@ function counterOf(stream: string, { data }: Znode): bigint {
   try {
     return BigInt(text);
   } catch (cause) {
-    const why = `its metadata has ${JSON.stringify(text.slice(0, 40))} where a number belongs`;
+    const why = `its metadata has ${JSON.stringify(text.slice(0, 40))} where a number is expected`;
     throw new StreamFault("damaged", `stream ${stream} is corrupt: ${why}`, cause);
   }
 }

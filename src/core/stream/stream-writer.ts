@@ -15,7 +15,7 @@ import type { StreamCounters } from "./stream-store.ts";
 import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
-/** An entry takes records up to this, or a single larger one. */
+/** An entry holds records up to this size, or a single larger record. */
 const entryFill = 64 * kibibyte;
 
 interface Waiting {
@@ -24,7 +24,7 @@ interface Waiting {
   readonly done: Done<Dlsn>;
 }
 
-/** The segment that records go to now. */
+/** The segment that is currently being written. */
 interface Open {
   readonly segment: Segment;
   readonly ledger: LedgerWriter;
@@ -35,8 +35,9 @@ interface Open {
 }
 
 /**
- * The one writer of a stream. Records that arrive together share an entry; each is acknowledged once enough bookies have synced
- * it, in the order in which they came. When somebody else takes the stream over, nothing is acknowledged here any more.
+ * The single writer of a stream. Records that arrive together are batched into one entry. They are
+ * acknowledged in order, once an ack quorum has synced them. After another writer takes the stream over, this
+ * one acknowledges nothing.
  */
 export class StreamWriter {
   readonly stream: string;
@@ -44,15 +45,15 @@ export class StreamWriter {
   readonly config: StreamConfig;
   private counters: StreamCounters;
   private nextSequence: number;
-  /** Of all completed segments. */
+  /** The number of records in all completed segments. */
   private records: number;
   private lastTxid: bigint;
   private open: Open | undefined;
   private waiting: Waiting[] = [];
   private waitingBytes = 0;
-  /** Of all records without an answer. */
+  /** Total size of all unacknowledged records. */
   private pendingBytes = 0;
-  /** Entries without an answer. */
+  /** The number of entries in flight. */
   private inFlight = 0;
   private working = false;
   private flushing = false;
@@ -70,7 +71,10 @@ export class StreamWriter {
     this.lastTxid = end.lastTxid;
   }
 
-  /** Takes the stream over from whoever wrote it. @param done is told `no-such-stream`, `end-of-stream`, `unavailable`. */
+  /**
+   * Takes the stream over from its previous writer. @param done may receive `no-such-stream`, `end-of-stream`
+   * or `unavailable`.
+   */
   static open(ports: StreamPorts, stream: string, config: StreamConfig, done: Done<StreamWriter>): void {
     runTask(begin(ports, stream), (error, end) => {
       if (end === undefined) return done(error, undefined as never);
@@ -85,7 +89,7 @@ export class StreamWriter {
     return this.lastTxid;
   }
 
-  /** @param txid at least the last one; by default the time in milliseconds. */
+  /** @param txid must not be lower than the previous one. Defaults to the current time in milliseconds. */
   append(payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
     const refuse = (fault: StreamFault): void => this.ports.clock.soon(() => done(fault, undefined as never));
     const { lastTxid, stream } = this;
@@ -97,13 +101,17 @@ export class StreamWriter {
       return refuse(
         new StreamFault(
           "record-too-large",
-          `a record of ${payload.length} bytes, where ${recordBytesMax} are allowed`,
+          `the record has ${payload.length} bytes; the limit is ${recordBytesMax}`,
         ),
       );
     if (own < lastTxid)
-      return refuse(new StreamFault("txid-too-low", `transaction ${own} behind ${lastTxid}`));
+      return refuse(
+        new StreamFault("txid-too-low", `transaction id ${own} is lower than the previous one, ${lastTxid}`),
+      );
     if (this.pendingBytes + payload.length > this.config.pendingBytesMax)
-      return refuse(new StreamFault("pending-full", `${this.pendingBytes} bytes wait for bookies`));
+      return refuse(
+        new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for bookies`),
+      );
     this.lastTxid = own;
     this.waiting.push({ payload, txid: own, done });
     this.waitingBytes += payload.length;
@@ -125,12 +133,13 @@ export class StreamWriter {
     const { open } = this;
     if (open === undefined || this.isFull(open)) {
       if (this.waiting.length === 0) return;
-      // The old segment's last entries are answered before the next one begins, so records stay in their order.
+      // Wait for the old segment's last entries before starting the next one, so that records stay in order.
       if (open !== undefined && this.inFlight > 0) return;
       return this.work(this.roll());
     }
     while (this.waiting.length > 0 && !this.isFull(open)) {
-      // An entry costs every process as much as many records: a few records wait for the answer under way, and others join them.
+      // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
+      // growing.
       if (this.inFlight > 0 && this.waitingBytes < entryFill) return;
       this.send(open, this.take());
     }
@@ -198,7 +207,7 @@ export class StreamWriter {
     });
   }
 
-  /** Completes the present segment, and begins the next one. */
+  /** Completes the current segment, and starts the next one. */
   private *roll(): Task<void> {
     yield* this.complete();
     const { ledger, segments: reserved } = yield* makeNextLedger(this.ports, this, this.counters);
@@ -221,7 +230,7 @@ export class StreamWriter {
     this.expire();
   }
 
-  /** Beside the writing. What fails is done when the next segment begins. */
+  /** Applies retention in the background. A failure is retried when the next segment starts. */
   private expire(): void {
     runTask(removeExpired(this.ports, this.stream, this.config.retention), (error) => {
       if (error !== undefined) streamFaultOf(this.stream, error);
@@ -240,8 +249,9 @@ export class StreamWriter {
   }
 
   /**
-   * From here on nothing is acknowledged. What was not sent to bookies is surely not written, and another writer may take it. Not
-   * so once this one is being closed: records that came later may be with the next writer already.
+   * Stops acknowledging. Unsent records are certainly not written, so the caller may retry them on another
+   * writer. That is unsafe once this writer is closing, because later records may already have reached its
+   * successor.
    */
   private fail(fault: StreamFault): void {
     this.failure ??= fault;
@@ -255,7 +265,7 @@ export class StreamWriter {
     }
   }
 
-  /** Waits for what is under way, and completes the segment. */
+  /** Waits for the records in flight, and completes the segment. */
   close(done: Done<void>): void {
     this.closing = true;
     const end = (): void => {
@@ -269,7 +279,7 @@ export class StreamWriter {
   }
 }
 
-/** Of a record that was sent to bookies: without their answers nobody knows whether enough of them have it. */
+/** For a record that was sent to bookies: without their responses, it may or may not be on an ack quorum. */
 function unsure(fault: StreamFault): StreamFault {
   return fault.code === "stream-taken" ? fault : new StreamFault("outcome-unknown", fault.message, fault);
 }
@@ -278,7 +288,7 @@ function* begin(ports: StreamPorts, stream: string): Task<StreamEnd> {
   try {
     return yield* takeOver(ports, stream, yield* ports.store.read(stream));
   } catch (error) {
-    // What is no fault is thrown on, and reaches the caller as it is.
+    // `streamFaultOf` rethrows a bug, which reaches the caller unchanged.
     throw streamFaultOf(stream, error);
   }
 }

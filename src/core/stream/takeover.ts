@@ -14,12 +14,12 @@ import { openLedger } from "./stream-ports.ts";
 import { removeSegment } from "./stream-removal.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
-/** Where a stream goes on. */
+/** The end of a stream, where a new writer continues. */
 export interface StreamEnd extends StreamCounters {
   readonly segments: StreamCounters["segments"];
-  /** Of the next segment. */
+  /** The sequence number of the next segment. */
   readonly nextSequence: number;
-  /** Records of all segments. */
+  /** The number of records in all segments. */
   readonly records: number;
   readonly lastTxid: bigint;
   readonly isEnded: boolean;
@@ -31,13 +31,13 @@ interface LastRecord {
   readonly slot: number;
 }
 
-/** The last record of an open segment, whose writer is shut out; undefined when there is none. */
+/** Fences an in-progress segment and returns its last record; undefined if it has none. */
 function* lastRecordOf(ports: StreamPorts, { ledgerId }: Segment): Task<LastRecord | undefined> {
   let reader: LedgerReader;
   try {
     reader = yield* openLedger(ports, ledgerId, true);
   } catch (fault) {
-    // Whoever took the stream over before found it empty, and did not get to the end.
+    // An earlier takeover found the segment empty and deleted its ledger, but did not finish.
     if (fault instanceof LedgerFault && fault.code === "no-such-ledger") return undefined;
     throw fault;
   }
@@ -52,7 +52,7 @@ function* lastRecordOf(ports: StreamPorts, { ledgerId }: Segment): Task<LastReco
 function* checkOwner(ports: StreamPorts, stream: string, { ledgerId, sequence }: Segment): Task<void> {
   const owner = yield* otherOwnerOf(ports, stream, ledgerId);
   if (owner === undefined) return;
-  const text = `segment ${sequence} of stream ${stream} names ledger ${ledgerId}, which belongs to ${owner}`;
+  const text = `segment ${sequence} of stream ${stream} refers to ledger ${ledgerId}, which belongs to ${owner}`;
   throw new StreamFault(
     "damaged",
     `${text}. Check the namespace's binding; if the bookies were formatted, delete the stream`,
@@ -70,8 +70,8 @@ function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
 }
 
 /**
- * Makes this process the one writer of a stream. Whoever wrote before is shut out by its bookies, and the segment that it left open is
- * completed: it holds all that was ever acknowledged.
+ * Makes this process the single writer of a stream. Fences the previous writer and completes the segment that
+ * it left open, which contains every record that was acknowledged.
  */
 export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegments): Task<StreamEnd> {
   const segments = yield* removeLeftLedger(ports, stream, found);
@@ -84,7 +84,8 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
       yield* checkOwner(ports, stream, segment);
       const last = yield* lastRecordOf(ports, segment);
       if (last === undefined) {
-        // Nobody ever saw a record of it, and its number is free again. Without its segment nobody would know of the ledger.
+        // No reader has seen a record of it, so its sequence number can be reused. Delete the ledger too, or
+        // it would leak.
         yield* removeSegment(ports, stream, segment);
         continue;
       }
@@ -104,7 +105,7 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
   };
 }
 
-/** The transaction id of the mark behind the last record of an ended stream. */
+/** The transaction id of the end-of-stream marker. */
 export const endOfStreamTxid: bigint = 2n ** 63n - 1n;
 
 export function completedBy(segment: Segment, last: LastRecord, startRecords: number, atMs: number): Segment {

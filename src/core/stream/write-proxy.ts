@@ -12,7 +12,7 @@ import { writeFault } from "./proxy-protocol.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { StreamWriter } from "./stream-writer.ts";
 
-/** What came of a write: its place, or who owns the stream. */
+/** The result of a write: the record's DLSN, or the stream's owner. */
 export type Written = { readonly dlsn: Dlsn } | { readonly owner: string };
 
 interface Write {
@@ -21,10 +21,10 @@ interface Write {
   readonly done: Done<Written>;
 }
 
-/** One stream at this proxy: being opened, with the writes that wait for that, or open. */
+/** A stream at this proxy: either open, or being opened with writes queued. */
 interface Owned {
   writer: StreamWriter | undefined;
-  /** The znode that says who owns the stream. */
+  /** This proxy's lock znode for the stream. */
   lock: string;
   readonly waiting: Write[];
 }
@@ -34,23 +34,23 @@ export interface WriteProxyOptions {
   readonly metadata: Metadata;
   readonly namespace: string;
   readonly config: StreamConfig;
-  /** As clients reach this one: `host:port`. */
+  /** This proxy's address for clients: `host:port`. */
   readonly self: string;
   /** Receives an exception that kept one stream from being opened. Without it the exception is thrown again. */
   readonly report?: (error: unknown) => void;
 }
 
-/** A stream that somebody else has just taken is left to him for so long. */
+/** After losing a stream, the proxy defers to the new owner for this long. */
 const yieldTime: Micros = second;
-/** What a writer tells that has lost its stream. */
+/** The faults with which a writer reports that it has lost its stream. */
 const lostBy: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
-/** Records that wait until the proxy has a stream. */
+/** Maximum number of records queued while the proxy acquires a stream. */
 const waitingMax = 10_000;
 
 /**
- * Writes streams for clients that cannot, or should not, write them themselves. Each stream has one owner among the proxies, by the
- * lowest lock of its znode; the others name him. The lock is a hint, and only saves the proxies from taking a stream from each other all
- * the time. That two owners never both acknowledge a record is the bookies' doing, who shut the older one out.
+ * Writes to streams on behalf of clients. Each stream is owned by the proxy with the lowest lock znode, and
+ * the other proxies redirect to it. The lock is only a hint that keeps proxies from repeatedly taking a
+ * stream from each other. Safety comes from fencing: the bookies reject the older of two owners.
  */
 export class WriteProxy {
   private readonly options: WriteProxyOptions;
@@ -61,7 +61,7 @@ export class WriteProxy {
 
   constructor(options: WriteProxyOptions) {
     this.options = options;
-    // The locks went with the session. Whoever takes a stream now shuts this proxy out.
+    // The locks expired with the session. The next proxy to take a stream will fence this one.
     this.forgetSession = options.metadata.onSession((state) => {
       if (state === "expired") for (const stream of [...this.owned.keys()]) this.leave(stream);
     });
@@ -71,7 +71,7 @@ export class WriteProxy {
     return this.owned.size;
   }
 
-  /** @param done is told who owns the stream when it is somebody else. */
+  /** @param done receives the stream's owner if that is another proxy. */
   write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Written>): void {
     if (this.closed) return this.refuse(done, new StreamFault("closed", "the proxy is stopping"));
     const invalid = writeFault(stream, payload);
@@ -105,7 +105,7 @@ export class WriteProxy {
     });
   }
 
-  /** @returns the owner when it is somebody else. */
+  /** @returns the owner if it is another proxy. */
   private *acquire(stream: string, owned: Owned): Task<string | undefined> {
     const { metadata, namespace, self, ports, config } = this.options;
     const locks = `${namespace}/${stream}/<default>/lock`;
@@ -127,7 +127,7 @@ export class WriteProxy {
     return undefined;
   }
 
-  /** Who has the lowest lock. */
+  /** The holder of the lowest lock. */
   private *ownerOf(locks: string): Task<string | undefined> {
     const { metadata } = this.options;
     const names = yield* wait<readonly string[]>((done) => metadata.children(locks, done));
@@ -148,7 +148,7 @@ export class WriteProxy {
     try {
       yield* wait<void>((done) => this.options.metadata.remove(lock, anyVersion, done));
     } catch (fault) {
-      // It ends with the session at the latest.
+      // The lock expires with the session anyway.
       if (!(fault instanceof MetadataFault)) throw fault;
     }
   }
@@ -186,7 +186,7 @@ export class WriteProxy {
     }
   }
 
-  /** Writes no more of a stream. */
+  /** Stops writing a stream, and releases its lock. */
   private leave(stream: string): void {
     const owned = this.owned.get(stream);
     if (owned?.writer === undefined) return;
@@ -195,7 +195,7 @@ export class WriteProxy {
     writer.close(() => runTask(this.unlock(owned), () => undefined));
   }
 
-  /** Completes the segments of its streams and lets others have them. */
+  /** Completes the segments of its streams, and releases their locks. */
   close(done: () => void): void {
     this.closed = true;
     this.forgetSession();
@@ -214,7 +214,7 @@ export class WriteProxy {
   }
 }
 
-/** Somebody was faster, and may take the record: it has not been written. */
+/** Another proxy took the stream first. The record was not written, so it can be retried there. */
 function notOpened(fault: StreamFault): StreamFault {
   return fault.code === "stream-taken" ? new StreamFault("unavailable", fault.message, fault) : fault;
 }

@@ -18,22 +18,22 @@ import { MessageTruth } from "./truth.ts";
 
 const topic = "rehearsed";
 const queues = 4;
-/** Of each: producers, and consumers of message groups. */
+/** The default number of producers, and of pop consumers. */
 const clientsUsual = 3;
 const thinks: Micros = 400 * millisecond;
 const marks: Micros = 20 * millisecond;
-/** Between large or invalid requests, at most. */
+/** The longest pause between large or invalid requests. */
 const oddities: Micros = 5 * second;
 const invisibleMs = 2_000;
 const pollMs = 500;
 const works: Micros = 600 * millisecond;
 const delayMs = { min: 500, span: 2_500 };
-/** The brokers' clocks run a little fast or slow: by so much they may differ at the end of a run. */
+/** The brokers' clocks drift. This is the most that they can differ by at the end of a run. */
 const clocksDiffer: Micros = 400 * millisecond;
 
 const textOf = (body: Uint8Array): string => new TextDecoder().decode(body);
 
-/** A group of brokers, producers, and consumers of both kinds. */
+/** A broker group with producers, pop consumers and a pull consumer. */
 class BrokerGroups implements SimService {
   readonly roles: SimService["roles"];
   private readonly world: ServiceWorld;
@@ -42,7 +42,7 @@ class BrokerGroups implements SimService {
   private readonly running = new Map<string, RunningBroker>();
   private isOver = false;
   private drawn = 0;
-  /** By queue: where the reader stands. */
+  /** The pull consumer's offset in each queue. */
   private readonly positions: number[] = new Array(queues).fill(0);
   private shown: string | undefined;
 
@@ -89,7 +89,7 @@ class BrokerGroups implements SimService {
     );
   }
 
-  /** Runs a client's turn again and again. A leader that is gone, or slow, is no fault of a client. */
+  /** Runs a client's operation in a loop. Errors caused by a failed or slow leader are ignored. */
   private repeat(
     turn: (client: BrokerClient) => Task<void>,
     isDone: () => boolean = () => false,
@@ -101,7 +101,7 @@ class BrokerGroups implements SimService {
       runTask(turn(client), (error) => {
         if (error !== undefined && !(error instanceof LogError)) throw error;
         const { clock } = client.host;
-        // What is still to be given at the end is given without a pause.
+        // At the end of the run, drain the remaining messages without think time.
         clock.at(clock.monotonic() + 20 * millisecond + (this.isOver ? 0 : this.draw(pause)), again);
       });
     };
@@ -110,7 +110,7 @@ class BrokerGroups implements SimService {
 
   private readonly numbers: number[] = [];
 
-  /** Sends one message until it is acknowledged, as producers do: it may be stored twice. */
+  /** Retries one message until it is acknowledged, as producers do, so it may be stored twice. */
   private *produce(client: BrokerClient, producer: number): Task<void> {
     const isOrdered = producer > 0;
     const delay = !isOrdered && this.draw(4) === 0 ? delayMs.min + this.draw(delayMs.span) : 0;
@@ -128,7 +128,8 @@ class BrokerGroups implements SimService {
       e: "-1",
       i: joinProperties(properties),
     };
-    // A message group is given one by one, and some of its messages more than once: it must not fall behind for good.
+    // Throttle ordered producers. A message group is delivered one message at a time, with redeliveries, and
+    // must be able to catch up.
     if (isOrdered) yield* client.pause(thinks);
     while (!this.isOver) {
       this.truth.sends(body);
@@ -146,7 +147,7 @@ class BrokerGroups implements SimService {
     }
   }
 
-  /** Takes some messages, and acknowledges most of them. */
+  /** Pops some messages, and acknowledges most of them. */
   private *consume(client: BrokerClient): Task<void> {
     const place = { consumerGroup: "consumers", topic };
     const asked = { maxMsgNums: "4", invisibleTime: String(invisibleMs), pollTime: String(pollMs) };
@@ -169,7 +170,7 @@ class BrokerGroups implements SimService {
         yield* client.ask(requests.changeInvisibleTime, more);
         continue;
       }
-      // Some messages are work: the leader may be another one by the time that they are acknowledged.
+      // Some messages take time to process, so the leader may have changed when they are acknowledged.
       if (drawn > 5) yield* client.pause(works);
       this.truth.settles(body);
       const { code } = yield* client.ask(requests.ackMessage, { ...place, extraInfo });
@@ -177,7 +178,7 @@ class BrokerGroups implements SimService {
     }
   }
 
-  /** Reads all queues from the first message on, and notes how far it is. */
+  /** Pulls all queues from the first message on, and commits its offsets. */
   private *follow(client: BrokerClient): Task<void> {
     for (let queue = 0; queue < queues; queue++) {
       const from = this.positions[queue] ?? 0;
@@ -189,7 +190,7 @@ class BrokerGroups implements SimService {
       const asked = { queueOffset: String(from), maxMsgNums: "16", sysFlag: "0" };
       const answer = yield* client.ask(requests.pullMessage, { ...place, ...asked });
       const next = Number(answer.fields["nextBeginOffset"] ?? from);
-      // Only what the log has let go may be passed over.
+      // Only messages that retention has deleted may be skipped.
       if (answer.code === answers.pullOffsetMoved) {
         if (next < from) this.truth.sentBack(queue, from, next);
         this.positions[queue] = next;
@@ -215,7 +216,7 @@ class BrokerGroups implements SimService {
     yield* client.pause(second);
   }
 
-  /** What queues have forgotten, the log of at least one broker has let go. */
+  /** Checks that what the queues have expired was deleted from at least one broker's log. */
   private checkForgotten(): void {
     const brokers = [...this.running.values()];
     const last = Math.max(0, ...brokers.map(({ state }) => state.expired)) - 1;
@@ -229,7 +230,7 @@ class BrokerGroups implements SimService {
       });
   }
 
-  /** Of a delayed message it is known where its first entry stood. */
+  /** For a delayed message, only the commit log offset of its first entry is known. */
   private isGone(at: Standing): boolean {
     for (const { state, keepsAll } of this.running.values())
       if (
@@ -253,8 +254,9 @@ class BrokerGroups implements SimService {
 
   waitingFor(): string | undefined {
     const [leader, ...others] = this.leaders();
-    if (leader === undefined || others.length > 0) return "one broker leads";
-    if (this.shown !== leader) return `the name service shows ${this.shown ?? "nobody"}, and ${leader} leads`;
+    if (leader === undefined || others.length > 0) return "exactly one broker is the leader";
+    if (this.shown !== leader)
+      return `the name server reports ${this.shown ?? "no leader"}, but the leader is ${leader}`;
     return this.truth.missing();
   }
 }

@@ -40,7 +40,10 @@ export class BrokerClient {
     yield* wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
   }
 
-  /** Asks the leader, once. @throws LogError when there is none, without a certain answer in time, or (`not-leader`) when it refuses to serve. */
+  /**
+   * Sends a request to the leader, once. @throws LogError if there is no leader, no definite response in
+   * time, or (`not-leader`) the broker refuses to serve.
+   */
   *ask(code: number, fields: Fields, body: Uint8Array = noBody): Task<RemotingCommand> {
     this.leader ??= yield* this.findLeader();
     const { leader } = this;
@@ -48,14 +51,14 @@ export class BrokerClient {
       const answer = yield* wait<RemotingCommand>((done) => this.call(leader, { code, fields, body }, done));
       if (isOutcomeUnknown(answer)) throw new LogError("outcome-unknown", answer.remark ?? "");
       if (answer.code !== answers.notServing) return answer;
-      throw new LogError("not-leader", answer.remark ?? "it does not lead");
+      throw new LogError("not-leader", answer.remark ?? "the broker is not the leader");
     } catch (error) {
       this.leader = undefined;
       throw error;
     }
   }
 
-  /** Asks one leader after the other, until one answers. */
+  /** Retries with each new leader until one responds. */
   *askAgain(code: number, fields: Fields): Task<RemotingCommand> {
     for (;;) {
       try {
@@ -67,13 +70,13 @@ export class BrokerClient {
     }
   }
 
-  /** What the name service says. */
+  /** Asks the name server for the leader. */
   *findLeader(): Task<Address> {
     const [name = ""] = this.names;
     const request = { code: requests.getClusterInfo, fields: {}, body: noBody };
     const { body } = yield* wait<RemotingCommand>((done) => this.call(name, request, done));
     const leader = /\{0:"([^"]+)"/.exec(new TextDecoder().decode(body))?.[1];
-    if (leader === undefined) throw new LogError("unavailable", "no broker leads");
+    if (leader === undefined) throw new LogError("unavailable", "no broker is the leader");
     return leader;
   }
 
@@ -88,9 +91,9 @@ export class BrokerClient {
     const opaque = this.asked;
     const late = clock.at(clock.monotonic() + answerWithin, () => {
       link.waiting.delete(opaque);
-      // The other end may be gone without a word.
+      // The peer may have crashed without closing the connection.
       if (this.links.get(to) === link) this.links.delete(to);
-      done(new LogError("timeout", `${to} has not answered`), undefined as never);
+      done(new LogError("timeout", `${to} did not respond`), undefined as never);
     });
     link.waiting.set(opaque, (error, answer) => {
       late.cancel();
@@ -116,7 +119,7 @@ export class BrokerClient {
       drained: () => undefined,
       closed: (reason) => {
         if (this.links.get(to) === link) this.links.delete(to);
-        const error = new LogError("unavailable", `${to} does not answer: ${reason}`);
+        const error = new LogError("unavailable", `${to} is unreachable: ${reason}`);
         for (const tell of [...link.waiting.values()]) tell(error, undefined as never);
       },
     });

@@ -3,14 +3,14 @@ import { kibibyte, millisecond } from "../../core/base/units.ts";
 import { answers, defaultTopic, requests } from "../../core/broker/codes.ts";
 import type { BrokerClient } from "./client.ts";
 
-/** Together more than a simulated leader takes in one append. */
+/** Together they exceed what a simulated leader accepts in one append. */
 const count = 7;
 const bodyBytes = 28 * kibibyte;
 const delayMs = 3_000;
 
 /**
- * Schedules large messages for one moment, on a topic of their own. If they block the release of delayed messages, the
- * delayed messages of the other producers never arrive.
+ * Schedules large messages for the same moment, on a separate topic. If they block the release of delayed
+ * messages, the delayed messages of the other producers never arrive.
  */
 export function* sendLargeDelays(client: BrokerClient): Task<void> {
   const due = Math.floor(client.host.clock.wall() / millisecond) + delayMs;

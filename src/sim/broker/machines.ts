@@ -13,18 +13,21 @@ export const groupName = "brokers";
 const group = groupId(groupName);
 const connectionsMax = 100;
 
-/** A service of a machine beside the port of its node. */
+/** The address of another service on a node's machine. */
 export const servicePort = (address: Address, port: number): Address => address.replace(/:\d+$/, `:${port}`);
 export const brokerPort = 30_911;
 export const namePort = 9_876;
 
 export interface RunningBroker extends Pick<BrokerService, "broker" | "state"> {
   readonly group: BrokerGroup;
-  /** Its log lets nothing go. */
+  /** Retention is disabled on its log. */
   readonly keepsAll: boolean;
 }
 
-/** Brokers, each with the node of their group, as they run in production. @param running gets each broker's latest process. */
+/**
+ * Brokers, each with the node of their group, as they run in production. @param running receives each
+ * broker's latest process.
+ */
 export function brokers(names: readonly MachineAddress[], running: Map<string, RunningBroker>): Role {
   return {
     groups: [group],
@@ -70,7 +73,7 @@ export function brokers(names: readonly MachineAddress[], running: Map<string, R
   };
 }
 
-/** Name services. They keep nothing. */
+/** Name servers. They persist nothing. */
 export const nameServices: Role = {
   createNode: ({ address }, { clock, wire }) => {
     let listener: Listener | undefined;

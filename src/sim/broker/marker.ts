@@ -4,8 +4,8 @@ import type { ServiceWorld } from "../service.ts";
 import type { BrokerClient } from "./client.ts";
 
 /**
- * Notes positions one after the other, each for a consumer group of its own: whatever becomes of a lost answer, the group has that
- * position or none.
+ * Commits offsets one at a time, each for a new consumer group. So even if a response is lost, a group has
+ * either that offset or none.
  */
 export class Marker {
   private readonly world: ServiceWorld;
@@ -17,7 +17,7 @@ export class Marker {
     this.topic = topic;
   }
 
-  /** Notes a position, and asks for it as soon as it is said to be noted. */
+  /** Commits an offset, and queries it as soon as the commit is acknowledged. */
   *mark(client: BrokerClient): Task<void> {
     this.marks += 1;
     const position = this.marks;
@@ -30,8 +30,8 @@ export class Marker {
       return this.world.fail({
         checker: "position-is-kept",
         kind: "safety",
-        message: `${place.consumerGroup} is to begin with offset ${found.fields["offset"]}, and had noted ${position}`,
-        explanation: "What a consumer group has noted as read outlives every leader.",
+        message: `${place.consumerGroup} would resume at offset ${found.fields["offset"]}, but had committed ${position}`,
+        explanation: "A consumer group's committed offset survives every leader change.",
       });
     }
   }

@@ -25,7 +25,7 @@ const invalidRequests = (topic: string): readonly Invalid[] => [
   ],
 ];
 
-/** Sends the invalid requests in turn. An exception that one of them causes fails the run by itself. */
+/** Sends the invalid requests in turn. Any exception that one of them causes fails the run automatically. */
 export function* askInvalid(
   world: ServiceWorld,
   client: BrokerClient,

@@ -2,21 +2,24 @@ import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
 import type { ServiceWorld } from "../service.ts";
 
-/** A position whose answer was lost may still arrive, and replace a newer one: after a pause of a broker, for example. */
+/**
+ * A commit whose response was lost may still arrive and overwrite a newer one, for example after a broker
+ * pause.
+ */
 const lateMax: Micros = 10 * second;
 
 interface Position {
-  /** When the latest one was sent whose answer never came. */
+  /** When the latest commit without a response was sent. */
   readonly lostAt: Micros;
-  /** The reader waits for an answer. */
+  /** The reader is waiting for a response. */
   readonly isOpen: boolean;
-  /** Undefined while a late one may have replaced it. */
+  /** The committed offset; undefined while a late commit may have overwritten it. */
   readonly noted: number | undefined;
 }
 
 const unknown: Position = { lostAt: -lateMax, isOpen: false, noted: undefined };
 
-/** How far a reader told the brokers that it is, by queue. */
+/** Tracks the offsets that a reader has committed, by queue. */
 export class PositionTruth {
   private readonly world: ServiceWorld;
   private readonly positions = new Map<number, Position>();
@@ -25,7 +28,7 @@ export class PositionTruth {
     this.world = world;
   }
 
-  /** The reader sends its position. */
+  /** The reader sends a commit. */
   notes(queue: number): void {
     const { lostAt, isOpen } = this.positions.get(queue) ?? unknown;
     this.positions.set(queue, {
@@ -35,22 +38,22 @@ export class PositionTruth {
     });
   }
 
-  /** The brokers said that they have noted it. */
+  /** The brokers acknowledged the commit. */
   noted(queue: number, offset: number): void {
     const { lostAt } = this.positions.get(queue) ?? unknown;
     const isSure = this.world.now() - lostAt > lateMax;
     this.positions.set(queue, { lostAt, isOpen: false, noted: isSure ? offset : undefined });
   }
 
-  /** The reader asks where it was. */
+  /** The reader queried its committed offset. */
   finds(queue: number, offset: number): void {
     const { noted } = this.positions.get(queue) ?? unknown;
     if (noted === undefined || offset >= noted) return;
     this.world.fail({
       checker: "position-is-kept",
       kind: "safety",
-      message: `a reader of queue ${queue} is to go on from offset ${offset}, and had noted ${noted}`,
-      explanation: "What a consumer group has noted as read outlives every leader.",
+      message: `a reader of queue ${queue} would resume at offset ${offset}, but had committed ${noted}`,
+      explanation: "A consumer group's committed offset survives every leader change.",
     });
   }
 }

@@ -6,11 +6,14 @@ import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
 import { deferredSync } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 
-/** Of the entries that a bookie answered for, so many are looked for after its next start: the newest are the first to get lost. */
+/**
+ * After a restart, at least this many of the newest entries that a bookie acknowledged or served are checked.
+ * The newest are the most likely to be lost.
+ */
 const entriesMax = 32;
 
 export interface BookieWatchPorts {
-  /** Whether the ledger still has metadata. Bookies forget one that was deleted. */
+  /** Whether the ledger still has metadata. Bookies drop a deleted ledger. */
   exists(ledgerId: bigint): boolean;
   fail(checker: string, message: string): void;
 }
@@ -21,8 +24,8 @@ interface Told {
 }
 
 /**
- * What one bookie has answered, in all its lives. No crash takes any of it back: a fence that it told of, an entry that it
- * acknowledged or that somebody read there.
+ * Records one bookie's responses across restarts, and checks that no crash undoes them: a fence that it
+ * confirmed, or an entry that it acknowledged or served.
  */
 export class BookieWatch {
   private readonly ports: BookieWatchPorts;
@@ -30,7 +33,7 @@ export class BookieWatch {
   private told: Told[] = [];
   /** All entries that it acknowledged, by ledger. */
   private readonly stored = new Map<bigint, Set<number>>();
-  /** Those that it has since it lost its disk. */
+  /** The entries that it has stored since it last lost its disk. */
   private present = this.stored;
   /** It has lost its disk, and has not served since. */
   isLost = false;
@@ -44,12 +47,12 @@ export class BookieWatch {
     return this.stored.get(ledgerId)?.has(entryId) === true;
   }
 
-  /** Whether it has the entry still. */
+  /** Whether it still has the entry. */
   holds(ledgerId: bigint, entryId: number): boolean {
     return !this.isLost && this.present.get(ledgerId)?.has(entryId) === true;
   }
 
-  /** Its disk is empty: nobody can expect of it what it told before. */
+  /** The disk was wiped, so the bookie's earlier responses no longer bind it. */
   lostDisk(): void {
     this.isLost = true;
     this.fenced.clear();
@@ -83,7 +86,10 @@ export class BookieWatch {
     for (const ledgerId of this.fenced)
       if (!this.ports.exists(ledgerId)) this.fenced.delete(ledgerId);
       else if (ledgers.get(ledgerId)?.fenced !== true)
-        this.ports.fail("fence-stays", `it told that ledger ${ledgerId} is fenced, and has forgotten it`);
+        this.ports.fail(
+          "fence-stays",
+          `it confirmed that ledger ${ledgerId} is fenced, but has lost the fence`,
+        );
   }
 
   private checkEntries(entries: EntryStore): void {
@@ -92,28 +98,29 @@ export class BookieWatch {
         if (error === undefined && body === undefined && this.ports.exists(ledgerId))
           this.ports.fail(
             "stored-entry-stays",
-            `it answered for entry ${entryId} of ledger ${ledgerId}, and has lost it`,
+            `it acknowledged or served entry ${entryId} of ledger ${ledgerId}, but has lost it`,
           );
       });
   }
 
   private listen(bookie: Bookie, { journal, ledgers }: EntryStore): void {
     const handle = bookie.handle.bind(bookie);
-    /** Where the journal has the fences of this life. */
+    /** The journal index of each fence since the last restart. */
     const fences = new Map<bigint, number>();
-    /** The same of entries, by ledger and number. */
+    /** The same for entries, by ledger and entry id. */
     const entries = new Map<string, number>();
     bookie.handle = (request, answer, reads) => {
       if (!("ledgerId" in request)) return handle(request, answer, reads);
       const { ledgerId } = request;
       const isFence = request.type === "read" && request.flag === "FENCE_LEDGER";
-      // Of a deleted ledger a bookie has forgotten the fence too, and a writer that knows nothing may begin it again.
+      // A bookie drops the fence of a deleted ledger too, and a writer that is unaware of the deletion may
+      // recreate it.
       const wasFenced = this.fenced.has(ledgerId) && this.ports.exists(ledgerId);
       const isNew = isFence && ledgers.get(ledgerId)?.fenced !== true;
       const entry = "entryId" in request ? `${ledgerId}:${request.entryId}` : "";
       const known = isFence ? fences.get(ledgerId) : entries.get(entry);
       const before = journal.lastIndex;
-      /** What the request wrote is the journal's last record while it is handled. */
+      /** While a request is being handled, its record is the last one in the journal. */
       let written: number | undefined;
       handle(
         request,
@@ -131,8 +138,8 @@ export class BookieWatch {
   }
 
   /**
-   * @param wasFenced it had told so before the request came.
-   * @param isSynced what the request wrote, or asked for, is on the disk.
+   * @param wasFenced the bookie had confirmed the fence before the request arrived.
+   * @param isSynced the record that the request wrote or read is durable.
    */
   private answered(
     request: BookieRequest,
@@ -146,13 +153,16 @@ export class BookieWatch {
       if (flag === "FENCE_LEDGER" && (status === "EOK" || status === "ENOENTRY")) {
         this.fenced.add(ledgerId);
         if (!isSynced)
-          this.ports.fail("told-once-synced", `it told too early that ledger ${ledgerId} is fenced`);
+          this.ports.fail(
+            "told-once-synced",
+            `it confirmed the fence of ledger ${ledgerId} before syncing it`,
+          );
       }
       if (request.entryId < 0 || response.body === undefined) return;
       if (!isSynced)
         this.ports.fail(
           "told-once-synced",
-          `it gave entry ${request.entryId} of ledger ${ledgerId} too early`,
+          `it served entry ${request.entryId} of ledger ${ledgerId} before syncing it`,
         );
       this.note(request);
     }
@@ -163,13 +173,16 @@ export class BookieWatch {
     if (wasFenced && flag !== "RECOVERY_ADD")
       this.ports.fail(
         "fenced-takes-nothing",
-        `it took entry ${entryId} of ledger ${ledgerId}, which is fenced`,
+        `it accepted entry ${entryId} of ledger ${ledgerId}, which is fenced`,
       );
     for (const known of new Set([this.stored, this.present]))
       known.set(ledgerId, (known.get(ledgerId) ?? new Set<number>()).add(entryId));
     if ((writeFlags & deferredSync) !== 0) return;
     if (!isSynced)
-      this.ports.fail("told-once-synced", `it acknowledged entry ${entryId} of ledger ${ledgerId} too early`);
+      this.ports.fail(
+        "told-once-synced",
+        `it acknowledged entry ${entryId} of ledger ${ledgerId} before syncing it`,
+      );
     this.note(request);
   }
 

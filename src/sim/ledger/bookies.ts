@@ -18,7 +18,10 @@ import { limits as clientLimits } from "./ledger-cluster.ts";
 
 const port = 3181;
 
-/** Small, so that what takes hours in production happens within a run: files roll, memory fills up, ledgers are collected. */
+/**
+ * Small limits, so that what takes hours in production happens within a run: files roll, memory fills up, and
+ * ledgers are garbage-collected.
+ */
 const limits = { ...defaultBookieLimits, memtableBytesMax: 16 * kibibyte, entryBytesMax: 16 * kibibyte };
 export const journal: StoreLimits = {
   segmentBytes: 256 * kibibyte,
@@ -29,7 +32,7 @@ export const journal: StoreLimits = {
   aheadBytes: 32 * kibibyte,
 };
 
-/** Half of the pauses and cuts are over before a bookie counts as lost. */
+/** Half of the pauses and partitions end before a bookie counts as lost. */
 export const repair: {
   readonly interval: Micros;
   readonly lostAfter: Micros;
@@ -42,25 +45,28 @@ export const repair: {
 
 const statusInterval: Micros = 100 * millisecond;
 
-/** Sees what an operator sees of a bookie, and what its repairer does to open ledgers. */
+/** Observes a bookie's status, as an operator would, and what its auditor does to open ledgers. */
 export interface RepairObserver {
   /** The bookie is about to serve for the first time since it lost its disk. */
   returned(bookie: BookieId): void;
   status(bookie: BookieId, isReady: boolean, lackingLedgers: number | undefined): void;
-  /** A bookie that serves begins to recover the ledger at `path`. */
+  /** A serving bookie starts to recover the ledger at `path`. */
   fences(bookie: BookieId, path: string, metadata: LedgerMetadata): void;
 }
 
 export interface BookieRoleOptions {
-  /** Of so many starts one is read-only; 0 for none. */
+  /** One start in this many is read-only; 0 for none. */
   readonly readOnlyOneIn?: number;
   readonly observer?: RepairObserver;
 }
 
-/** What is left to copy when the faults end is to be copied soon, though connections may be dead by then. */
+/**
+ * Short timeouts, so that the remaining copies finish soon after the faults end, even if connections are dead
+ * by then.
+ */
 const hurried = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
 
-/** A bookie that cannot reach its metadata exits, and whoever watches over it starts it again. */
+/** A bookie that cannot reach its metadata exits, and its supervisor restarts it. */
 class BookieMachine implements SimNode {
   private readonly cluster: LedgerCluster;
   private readonly host: string;
@@ -159,7 +165,7 @@ class BookieMachine implements SimNode {
     const { clock } = this.ports;
     this.cluster.whenFormatted(clock, () =>
       this.node.start((error) => {
-        // How a start ended that was asked to stop meanwhile is told to nobody.
+        // Ignore the result of a start that was interrupted by a stop.
         if (this.isStopping) return;
         const isRefused = error instanceof LogError && error.code === "wrong-cluster";
         if (!(error instanceof MetadataFault) && !(isRefused && this.cluster.hadWrongMetadata))
@@ -178,7 +184,7 @@ class BookieMachine implements SimNode {
   }
 }
 
-/** Whole bookies, as they run in production. */
+/** Complete bookies, as they run in production. */
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
   return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, options) };
 }

@@ -6,10 +6,10 @@ import type { Bookie } from "../../core/ledger/bookie/bookie.ts";
 const lookInterval: Micros = 500 * millisecond;
 
 /**
- * Lets a bookie hang for a while just after it has told that a ledger is fenced. Whoever recovers the ledger then hears nothing of the
- * entries that this bookie has, and must not take that for the end of the ledger.
- * @param hangs draws for how long; 0 for not at all.
- * @param isHealed whether all faults are over.
+ * Makes a bookie hang for a while just after it confirms a fence. The recovering client then learns nothing
+ * about this bookie's entries, and must not mistake that for the end of the ledger.
+ * @param hangs picks the duration; 0 for no hang.
+ * @param isHealed whether all faults have ended.
  */
 export function hangAfterFence(
   bookie: Bookie,

@@ -16,35 +16,35 @@ import type { ServiceWorld } from "../service.ts";
 import { BookieWatch } from "./bookie-watch.ts";
 
 const root = "/ledgers";
-/** Shorter than many a pause, so that others take over from a process that then goes on. */
+/** Shorter than many pauses, so that other processes take over from one that later resumes. */
 export const sessionTimeout: Micros = 2 * second;
 
-/** Production's, except that what takes minutes there takes seconds here. */
+/** The production limits, except that minutes become seconds. */
 export const limits: Partial<LedgerClientLimits> = { suspicionTime: 2_000 * millisecond };
 
-/** Longer than clients wait for a read. */
+/** Longer than the clients' read timeout. */
 const hangMin: Micros = 5_500 * millisecond;
 
-/** What a process needs to reach the cluster: a machine's, or a client's. */
+/** The ports that a machine or a client needs to reach the cluster. */
 export type ClusterPorts = Pick<MachinePorts | ClientHost, "clock" | "random" | "wire" | "process">;
 
-/** What the processes of a run share: a simulated ensemble of metadata servers, with one cluster of bookies in it. */
+/** What the processes of a run share: a simulated metadata ensemble that contains one bookie cluster. */
 export class LedgerCluster {
   readonly root: string = root;
   readonly ensemble: SimEnsemble;
   onLostDisk: (bookie: BookieId) => void = () => undefined;
   private readonly world: ServiceWorld;
-  /** Of each process's present life. */
+  /** The session of each process since its last restart. */
   private readonly sessions = new Map<string, SimMetadata>();
   private readonly watches = new Map<BookieId, BookieWatch>();
   private readonly bookies = new Map<NodeId, BookieId>();
-  /** What the bookies reach in place of `ensemble`. */
+  /** The ensemble that the bookies reach instead of `ensemble`. */
   private wrongMetadata: SimEnsemble | undefined;
   private fences = 0;
   private isFormatted = false;
   private isHealed = false;
 
-  /** @param prepare makes what else must be there before machines start. */
+  /** @param prepare creates anything else that must exist before the machines start. */
   constructor(service: ServiceWorld, prepare?: (metadata: SimMetadata) => Task<void>) {
     const { world, client, draw } = service;
     this.world = service;
@@ -79,7 +79,9 @@ export class LedgerCluster {
     });
   }
 
-  /** Now and then a machine does not reach the metadata servers, often for longer than its session lives. */
+  /**
+   * Occasionally partitions a machine from the metadata servers, often for longer than its session timeout.
+   */
   private disturb(n: number): void {
     const { world, draw } = this.world;
     world.scheduler.call(
@@ -106,7 +108,9 @@ export class LedgerCluster {
     );
   }
 
-  /** For how long a bookie hangs that has just told that a ledger is fenced; 0 for not at all. In half of the runs none does. */
+  /**
+   * How long a bookie hangs after confirming a fence; 0 for no hang. In half of the runs, no bookie hangs.
+   */
   drawHang(bookie: BookieId): Micros {
     const { world, draw } = this.world;
     if (this.isHealed || draw("bookie.mayHang", 0) % 2 === 0) return 0;
@@ -126,20 +130,20 @@ export class LedgerCluster {
     return this.isHealed;
   }
 
-  /** The faults are over. */
+  /** Ends all faults. */
   heal(): void {
     this.isHealed = true;
     for (const session of this.sessions.values()) session.cut = false;
     if (this.wrongMetadata !== undefined) this.connectBookiesTo(this.ensemble);
   }
 
-  /** Machines start at the same time as the run. */
+  /** Waits for the format, because machines start as soon as the run does. */
   whenFormatted(clock: Clock, run: () => void): void {
     if (this.isFormatted) return run();
     clock.at(clock.monotonic() + 10 * millisecond, () => this.whenFormatted(clock, run));
   }
 
-  /** Says which machine a bookie runs on. */
+  /** Records which machine a bookie runs on. */
   place(bookie: BookieId, node: NodeId): void {
     this.bookies.set(node, bookie);
   }
@@ -148,7 +152,7 @@ export class LedgerCluster {
     return [...this.bookies.values()];
   }
 
-  /** Whether the bookies have ever reached other metadata than the cluster's. */
+  /** Whether the bookies have ever been connected to the wrong metadata. */
   hadWrongMetadata = false;
 
   connectBookiesTo(ensemble: SimEnsemble): void {
@@ -163,7 +167,7 @@ export class LedgerCluster {
     return bookie !== undefined && !this.watch(bookie).isLost;
   }
 
-  /** It outlives the processes of the bookie. */
+  /** The bookie's monitor, which outlives its processes. */
   watch(bookie: BookieId): BookieWatch {
     const known = this.watches.get(bookie);
     if (known !== undefined) return known;
@@ -177,7 +181,7 @@ export class LedgerCluster {
     return watch;
   }
 
-  /** A session of this process's own. */
+  /** Creates a session for this process. */
   metadata({ process, clock }: ClusterPorts): SimMetadata {
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
     const session = new SimMetadata(wrong ?? this.ensemble, process, clock, sessionTimeout);

@@ -12,7 +12,9 @@ export interface EntryRef {
   readonly entryId: number;
 }
 
-/** All ledgers that the metadata knows. A closed one never changes its end. */
+/**
+ * Tracks all ledgers in the metadata, and checks their updates. A closed ledger never changes its last entry.
+ */
 export class LedgerRegister {
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
@@ -33,12 +35,12 @@ export class LedgerRegister {
     });
   }
 
-  /** Undefined when it was deleted, or never made. */
+  /** Undefined if the ledger was deleted or never created. */
   of(ledgerId: bigint): LedgerMetadata | undefined {
     return this.ledgers.get(ledgerId);
   }
 
-  /** @param extended is told when the writer of an open ledger has changed its ensemble. */
+  /** @param extended is called when the writer of an open ledger changes its ensemble. */
   watch(ledgerId: bigint, extended: (now: LedgerMetadata) => void): void {
     this.watches.set(ledgerId, extended);
   }
@@ -53,11 +55,11 @@ export class LedgerRegister {
       const { firstEntryId, bookies } = lastFragment(metadata);
       return [firstEntryId, ...bookies].join(" ");
     };
-    // Others give lost copies of former fragments new places meanwhile.
+    // Compare only the last fragment, because re-replication may change earlier ones.
     if (before?.state === "OPEN" && now.state === "OPEN" && ensemble(before) !== ensemble(now))
       this.watches.get(ledgerId)?.(now);
     if (before?.state === "IN_RECOVERY" && now.state !== "CLOSED")
-      this.fail("recovery-is-alone", `somebody changed ledger ${ledgerId} while it was recovered`);
+      this.fail("recovery-is-alone", `ledger ${ledgerId} was modified while it was in recovery`);
     if (before?.state !== "CLOSED") {
       if (now.state === "CLOSED")
         for (let entryId = 0; entryId <= now.lastEntryId; entryId++) this.checkStored(ledgerId, entryId);
@@ -66,10 +68,13 @@ export class LedgerRegister {
     const end = ({ state, lastEntryId, length }: LedgerMetadata): string =>
       `${state} ${lastEntryId} ${length}`;
     if (end(now) !== end(before))
-      this.fail("closed-ledger-stays", `ledger ${ledgerId} was ${end(before)} and is ${end(now)}`);
+      this.fail(
+        "closed-ledger-stays",
+        `closed ledger ${ledgerId} changed from ${end(before)} to ${end(now)}`,
+      );
   }
 
-  /** An entry that somebody counts on has been acknowledged by an ack quorum of the bookies where readers look for it. */
+  /** Checks that an ack quorum of the bookies where readers look for the entry has acknowledged it. */
   checkStored(ledgerId: bigint, entryId: number): void {
     const metadata = this.ledgers.get(ledgerId);
     if (metadata === undefined) return;
@@ -83,7 +88,10 @@ export class LedgerRegister {
       );
   }
 
-  /** An entry of which fewer copies are left than its writer waited for. @param acknowledged of a ledger that is open. */
+  /**
+   * Describes an entry with fewer copies than its ack quorum, if there is one. @param acknowledged the last
+   * acknowledged entry of an open ledger.
+   */
   lackingCopies(ledgerId: bigint, acknowledged: number): string | undefined {
     const metadata = this.ledgers.get(ledgerId);
     if (metadata === undefined) return undefined;
@@ -122,14 +130,14 @@ export class LedgerRegister {
     return entries;
   }
 
-  /** @param known whoever made a ledger knows of it. */
+  /** Checks that no ledger has leaked. @param known the ledgers that are still referenced. */
   checkEnd(known: ReadonlySet<bigint>): void {
     for (const ledgerId of this.ledgers.keys())
       if (!known.has(ledgerId))
-        this.fail("no-ledger-forgotten", `nobody knows of ledger ${ledgerId} any more`);
+        this.fail("no-ledger-forgotten", `ledger ${ledgerId} has leaked: nothing refers to it`);
   }
 
   private fail(checker: string, message: string): void {
-    this.world.fail({ checker, kind: "safety", message, explanation: "Its metadata says so." });
+    this.world.fail({ checker, kind: "safety", message, explanation: "The ledger's metadata shows this." });
   }
 }

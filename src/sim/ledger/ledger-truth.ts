@@ -3,16 +3,16 @@ import { lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { LedgerRegister } from "./ledger-register.ts";
 
-/** What its writer and its readers know of one ledger. */
+/** Records what the writer and the readers of one ledger observed, and checks that it is consistent. */
 export class LedgerTruth {
   readonly ledgerId: bigint;
   private readonly world: ServiceWorld;
   private readonly register: LedgerRegister;
   private readonly entries: string[] = [];
-  /** The last entry that was acknowledged, and the last one that anybody read. */
+  /** The last entry that was acknowledged, and the last one that any reader read. */
   private acknowledged = -1;
   private read = -1;
-  /** Somebody has begun to delete it. */
+  /** A client has started to delete the ledger. */
   isDeleted = false;
 
   constructor(world: ServiceWorld, register: LedgerRegister, ledgerId: bigint) {
@@ -22,13 +22,16 @@ export class LedgerTruth {
     register.watch(ledgerId, (now) => this.extended(now));
   }
 
-  /** Readers look for an entry in the ensemble that it belongs to: one that was acknowledged in another stays there. */
+  /**
+   * Readers look for an entry in the ensemble that covers its id, so a new ensemble must not cover an
+   * acknowledged entry.
+   */
   private extended(now: LedgerMetadata): void {
     const { firstEntryId } = lastFragment(now);
     if (firstEntryId <= this.acknowledged)
       this.fail(
         "acknowledged-keeps-its-ensemble",
-        `a new ensemble begins at ${firstEntryId}, and ${this.acknowledged} was acknowledged before`,
+        `a new ensemble starts at entry ${firstEntryId}, but entry ${this.acknowledged} was already acknowledged`,
       );
   }
 
@@ -40,7 +43,7 @@ export class LedgerTruth {
     return this.acknowledged + 1;
   }
 
-  /** @returns what the next entry is to hold. */
+  /** @returns the content of the next entry. */
   next(): string {
     const text = `${this.ledgerId}:${this.entries.length}`.padEnd(
       20 + ((this.entries.length * 37) % 200),
@@ -50,37 +53,46 @@ export class LedgerTruth {
     return text;
   }
 
-  /** The writer was told that an entry is stored. */
+  /** Records that an entry was acknowledged to the writer. */
   ack(entryId: number): void {
     if (entryId !== this.acknowledged + 1)
-      this.fail("acknowledged-in-order", `entry ${entryId} was acknowledged behind ${this.acknowledged}`);
+      this.fail(
+        "acknowledged-in-order",
+        `entry ${entryId} was acknowledged directly after entry ${this.acknowledged}`,
+      );
     this.acknowledged = entryId;
     this.checkClosed();
     this.register.checkStored(this.ledgerId, entryId);
   }
 
-  /** Somebody read an entry. */
+  /** Records that a reader read an entry. */
   saw(entryId: number, text: string): void {
     if (this.entries[entryId] !== text)
-      this.fail("entry-as-written", `entry ${entryId} is ${text}, and ${this.entries[entryId]} was written`);
+      this.fail(
+        "entry-as-written",
+        `entry ${entryId} was read as ${text}, but written as ${this.entries[entryId]}`,
+      );
     this.read = Math.max(this.read, entryId);
     if (this.register.of(this.ledgerId)?.state === "OPEN" && entryId > this.acknowledged)
       this.fail(
         "reads-what-is-confirmed",
-        `entry ${entryId} was read, and ${this.acknowledged} is the last one that was acknowledged`,
+        `entry ${entryId} was read, but the last acknowledged entry is ${this.acknowledged}`,
       );
     this.checkClosed();
   }
 
-  /** Its metadata tells how many bytes its entries have. */
+  /** Checks that the length in the metadata is the total size of the entries. */
   checkLength(): void {
     const { lastEntryId = -1, length } = this.register.of(this.ledgerId) ?? {};
     const written = this.entries.slice(0, lastEntryId + 1).reduce((sum, text) => sum + text.length, 0);
     if (length !== written)
-      this.fail("length-is-that-of-the-entries", `its length is ${length}, and its entries have ${written}`);
+      this.fail(
+        "length-is-that-of-the-entries",
+        `its length is ${length}, but its entries have ${written} bytes`,
+      );
   }
 
-  /** A ledger ends behind everything that anybody was told of. */
+  /** Checks that a closed ledger includes every entry that was acknowledged or read. */
   checkClosed(): void {
     const metadata = this.register.of(this.ledgerId);
     if (metadata?.state !== "CLOSED") return;
@@ -88,10 +100,10 @@ export class LedgerTruth {
     if (lastEntryId < this.acknowledged)
       this.fail(
         "acknowledged-is-there",
-        `it ends at ${lastEntryId}, and ${this.acknowledged} was acknowledged`,
+        `it ends at entry ${lastEntryId}, but entry ${this.acknowledged} was acknowledged`,
       );
     if (lastEntryId < this.read)
-      this.fail("what-was-read-stays", `it ends at ${lastEntryId}, and ${this.read} was read`);
+      this.fail("what-was-read-stays", `it ends at entry ${lastEntryId}, but entry ${this.read} was read`);
   }
 
   fail(checker: string, message: string): void {

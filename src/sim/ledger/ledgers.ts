@@ -23,9 +23,9 @@ const thinks: Micros = 800 * millisecond;
 const retryAfter: Micros = 200 * millisecond;
 const burstMax = 6;
 const burstsMax = 8;
-/** Readers choose among so many ledgers. */
+/** Readers pick among this many of the newest ledgers. */
 const newest = 4;
-/** Older ones are deleted now and then. */
+/** Ledgers older than the newest this many are occasionally deleted. */
 const kept = 8;
 const followFor: Micros = 3_000 * millisecond;
 const silentMax: Micros = 12_000 * millisecond;
@@ -47,7 +47,7 @@ const quorums = [
 const digests = ["CRC32C", "CRC32", "HMAC"] as const;
 
 class LedgerService implements SimService {
-  /** Who copies entries may have to find out that connections are dead, one after the other. */
+  /** Re-replication may have to time out on several dead connections in sequence. */
   readonly restWithin: Micros = 30 * second;
   readonly roles: SimService["roles"];
   private readonly world: ServiceWorld;
@@ -66,7 +66,7 @@ class LedgerService implements SimService {
     const observer = new RepairWatch(world, this.cluster, this.register);
     if (hasWrongMetadata) new MetadataAccidents(world, this.cluster);
     this.roles = {
-      // One more may lose its disk once every entry has its copies again.
+      // Another bookie may lose its disk only once every entry has its copies again.
       bookie: {
         ...bookies(this.cluster, { readOnlyOneIn, observer }),
         harmedMax: 1,
@@ -101,7 +101,7 @@ class LedgerService implements SimService {
     };
   }
 
-  /** Writes one ledger. Some are left open, for whoever recovers them. */
+  /** Writes one ledger. Some are left open for another client to recover. */
   private *write(ledgers: Ledgers, { clock, random }: ClusterPorts): Task<void> {
     const drawn = random.draw("ledger", this.drawn++);
     const writer = yield* wait<LedgerWriter>((done) => ledgers.create(optionsOf(drawn), done));
@@ -123,7 +123,7 @@ class LedgerService implements SimService {
     });
   }
 
-  /** Whoever keeps a log deletes its oldest ledgers, and some stay for long. */
+  /** Deletes a random old ledger, as a log with retention would. Some survive for a long time. */
   private *deleteOld(ledgers: Ledgers, drawn: number): Task<void> {
     const old = this.truths.slice(0, -kept).filter((truth) => !truth.isDeleted && truth.isClosed);
     const truth = old[drawn % (old.length + 1)];
@@ -132,13 +132,15 @@ class LedgerService implements SimService {
     yield* wait<boolean>((done) => ledgers.remove(truth.ledgerId, done));
   }
 
-  /** After a long silence the writer goes on. Whoever has recovered the ledger meanwhile has shut it out for good. */
+  /**
+   * The writer resumes after a long silence. If the ledger was recovered in the meantime, it must be fenced.
+   */
   private *comeBack(writer: LedgerWriter, truth: LedgerTruth, clock: Clock, silent: Micros): Task<void> {
     yield* pause(clock, silent);
     if (!this.isOver && !truth.isDeleted) yield* appended(writer, truth, 1);
   }
 
-  /** Reads one of the newest ledgers, and shuts its writer out first or follows him for a while. */
+  /** Reads one of the newest ledgers, either after fencing its writer or by tailing it for a while. */
   private *read(ledgers: Ledgers, { random, clock }: ClusterPorts): Task<void> {
     const drawn = random.draw("ledger", this.drawn++);
     const truth = this.truths[this.truths.length - 1 - (drawn % newest)];
@@ -156,17 +158,17 @@ class LedgerService implements SimService {
     reader.close();
   }
 
-  /** What may come of a call when machines fail, and nothing else. */
+  /** Fails the run unless the error is one that machine failures can cause. */
   private excuse(error: Error): void {
     if (!(error instanceof LedgerFault)) throw error;
     const { code, message } = error;
     if (excused.includes(code)) return;
-    const explanation = `The fault is ${code}, and no disk lost anything.`;
+    const explanation = `The fault is ${code}, although no disk lost any data.`;
     this.world.fail({ checker: "ledgers-stay-whole", kind: "safety", message, explanation });
   }
 
   start(): void {
-    // Machines do it all.
+    // The workload runs on the machines.
   }
 
   finish(): void {
@@ -201,7 +203,7 @@ class LedgerService implements SimService {
   waitingFor(): string | undefined {
     const [truth] = this.unread;
     if (truth === undefined) return this.lackingCopies();
-    return `ledger ${truth.ledgerId} has not been read back: ${this.fault?.message ?? "no answer"}`;
+    return `ledger ${truth.ledgerId} has not been read back: ${this.fault?.message ?? "no response"}`;
   }
 }
 
@@ -219,7 +221,7 @@ function optionsOf(drawn: number): CreateLedger {
   };
 }
 
-/** Some entries at once. */
+/** Appends several entries concurrently. */
 function* appended(writer: LedgerWriter, truth: LedgerTruth, count: number): Task<void> {
   yield* wait<void>((done) => {
     let left = count;
@@ -232,14 +234,14 @@ function* appended(writer: LedgerWriter, truth: LedgerTruth, count: number): Tas
       try {
         writer.append(new TextEncoder().encode(truth.next()), answered);
       } catch (error) {
-        // It was shut out since its last entry.
+        // The writer has been fenced since its last entry.
         answered(error as Error, -1);
       }
     }
   });
 }
 
-/** Whoever is at work on a ledger that somebody deletes is told that there is none. */
+/** Ignores `no-such-ledger` for a ledger that another client is deleting. */
 function* unlessDeleted(truth: LedgerTruth, work: Task<void>): Task<void> {
   try {
     yield* work;
@@ -253,7 +255,7 @@ function* pause(clock: Clock, span: Micros): Task<void> {
   yield* wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
 }
 
-/** Up to the end of a closed ledger. */
+/** Reads up to the end of a closed ledger. */
 function* readAll(reader: LedgerReader, truth: LedgerTruth, goesOn: () => boolean): Task<void> {
   for (let entryId = 0; goesOn(); entryId++) {
     let entry = yield* reader.awaitEntry(entryId);
@@ -273,12 +275,15 @@ function* readBack(ledgers: Ledgers, truth: LedgerTruth): Task<void> {
   reader.close();
 }
 
-/** Ledgers on bookies that come and go: written, recovered by others while their writer lives or after it died, and read. */
+/**
+ * Ledgers on failing bookies. Clients write them, recover them while their writer is alive or after it
+ * crashed, and read them.
+ */
 export const ledgers: CreateService = (world) => new LedgerService(world);
 
-/** The same, and some starts of bookies are read-only. */
+/** The same, but bookies sometimes start read-only. */
 export const readOnlyLedgers: CreateService = (world) => new LedgerService(world, { readOnlyOneIn: 4 });
 
-/** The same, and the bookies reach the wrong metadata now and then. */
+/** The same, but the bookies are sometimes connected to the wrong metadata. */
 export const ledgersWithWrongMetadata: CreateService = (world) =>
   new LedgerService(world, { hasWrongMetadata: true });

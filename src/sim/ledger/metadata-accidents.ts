@@ -13,11 +13,12 @@ const spanMax: Micros = 14 * second;
 const pauseMax: Micros = 4 * second;
 
 /**
- * Connects the bookies to the wrong metadata for a while: an empty server, another cluster that has the same root, or a backup of
- * their own cluster whose zxid has passed the original's. Clients stay with the right one, so it remains the truth.
+ * Connects the bookies to the wrong metadata for a while: an empty server, another cluster that has the same
+ * root, or a backup of their own cluster whose zxid has passed the live one's. Clients stay with the correct
+ * metadata, so it remains authoritative.
  *
- * - `no-ledger-on-wrong-metadata`: no bookie offers to take new ledgers there.
- * - `BookieWatch` checks that none deletes a ledger.
+ * - `no-ledger-on-wrong-metadata`: no bookie registers there as writable.
+ * - `BookieMonitor` checks that none deletes a ledger.
  */
 export class MetadataAccidents {
   private readonly service: ServiceWorld;
@@ -74,7 +75,8 @@ export class MetadataAccidents {
       });
       return other;
     }
-    // A bookie can only detect a backup that lacks a write of its own. It has saved one write before it sends the next.
+    // A bookie can only detect a backup that lacks one of its own writes. It saves each write before it sends
+    // the next.
     const isOlder = (backup: SimEnsemble): boolean =>
       bookieIds.every((id) => this.cookieVersion(backup, id) + 2 <= this.cookieVersion(ensemble, id));
     const backup = this.backups.findLast(isOlder);

@@ -9,9 +9,12 @@ import type { LedgerCluster } from "./ledger-cluster.ts";
 import { sessionTimeout } from "./ledger-cluster.ts";
 import type { EntryRef, LedgerRegister } from "./ledger-register.ts";
 
-/** A bookie that is cut off from the metadata notices it within its session timeout, by a clock that may drift. */
+/**
+ * A bookie that is partitioned from the metadata notices it within its session timeout, by a clock that may
+ * drift.
+ */
 const noticedWithin: Micros = 1.25 * sessionTimeout;
-/** A repairer may be paused between its decision and its write. */
+/** An auditor may be paused between its decision and its write. */
 const decisionAgeMax: Micros = 10 * second;
 
 /** A period in which a bookie was not registered. */
@@ -33,9 +36,12 @@ interface Loss {
 /**
  * Checks that statuses do not claim copies that do not exist, and that repair fences no writer needlessly.
  *
- * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places on it.
- * - `none-lacking-is-true`: no bookie reports 0 lacking ledgers while such an entry is missing on any bookie.
- * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one was registered.
+ * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places
+ *   on it.
+ * - `none-lacking-is-true`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
+ *   any bookie.
+ * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
+ *   was registered.
  */
 export class RepairWatch implements RepairObserver {
   private readonly world: ServiceWorld;
@@ -78,7 +84,7 @@ export class RepairWatch implements RepairObserver {
       if (absence.until === undefined) absence.writableMax = Math.max(absence.writableMax, writable.length);
   }
 
-  /** Its return has closed the ledgers that were open, so their entries are owed to it too. */
+  /** Rejoining closed the ledgers that were open, so the bookie must receive their entries too. */
   returned(bookie: BookieId): void {
     const loss = this.losses.get(bookie);
     if (loss !== undefined) loss.entries = this.register.settledOn(bookie);
@@ -97,13 +103,16 @@ export class RepairWatch implements RepairObserver {
   status(bookie: BookieId, isReady: boolean, lackingLedgers: number | undefined): void {
     const own = isReady || lackingLedgers === 0 ? this.missingOn(bookie) : undefined;
     if (own !== undefined && isReady)
-      this.fail("ready-has-its-copies", `${own}, and reports that it is ready`);
+      this.fail("ready-has-its-copies", `${own}, but reports that it is ready`);
     if (lackingLedgers !== 0) return;
     for (const [other, { visibleAt = this.now }] of this.losses) {
       const missing =
         other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
       if (missing !== undefined)
-        this.fail("none-lacking-is-true", `${missing}, and ${bookie} reports that no ledger lacks copies`);
+        this.fail(
+          "none-lacking-is-true",
+          `${missing}, but ${bookie} reports that no ledger is under-replicated`,
+        );
     }
   }
 
@@ -123,7 +132,7 @@ export class RepairWatch implements RepairObserver {
   }
 
   private fail(checker: string, message: string): void {
-    const explanation = "Operators replace the next disk, and writers keep writing, on the strength of this.";
+    const explanation = "Operators rely on this to replace the next disk, and writers to keep writing.";
     this.world.fail({ checker, kind: "safety", message, explanation });
   }
 }

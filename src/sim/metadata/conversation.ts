@@ -4,8 +4,8 @@ import { callEvent, eventKinds, turnInput } from "../world/scheduler.ts";
 import type { SimEnsemble } from "./ensemble.ts";
 
 /**
- * One connection between a client and the ensemble: what is said arrives late, and in order. Once broken, nothing that was
- * under way arrives any more.
+ * One connection between a client and the ensemble. Messages arrive in order, after a delay. Once it breaks,
+ * messages in flight are dropped.
  */
 export class Conversation {
   private readonly ensemble: SimEnsemble;
@@ -15,9 +15,9 @@ export class Conversation {
   private said = 0;
   private lastAt: { toServer: Micros; toClient: Micros } = { toServer: 0, toClient: 0 };
   private open = true;
-  /** Something was said while nothing passed. */
+  /** A message was dropped by a partition. */
   hasLost = false;
-  /** Nothing passes, and nobody is told. */
+  /** Whether messages are being dropped silently. */
   private readonly isCut: () => boolean;
 
   constructor(ensemble: SimEnsemble, process: SimProcess, name: string, isCut: () => boolean) {
@@ -53,7 +53,7 @@ export class Conversation {
     return isLost;
   }
 
-  /** Runs at the ensemble, also when the client has crashed meanwhile. */
+  /** Runs at the ensemble, even if the client has crashed in the meantime. */
   toServer(run: () => void): void {
     if (!this.open || this.isLost()) return;
     this.ensemble.world.scheduler.call(this.arrival("toServer"), () => {
@@ -61,7 +61,7 @@ export class Conversation {
     });
   }
 
-  /** Runs in a turn of the client's. */
+  /** Runs as an event of the client's process. */
   toClient(run: () => void): void {
     if (!this.open || this.isLost() || this.process.life !== this.life) return;
     const heard = (): void => {

@@ -11,12 +11,12 @@ import type { Outcome, Write } from "../../core/metadata/write.ts";
 import type { Seen } from "../../core/metadata/znode.ts";
 import type { World } from "../world/world.ts";
 
-/** How the ensemble treats its clients. */
+/** The delays and faults that the ensemble's clients experience. */
 export interface EnsembleFaults {
-  /** One way between a client and its server. */
+  /** One-way latency between a client and its server. */
   readonly latencyMin: Micros;
   readonly latencyMax: Micros;
-  /** One request in so many breaks its connection, before or after it took effect; 0 for none. */
+  /** One request in this many breaks its connection, before or after it takes effect; 0 for none. */
   readonly breakEvery: number;
 }
 
@@ -43,8 +43,8 @@ const eventNames = new Map<EventType, WatchEvent["type"]>([
 const nobody = [{ scheme: "ip", id: "10.0.0.1" }];
 
 /**
- * A ZooKeeper ensemble that never fails as a whole: the znode tree of our own server, asked directly. What it does to its
- * clients is `SimMetadata`'s part: answers that are lost, connections that break, sessions that end.
+ * A ZooKeeper ensemble that never fails as a whole: our own server's znode tree, called directly.
+ * `SimMetadata` injects the faults that clients see: lost responses, broken connections and expired sessions.
  */
 export class SimEnsemble {
   readonly world: World;
@@ -75,7 +75,7 @@ export class SimEnsemble {
     this.zxid = Math.max(this.zxid, other.zxid) + 1;
   }
 
-  /** @param ended the session is over, by its time or by its own wish. */
+  /** Opens a session. @param ended is called when it expires or is closed. */
   open(timeout: Micros, ended: () => void): bigint {
     this.opened += 1n;
     const session: Session = { id: this.opened, timeout, heardAt: this.world.scheduler.now, ended };
@@ -85,7 +85,7 @@ export class SimEnsemble {
     return session.id;
   }
 
-  /** @returns false when the session is over. */
+  /** Records a heartbeat. @returns false if the session has ended. */
   hear(id: bigint): boolean {
     const session = this.sessions.get(id);
     if (session !== undefined) session.heardAt = this.world.scheduler.now;
@@ -100,7 +100,7 @@ export class SimEnsemble {
     });
   }
 
-  /** The session is over: what is ephemeral goes with it. */
+  /** Ends a session and deletes its ephemeral znodes. */
   end(id: bigint): void {
     const session = this.sessions.get(id);
     if (session === undefined) return;
@@ -141,7 +141,7 @@ export class SimEnsemble {
     return new Transaction(this.tree, { zxid: this.zxid, time, session, identities: nobody });
   }
 
-  /** For checkers: told of each znode that was made, changed or removed, as it happens. */
+  /** For checkers: calls back synchronously for each znode that is created, changed or deleted. */
   observe(changed: (path: string) => void): void {
     this.observers.push(changed);
   }

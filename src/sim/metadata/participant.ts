@@ -38,10 +38,13 @@ import {
 
 const thinks: Micros = 150 * millisecond;
 const timeoutsMs = [4_000, 6_000, 10_000] as const;
-/** No two clocks of a run are further apart than this, as a share of the time between. */
+/** The largest ratio between the rates of any two clocks in a run. */
 const drift = 1.05;
 
-/** A client that does a little of everything, now and then falls silent, goes away or closes its session, and compares what it sees. */
+/**
+ * A client that runs a mix of operations, and checks what it sees. It occasionally falls silent, disconnects
+ * or closes its session.
+ */
 export class Participant {
   readonly name: string;
   hasEnded = false;
@@ -59,13 +62,16 @@ export class Participant {
   private hasJoined = false;
   private isLeaving = false;
   private isEnding = false;
-  /** Counts connections: what was under way on an earlier one goes on no more. */
+  /** Counts connections. Work that started on an earlier one is abandoned. */
   private life = 0;
   private drawn = 0;
   /** The value of the latest write. */
   private writing = "";
 
-  /** @param onlyReads it would notice nothing of a server that has lost the others. */
+  /**
+   * @param onlyReads never write. Such a client would not notice that its server is partitioned from the
+   * others.
+   */
   constructor(host: ClientHost, servers: readonly string[], told: Told, onlyReads: boolean) {
     this.onlyReads = onlyReads;
     this.name = host.name;
@@ -92,7 +98,7 @@ export class Participant {
     this.client.connect();
   }
 
-  /** Reads all back, and then nothing more. */
+  /** Reads everything back, and then stops. */
   end(): void {
     this.isEnding = true;
     this.client.comeBack();
@@ -153,7 +159,7 @@ export class Participant {
     this.hasJoined = true;
   }
 
-  // ---- What it does
+  // ---- Operations
 
   private *act(): Task<void> {
     const dice = this.draw(64);
@@ -175,7 +181,7 @@ export class Participant {
     else yield* this.close();
   }
 
-  /** Reads a value, and writes the next one only if nobody else has meanwhile. */
+  /** Reads a value, and writes the next one conditionally on its version. */
   private *count(path: string): Task<void> {
     const version = yield* this.look(path, 0);
     if (this.draw(3) === 0) return;
@@ -203,7 +209,7 @@ export class Participant {
     this.seen.set(path, version);
   }
 
-  /** @param least what it must see, beside its own past. */
+  /** @param least the lowest version that it may see, in addition to those that it has seen before. */
   private *look(path: string, least: number): Task<number> {
     const watch = this.draw(2) === 0;
     const { err, zxid, body } = yield* this.ask(operations.getData, (w) => pathWatch.put(w, { path, watch }));
@@ -225,18 +231,21 @@ export class Participant {
     if (version > 0) this.told.order.value(this.name, path, { version, data, zxid: Number(mzxid) });
   }
 
-  /** Now and then, so that somebody else is faster. */
+  /** Sometimes pauses, so that another client gets there first. */
   private *hesitate(): Task<void> {
     if (this.draw(2) === 0) yield* this.pause(this.draw(thinks));
   }
 
-  /** Two values that always change together. The last part refuses all of it when somebody else was faster. */
+  /**
+   * Writes two values atomically. The multi's last operation fails all of it if another client got there
+   * first.
+   */
   private *setBoth(): Task<void> {
     const { order, queue } = this.told;
     const read = yield* this.ask(operations.multiRead, putPairRead);
     const [left, right] = readPair(read.body);
     if (left.stat.version !== right.stat.version || left.data !== right.data)
-      order.fail("multi-is-all-or-nothing", `${this.name} reads ${left.data} beside ${right.data}`);
+      order.fail("multi-is-all-or-nothing", `${this.name} read ${left.data} together with ${right.data}`);
     const { version } = left.stat;
     for (const [at, path] of pair.entries()) this.found(path, at === 0 ? left : right);
     yield* this.hesitate();
@@ -260,7 +269,10 @@ export class Participant {
     this.watches.answered(zxid);
   }
 
-  /** Deletes what is there, newest first: a count of what is left would give the numbers again. */
+  /**
+   * Deletes the newest queue items, so that a server that derived sequence numbers from the child count would
+   * reuse them.
+   */
   private *take(): Task<void> {
     const { queue, order } = this.told;
     const names = [...(yield* this.children("/queue"))].sort();
@@ -287,7 +299,7 @@ export class Participant {
     return names;
   }
 
-  /** After a sync: whose session has ended has left nothing, and everybody else is there. */
+  /** After a sync, the ephemeral znodes of ended sessions must be gone, and all others present. */
   private *lookAround(all: boolean): Task<void> {
     const since = this.syncedAt;
     const members = yield* this.children("/members");
@@ -304,7 +316,7 @@ export class Participant {
     if (zxid < latest)
       this.told.order.fail(
         "reads-go-on",
-        `${this.name} is at transaction ${zxid} after a sync, behind ${latest}`,
+        `${this.name} is at transaction ${zxid} after a sync, but ${latest} was already acknowledged`,
       );
     this.syncedAt = since;
   }
@@ -317,7 +329,7 @@ export class Participant {
     yield* pipelined({ name, client, order: told.order, tag: `${this.drawn}`, answered });
   }
 
-  /** Says nothing but that it lives, for longer than its time-out. */
+  /** Sends only pings, for longer than its session timeout. */
   private *ping(): Task<void> {
     for (let n = 0; n < 5 && !this.isEnding; n++) {
       yield* this.pause(Math.floor(this.timeout / 3));
@@ -336,7 +348,7 @@ export class Participant {
     yield* this.leave(this.draw(second));
   }
 
-  /** Goes on with a new connection, and there anew. */
+  /** Disconnects. The workload restarts on the next connection. */
   private *leave(span: Micros): Task<void> {
     yield* wait<void>(() => this.client.leave(span));
   }
@@ -377,10 +389,7 @@ export class Participant {
 
   private answered({ zxid }: Answer, before: number): void {
     if (zxid < before)
-      this.told.order.fail(
-        "reads-go-on",
-        `${this.name} was taken back from transaction ${before} to ${zxid}`,
-      );
+      this.told.order.fail("reads-go-on", `${this.name} went back from transaction ${before} to ${zxid}`);
     this.client.lastZxid = zxid;
     this.watches.answered(zxid);
   }

@@ -7,7 +7,7 @@ import { WriteOrder } from "./write-order.ts";
 
 const clientsUsual = 5;
 
-/** Metadata servers with clients of ZooKeeper's protocol, which compare all that they are told. */
+/** Metadata servers with ZooKeeper clients, which cross-check all of their responses. */
 export const metadataClients: CreateService = (world): SimService => {
   const order = new WriteOrder(world);
   const now = (): number => world.now();

@@ -1,12 +1,14 @@
 import type { WriteOrder } from "./write-order.ts";
 
-/** Sequential znodes. No number is given twice, and later ones are higher, whatever was deleted. */
+/**
+ * Checks sequential znodes: no number is issued twice, and later numbers are higher, regardless of deletions.
+ */
 export class QueueNames {
-  /** The highest number that a client was told. */
+  /** The highest number that any client has received. */
   highest = -1;
   private readonly order: WriteOrder;
   private readonly made = new Map<string, number>();
-  /** Somebody has asked to delete them. */
+  /** Znodes that a client has requested to delete. */
   private readonly leaving = new Set<string>();
   private readonly gone = new Map<string, number>();
 
@@ -14,11 +16,11 @@ export class QueueNames {
     this.order = order;
   }
 
-  /** @param after the highest number that had been told when this one was asked for. */
+  /** @param after the highest number that had been received when this one was requested. */
   add(by: string, name: string, { zxid, after }: { readonly zxid: number; readonly after: number }): void {
     const number = Number(name.slice(-10));
     if (this.made.has(name) || number <= after)
-      this.order.fail("names-are-used-once", `${by} got ${name} after number ${after} was given`);
+      this.order.fail("names-are-used-once", `${by} got ${name} after number ${after} was issued`);
     this.made.set(name, zxid);
     this.highest = Math.max(this.highest, number);
   }
@@ -34,7 +36,10 @@ export class QueueNames {
   saw(by: string, names: ReadonlySet<string>, zxid: number): void {
     for (const [name, madeBy] of this.made)
       if (madeBy <= zxid && !names.has(name) && !this.leaving.has(name))
-        this.order.fail("acknowledged-znodes-stay", `${by} misses ${name}, which nobody has deleted`);
+        this.order.fail(
+          "acknowledged-znodes-stay",
+          `${by} does not see ${name}, which no client has deleted`,
+        );
     for (const [name, goneBy] of this.gone)
       if (goneBy <= zxid && names.has(name))
         this.order.fail("names-are-used-once", `${by} sees ${name} again, which was deleted`);

@@ -9,7 +9,7 @@ import type { Role } from "../service.ts";
 
 const group = groupId("metadata");
 
-/** Where the clients of a server connect. */
+/** The address that a server's clients connect to. */
 export function clientAddress(address: Address): Address {
   return address.replace(/:\d+$/, ":2181");
 }

@@ -13,31 +13,36 @@ const answerWithin: Micros = 3 * second;
 const redialAfter: Micros = 100 * millisecond;
 const fresh = { sessionId: 0n, passwd: new Uint8Array(16) };
 
-/** What a server said. */
+/** A server's response. */
 export interface Answer {
   /** One of ZooKeeper's error codes; 0 for success. */
   readonly err: number;
-  /** The last transaction that the server had applied; of a write, its own. */
+  /** The last transaction that the server had applied; for a write, the write's own. */
   readonly zxid: number;
   readonly body: ByteReader;
 }
 
 export interface SessionEvents {
-  /** A session is open on a new connection. What was under way before is answered no more. */
+  /** A session is open on a new connection. Earlier requests in flight will get no response. */
   ready(sessionId: bigint, isNew: boolean): void;
-  /** A server said that the session is over. */
+  /** A server reported that the session has expired. */
   expired(): void;
-  /** A server answered what was asked at `askedAt`: from then on the session lives for its time-out. */
+  /**
+   * A server responded to a request sent at `sentAt`, so the session is valid for a full timeout from then.
+   */
   heard(askedAt: Micros): void;
   event(event: WatcherEvent): void;
 }
 
 /**
- * A client that speaks ZooKeeper's protocol and may pipeline its requests. When its connection breaks, or a server is silent for
- * long, it goes on at another one, with the same session for as long as that lives.
+ * A ZooKeeper client that may pipeline its requests. If its connection breaks or its server stops responding,
+ * it reconnects to another server and resumes its session, unless that has expired.
  */
 export class SessionClient {
-  /** The last transaction of which this client may have seen effects. No server that is behind it may answer. */
+  /**
+   * The last transaction whose effects this client may have seen. A server that has not applied it must not
+   * respond.
+   */
   lastZxid = 0;
   private readonly host: ClientHost;
   private readonly servers: readonly Address[];
@@ -51,14 +56,14 @@ export class SessionClient {
   private away: Timer | undefined;
   private xid = 0;
   private dials = 0;
-  /** Whether the present connection has its session. */
+  /** Whether the current connection has a session. */
   private isOpen = false;
 
   constructor(options: {
     readonly host: ClientHost;
     readonly servers: readonly Address[];
     readonly timeoutMs: number;
-    /** Simulated time, which no machine's clock has. */
+    /** True simulated time, without any machine's clock skew. */
     readonly now: () => Micros;
     readonly events: SessionEvents;
   }) {
@@ -87,7 +92,7 @@ export class SessionClient {
     this.limit(wire, () => !this.isOpen && this.unanswered.length === 0);
   }
 
-  /** Breaks the connection, and comes back after a while. */
+  /** Breaks the connection, and reconnects after `span`. */
   leave(span: Micros): void {
     const { wire } = this;
     if (wire === undefined) return;
@@ -103,7 +108,7 @@ export class SessionClient {
     this.events.event(watcherEvent.get(r));
   }
 
-  /** Asks for something, after `ready` or an answer. */
+  /** Sends a request. Call it after `ready` or a response. */
   ask(type: number, put: (w: ByteWriter) => void, done: (answer: Answer) => void): void {
     if (!this.isOpen) return;
     this.xid += 1;
@@ -131,7 +136,7 @@ export class SessionClient {
       (r) => {
         const { sessionId, passwd } = connectResponse.get(r);
         if (sessionId === 0n) {
-          // The next connection asks for another one.
+          // The next connection will request a new session.
           this.session = fresh;
           return this.events.expired();
         }
@@ -153,7 +158,7 @@ export class SessionClient {
     this.limit(wire, () => this.unanswered.includes(answered));
   }
 
-  /** Gives a server up that has not answered in time. */
+  /** Disconnects from a server that does not respond in time. */
   private limit(wire: DialledWire, isWaiting: () => boolean): void {
     const { clock } = this.host;
     clock.at(clock.monotonic() + answerWithin, () => {
@@ -169,7 +174,7 @@ export class SessionClient {
     this.away = clock.at(clock.monotonic() + span, () => this.connect());
   }
 
-  /** Comes back at once, if it is away. */
+  /** Reconnects immediately, if disconnected. */
   comeBack(): void {
     if (this.wire !== undefined) return;
     this.away?.cancel();

@@ -2,21 +2,23 @@ import type { Micros } from "../../core/base/units.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { WriteOrder } from "./write-order.ts";
 
-/** A session as its client knows it. */
+/** A client's view of its session. */
 export interface Lease {
   readonly client: string;
-  /** Nobody may end it before. */
+  /** The session must not expire before this time. */
   until: Micros;
-  /** When its client was told that it is over. */
+  /** When the client learned that the session had expired. */
   overAt: Micros | undefined;
 }
 
-/** Ephemeral znodes, each named after its session: they live as long as that, no longer and no shorter. */
+/**
+ * Checks that each ephemeral znode, which is named after its session, exists exactly as long as that session.
+ */
 export class Sessions {
   private readonly world: ServiceWorld;
   private readonly order: WriteOrder;
   private readonly leases = new Map<string, Lease>();
-  /** Since which transaction a session has its znode. */
+  /** The zxid that created each session's znode. */
   private readonly members = new Map<string, number>();
 
   constructor(world: ServiceWorld, order: WriteOrder) {
@@ -27,13 +29,13 @@ export class Sessions {
   opened(client: string, session: bigint): Lease {
     const name = nameOf(session);
     if (this.leases.has(name))
-      this.order.fail("sessions-last", `${client} got session ${name}, which is another one's`);
+      this.order.fail("sessions-last", `${client} got session ${name}, which belongs to another client`);
     const lease: Lease = { client, until: this.world.now(), overAt: undefined };
     this.leases.set(name, lease);
     return lease;
   }
 
-  /** The client was told that its session has expired. */
+  /** Records that the client learned that its session had expired. */
   expired(lease: Lease): void {
     const now = this.world.now();
     if (now < lease.until)
@@ -48,7 +50,7 @@ export class Sessions {
     this.members.set(nameOf(session), zxid);
   }
 
-  /** @param since when the client asked for the sync before this read. */
+  /** @param since when the client requested the sync that preceded this read. */
   saw(
     by: string,
     names: ReadonlySet<string>,
@@ -61,11 +63,14 @@ export class Sessions {
       const { client, until, overAt } = lease;
       if (names.has(name)) {
         if (overAt !== undefined && overAt < since)
-          this.order.fail("ephemerals-end", `${by} still sees what ${client} left when its session ended`);
+          this.order.fail(
+            "ephemerals-end",
+            `${by} still sees the ephemeral znode of ${client}, whose session has ended`,
+          );
       } else if (madeBy <= zxid && now < until)
         this.order.fail(
           "ephemerals-last",
-          `${by} misses the ephemeral znode of ${client}, whose session lives`,
+          `${by} does not see the ephemeral znode of ${client}, whose session is alive`,
         );
     }
   }

@@ -25,14 +25,14 @@ import { dataOf, faultOfOutcome, resultOf, statOf, writeOf } from "./outcomes.ts
 
 const usualTimeout: Micros = 6 * second;
 
-/** What the ensemble answers: a value, or why not. */
+/** The ensemble's response: a value or a fault. */
 type Answer<T> = { readonly value: T } | { readonly fault: MetadataFault };
 
 interface Call {
   readonly path: string;
   readonly begun: Micros;
   readonly late: Timer;
-  /** Sends it over the present conversation. */
+  /** Sends the call over the current connection. */
   readonly send: () => void;
   readonly fail: (code: MetadataFaultCode) => void;
 }
@@ -41,24 +41,24 @@ interface Watching {
   readonly path: string;
   readonly watch: Watch;
   readonly watcher: Watcher;
-  /** What happened; the client may not have heard of it yet. */
+  /** The event that fired. It may not have reached the client yet. */
   event: WatchEvent["type"] | undefined;
 }
 
 /**
- * The metadata port of one simulated process, over a simulated ensemble: with the delays and the faults that a client of a
- * real one has to live with.
+ * The metadata port of one simulated process, backed by a simulated ensemble. It injects the delays and
+ * faults that a client of a real ensemble must tolerate.
  */
 export class SimMetadata implements Metadata {
   private ensemble: SimEnsemble;
-  /** Where the next session begins. */
+  /** The ensemble for the next session. */
   private target: SimEnsemble;
   private readonly process: SimProcess;
   private readonly clock: Clock;
   private readonly timeout: Micros;
   private readonly name: string;
   private readonly listeners = new Set<(state: SessionState) => void>();
-  /** In the order in which they were made. */
+  /** In call order. */
   private readonly calls = new Set<Call>();
   private readonly watching = new Set<Watching>();
   private conversation: Conversation;
@@ -83,15 +83,15 @@ export class SimMetadata implements Metadata {
   }
 
   /**
-   * While it is cut off, nothing passes between this process and the ensemble, and neither is told. A connection that lost something
-   * breaks: TCP leaves nothing out.
+   * During a partition, messages between this process and the ensemble are dropped silently. A connection
+   * that lost a message breaks afterwards, because TCP never skips data.
    */
   set cut(isCut: boolean) {
     this.isCut = isCut;
     if (!isCut && this.conversation.hasLost) this.clock.soon(() => this.breakOff());
   }
 
-  /** Other servers answer at the same address from now on. The session ends. */
+  /** Switches to other servers at the same address. The session expires. */
   moveTo(ensemble: SimEnsemble): void {
     this.target = ensemble;
     this.clock.soon(() => {
@@ -125,7 +125,7 @@ export class SimMetadata implements Metadata {
     this.session = session;
     this.connected = true;
     this.heardAt = Math.max(this.heardAt, begun);
-    // What was under way on the broken connection is told on this one.
+    // Redeliver the events that were in flight on the broken connection.
     for (const watching of this.watching) this.happened(watching);
     for (const call of this.calls) call.send();
     this.tell("connected");
@@ -146,7 +146,7 @@ export class SimMetadata implements Metadata {
     if (!this.closed) this.conversation = this.dial();
   }
 
-  /** The connection breaks: what was sent may have taken effect, and nobody will say. */
+  /** Breaks the connection. Requests in flight may or may not have taken effect. */
   breakOff(): void {
     const { connected } = this;
     this.connected = false;
@@ -158,7 +158,7 @@ export class SimMetadata implements Metadata {
 
   private ping(): void {
     const now = this.clock.monotonic();
-    // A whole number: a clock that drifts never shows a part of a microsecond.
+    // Round down, because even a drifting clock reports whole microseconds.
     this.clock.at(now + Math.floor(this.timeout / 6), () => {
       if (this.closed) return;
       const silence = this.clock.monotonic() - this.heardAt;
@@ -233,7 +233,7 @@ export class SimMetadata implements Metadata {
       begun,
       late: this.clock.at(begun + this.timeout, () => call.fail("connection-lost")),
       send: () => this.send(begun, ask, settle),
-      // Whoever fails it may be within a call of the caller's.
+      // Fail asynchronously, because this may run inside one of the caller's own calls.
       fail: (code) => this.clock.soon(() => settle({ fault: new MetadataFault(code, path) })),
     };
     this.calls.add(call);
@@ -274,7 +274,10 @@ export class SimMetadata implements Metadata {
     });
   }
 
-  /** A watch is set at the ensemble as the read is carried out, and told before any later answer. */
+  /**
+   * The watch is set at the ensemble when the read executes, and its event is delivered before any later
+   * response.
+   */
   private watch(kind: WatchKind, path: string, watch: Watch | undefined): void {
     if (watch === undefined) return;
     const watcher = this.ensemble.watch(kind, path, (type) => {

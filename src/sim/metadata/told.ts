@@ -3,7 +3,7 @@ import type { QueueNames } from "./queue-names.ts";
 import type { Sessions } from "./sessions.ts";
 import type { WriteOrder } from "./write-order.ts";
 
-/** What the clients of a run share: all that they were told. */
+/** Everything that the clients of a run have observed, shared between them. */
 export interface Told {
   readonly order: WriteOrder;
   readonly sessions: Sessions;

@@ -8,13 +8,16 @@ export function watchOf(kind: Watched, path: string): string {
   return `${kind} ${path}`;
 }
 
-/** The watches of one client: each is told once, of something that did change, and before the client sees what came of it. */
+/**
+ * Checks one client's watches: each fires once, only for a real change, and before the client can see that
+ * change.
+ */
 export class WatchBook {
   private readonly client: string;
   private readonly order: WriteOrder;
-  /** As of which transaction each was set. */
+  /** The zxid at which each watch was set. */
   private readonly set = new Map<string, number>();
-  /** What a client was told of, and has not looked at since. */
+  /** Watches that have fired, and whose znode the client has not read since. */
   private readonly told = new Map<string, number>();
 
   constructor(client: string, order: WriteOrder) {
@@ -32,41 +35,44 @@ export class WatchBook {
     if (since === undefined)
       return this.order.fail(
         "watches-are-told-once",
-        `${this.client} was told of ${what}, which it does not watch`,
+        `${this.client} got an event for ${what}, which it does not watch`,
       );
     this.set.delete(what);
     this.told.set(what, since);
   }
 
-  /** The client was answered out of a state: whatever it watches and has changed up to there was to be told before. */
+  /**
+   * The client got a response as of `zxid`. Every watch on something that changed up to then must already
+   * have fired.
+   */
   answered(zxid: number): void {
     for (const [what, since] of this.set) {
       const change = this.order.changeWithin(what, since, zxid);
       if (change !== undefined)
         this.order.fail(
           "watches-come-first",
-          `${this.client} was answered as of transaction ${zxid}, and not told that ${change} changed ${what}`,
+          `${this.client} got a response as of transaction ${zxid}, but no event for transaction ${change}, which changed ${what}`,
         );
     }
   }
 
-  /** @param changed the last transaction that changed what the client looks at. */
+  /** @param changed the last transaction that changed what the client read. */
   looked(what: string, changed: number): void {
     const since = this.told.get(what);
     this.told.delete(what);
     if (since !== undefined && changed <= since)
       this.order.fail(
         "watches-are-told-once",
-        `${this.client} was told that ${what} changed, which it has not`,
+        `${this.client} got an event for ${what}, which has not changed`,
       );
   }
 
-  /** On a new connection the client may be at a server that has not come as far as the last event. */
+  /** After reconnecting, the client may be on a server that has not yet applied the last event. */
   moved(): void {
     this.told.clear();
   }
 
-  /** The session is over, and its watches with it. */
+  /** The session has ended, and its watches with it. */
   clear(): void {
     this.moved();
     this.set.clear();

@@ -1,16 +1,19 @@
 import type { ServiceWorld } from "../service.ts";
 
-/** What all clients together were told of writes. Every write has a place of its own, and what one wrote stays. */
+/**
+ * The writes that all clients have observed. Checks that every write has its own zxid, and that written
+ * values persist.
+ */
 export class WriteOrder {
   /** The last transaction that was acknowledged. */
   latest = 0;
   private readonly world: ServiceWorld;
   private readonly writers = new Map<number, string>();
-  /** By znode and version: what is there then. */
+  /** The data of each znode at each version. */
   private readonly values = new Map<string, string>();
-  /** By what clients may watch: the transactions that changed it. */
+  /** For each watch key, the transactions that changed it. */
   private readonly changes = new Map<string, number[]>();
-  /** Writes of which nothing comes behind a transaction. */
+  /** For a failed write, identified by its data: the zxid after which it must not take effect. */
   private readonly ended = new Map<string, number>();
   /** The highest version of each znode whose write was acknowledged. */
   private readonly versions = new Map<string, number>();
@@ -23,39 +26,46 @@ export class WriteOrder {
     return this.writers.size;
   }
 
-  fail(checker: string, message: string, explanation = "Clients compare what servers told them."): void {
+  fail(
+    checker: string,
+    message: string,
+    explanation = "Clients cross-check the responses that they receive.",
+  ): void {
     this.world.fail({ checker, kind: "safety", message, explanation });
   }
 
-  /** @param after the last transaction that was acknowledged when this one was asked for. */
+  /** @param after the last transaction that had been acknowledged when this one was requested. */
   wrote(by: string, zxid: number, after: number): void {
     const other = this.writers.get(zxid);
     if (other !== undefined)
-      this.fail("writes-are-linearizable", `${by} and ${other} were both answered with transaction ${zxid}`);
+      this.fail("writes-are-linearizable", `the writes of ${by} and ${other} both got transaction ${zxid}`);
     if (zxid <= after)
       this.fail("writes-are-linearizable", `${by} wrote transaction ${zxid} after ${after} was acknowledged`);
     this.writers.set(zxid, by);
     this.latest = Math.max(this.latest, zxid);
   }
 
-  /** An acknowledged write changed what clients may watch. */
+  /** Records an acknowledged change to something that clients may watch. */
   changed(what: string, zxid: number): void {
     const known = this.changes.get(what) ?? [];
     known.push(zxid);
     this.changes.set(what, known);
   }
 
-  /** @returns an acknowledged change behind one transaction, up to another one. */
+  /** @returns an acknowledged change in the range (after, upTo]. */
   changeWithin(what: string, after: number, upTo: number): number | undefined {
     return this.changes.get(what)?.find((zxid) => zxid > after && zxid <= upTo);
   }
 
-  /** A client was told that this write was refused, or lost the connection that it went over: by `zxid` it has happened, or never will. */
+  /**
+   * The write was refused, or its connection was lost. Either it has taken effect by `zxid`, or it never
+   * will.
+   */
   over(data: string, zxid: number): void {
     this.ended.set(data, zxid);
   }
 
-  /** A client was told that it wrote this version, or that it is there since transaction `zxid`. */
+  /** A client wrote or read this version, which transaction `zxid` created. */
   value(
     by: string,
     path: string,
@@ -64,14 +74,14 @@ export class WriteOrder {
     if (zxid > (this.ended.get(data) ?? zxid))
       this.fail(
         "what-is-refused-never-happens",
-        `${by} finds "${data}" at ${path}, of which nothing was to come`,
+        `${by} found "${data}" at ${path}, but that write should never have taken effect`,
       );
     const key = `${path} ${version}`;
     const known = this.values.get(key);
     if (known !== undefined && known !== data)
       this.fail(
         "one-value-a-version",
-        `${by} has "${data}" for version ${version} of ${path}, others "${known}"`,
+        `${by} saw "${data}" as version ${version} of ${path}, but another client saw "${known}"`,
       );
     this.values.set(key, data);
   }
@@ -80,7 +90,7 @@ export class WriteOrder {
     this.versions.set(path, Math.max(this.versions.get(path) ?? 0, version));
   }
 
-  /** What whoever asks for a sync now must see. */
+  /** The lowest version that a client may see after a sync that it requests now. */
   versionOf(path: string): number {
     return this.versions.get(path) ?? 0;
   }

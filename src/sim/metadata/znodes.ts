@@ -13,9 +13,9 @@ import {
   stat,
 } from "../../core/metadata/records.ts";
 
-/** The znodes that the clients of a run share, and what is asked of them. */
+/** The znodes that the clients of a run share, and the requests on them. */
 export const counters = ["/count0", "/count1"] as const;
-/** They always change together. */
+/** These two always change together. */
 export const pair = ["/left", "/right"] as const;
 export const folders = ["/members", "/queue"] as const;
 
@@ -38,7 +38,7 @@ function putPart(w: ByteWriter, type: number, put: () => void): void {
   put();
 }
 
-/** Reads both values out of one state. */
+/** Reads both values atomically. */
 export function putPairRead(w: ByteWriter): void {
   for (const path of pair) putPart(w, operations.getData, () => pathWatch.put(w, { path, watch: false }));
   multiHeader.put(w, multiEnd);
@@ -52,7 +52,10 @@ export function readPair(r: ByteReader): readonly [left: Value, right: Value] {
   return [next(), next()];
 }
 
-/** Writes both values and makes a znode; the last part refuses all of it unless the first value had that version. */
+/**
+ * Writes both values and creates a znode. The last operation fails all of it unless the first value had this
+ * version.
+ */
 export function putPairWrite(w: ByteWriter, version: number, text: string): void {
   for (const path of pair) putPart(w, operations.setData, () => putValue(w, path, -1, text));
   const made = { path: "/queue/m-", data: null, acl: openAcl, flags: createFlags.persistentSequential };
@@ -61,7 +64,7 @@ export function putPairWrite(w: ByteWriter, version: number, text: string): void
   multiHeader.put(w, multiEnd);
 }
 
-/** @returns undefined when all of it was refused. */
+/** @returns undefined if the multi failed. */
 export function readPairWritten(
   r: ByteReader,
 ): { readonly stats: readonly Stat[]; readonly made: string } | undefined {

@@ -16,7 +16,7 @@ import { acceptWrites, proxyProtocol } from "./proxy-wire.ts";
 export const namespace = "/streams";
 const port = 4181;
 
-/** Segments of some hundred records, so that streams roll. */
+/** Segments of a few hundred records, so that streams roll. */
 const config: StreamConfig = {
   ...defaultStreamConfig,
   segmentBytesMax: 4 * kibibyte,
@@ -33,7 +33,7 @@ export function streamPorts(cluster: LedgerCluster, ports: ClusterPorts): Stream
   return { clock: ports.clock, metadata, ledgers, store: new StreamStore(metadata, namespace) };
 }
 
-/** Announces itself for as long as it lives, as production's does. */
+/** A proxy that stays registered while it runs, as in production. */
 class ProxyMachine implements SimNode {
   private readonly cluster: LedgerCluster;
   private readonly ports: MachinePorts;
@@ -95,7 +95,7 @@ class ProxyMachine implements SimNode {
   }
 }
 
-/** Whole write proxies, which speak a wire protocol of the simulator's own. */
+/** Complete write proxies, which use a simulator-specific wire protocol. */
 export function proxies(cluster: LedgerCluster): Role {
   return { createNode: (spec, ports) => new ProxyMachine(cluster, spec, ports) };
 }

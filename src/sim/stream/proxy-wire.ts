@@ -13,7 +13,7 @@ import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 
 const frameBytesMax = 64 * 1_024;
 
-/** Production speaks gRPC here. */
+/** Replaces the gRPC transport of production. */
 export const proxyProtocol: WireProtocol = {
   name: "write-proxy",
   frameBytesMax,
@@ -23,7 +23,7 @@ export const proxyProtocol: WireProtocol = {
 const encode = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 const decode = (frame: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(frame));
 
-/** A record's payload is text here. */
+/** In the simulator, a record's payload is text. */
 export function encodeWrite({ id, attempt, stream, txid, payload }: ProxyWrite): Uint8Array {
   return encode([id, attempt, stream, txid?.toString() ?? "", new TextDecoder().decode(payload)]);
 }
@@ -47,7 +47,7 @@ export function decodeAnswer(frame: Uint8Array): readonly [id: number, outcome: 
   return [id, { fault: new StreamFault(code, told.message) }];
 }
 
-/** Frames that wait until the connection has room. */
+/** Frames that wait for space in the connection's send buffer. */
 class Outbox {
   private readonly waiting: Uint8Array[] = [];
 

@@ -12,7 +12,7 @@ import { placeText } from "./stream-truth.ts";
 
 const retryAfter: Micros = 200 * millisecond;
 
-/** Follows one stream. When it is told of a fault it begins again behind what it has. */
+/** Tails one stream. After a fault, it restarts after the last record that it read. */
 export class StreamFollower {
   private readonly ports: StreamProcess;
   private readonly truth: StreamTruth;
@@ -27,10 +27,11 @@ export class StreamFollower {
     this.begin();
   }
 
-  /** What it has not read yet, for a person. */
+  /** Describes what it has not read yet. */
   get lacks(): string | undefined {
     const { high, stream } = this.truth;
-    // Where the end was when it began, for the last time perhaps after a fault, nobody knows until a record comes.
+    // A reader that starts at the end, perhaps again after a fault, has no known position until it receives a
+    // record.
     if (this.from === "end" && this.last === undefined) return undefined;
     if (high === undefined || (this.last !== undefined && compareDlsn(this.last, high) >= 0))
       return undefined;
@@ -62,7 +63,7 @@ export class StreamFollower {
   private take({ dlsn, txid, payload }: ReadRecord): void {
     const { from, last } = this;
     const isFirst = last === undefined;
-    // Where it began in the middle, nothing is known of the record before.
+    // If it started mid-stream, the predecessor of its first record is unknown.
     const isFromStart = typeof from === "object" && "dlsn" in from && from.dlsn === firstDlsn;
     this.last = dlsn;
     if (!isFirst || isFromStart)

@@ -6,7 +6,7 @@ import { wrongSegment } from "./segment-truth.ts";
 
 const start = "the start";
 
-/** A record as a reader got it. */
+/** A record as a reader received it. */
 export interface SeenRecord {
   readonly text: string;
   readonly txid: bigint;
@@ -22,7 +22,10 @@ function dlsnOf(place: string): Dlsn {
   return { segment, entryId, slot };
 }
 
-/** What writers and readers of one stream were told, and whether it can all be true of one stream. */
+/**
+ * Records what the writers and readers of one stream observed, and checks that it is consistent with a single
+ * log.
+ */
 export class StreamTruth {
   readonly stream: string;
   private readonly world: ServiceWorld;
@@ -31,10 +34,10 @@ export class StreamTruth {
   /** Which record follows which, as readers see it. */
   private readonly next = new Map<string, string>();
   private readonly refused = new Set<string>();
-  /** The last transaction id that a reader saw, by place. */
+  /** The transaction id that a reader last saw at each position. */
   private readonly txids = new Map<string, bigint>();
   private readonly acknowledged: { readonly text: string; readonly dlsn: Dlsn }[] = [];
-  /** The last place that was acknowledged. */
+  /** The highest acknowledged position. */
   high: Dlsn | undefined;
 
   constructor(world: ServiceWorld, stream: string) {
@@ -46,12 +49,12 @@ export class StreamTruth {
     return this.acknowledged.length;
   }
 
-  /** One of the places that were acknowledged. */
+  /** A random acknowledged position. */
   ackedAt(drawn: number): Dlsn | undefined {
     return this.acknowledged[drawn % this.acknowledged.length]?.dlsn;
   }
 
-  /** @param behind what had been acknowledged, to whomever, when the record was sent. */
+  /** @param ackedBefore the highest position acknowledged to any client when the record was sent. */
   ack(text: string, dlsn: Dlsn, behind: Dlsn | undefined): void {
     this.isAt(text, dlsn);
     if (behind !== undefined && compareDlsn(dlsn, behind) <= 0)
@@ -63,12 +66,12 @@ export class StreamTruth {
     if (this.high === undefined || compareDlsn(dlsn, this.high) > 0) this.high = dlsn;
   }
 
-  /** The client was told that the record is not there. */
+  /** Records that the write was refused, so the record must not be in the stream. */
   refuse(text: string): void {
     this.refused.add(text);
   }
 
-  /** @param before what the same reader got before; undefined for the stream's first record. */
+  /** @param before the same reader's previous record; undefined for the stream's first record. */
   read({ text, txid, dlsn }: SeenRecord, before: Dlsn | undefined): void {
     this.isAt(text, dlsn);
     const from = before === undefined ? start : placeText(before);
@@ -77,12 +80,12 @@ export class StreamTruth {
     this.next.set(from, place);
     this.txids.set(place, txid);
     if (txid < (this.txids.get(from) ?? txid))
-      this.fail("txids-rise", `${text} at ${place} has a lower transaction id than what is before it`);
+      this.fail("txids-rise", `${text} at ${place} has a lower transaction id than its predecessor`);
     if (known !== place || (before !== undefined && compareDlsn(dlsn, before) <= 0))
-      this.fail("readers-agree", `behind ${from} one reader got ${known}, another one ${place}`);
+      this.fail("readers-agree", `after ${from}, one reader got ${known} and another got ${place}`);
   }
 
-  /** A record has one place, and a place one record. */
+  /** Checks that a record has one position, and a position has one record. */
   private isAt(text: string, dlsn: Dlsn): void {
     const place = placeText(dlsn);
     const record = this.records.get(place) ?? text;
@@ -93,7 +96,7 @@ export class StreamTruth {
     if (elsewhere !== place) this.fail("written-once", `${text} is at ${elsewhere} and at ${place}`);
   }
 
-  /** When somebody has read the whole stream. */
+  /** Call once a reader has read the entire stream. */
   checkEnd(segments: readonly Segment[]): void {
     const found = new Set<string>();
     const places: Dlsn[] = [];
@@ -106,12 +109,12 @@ export class StreamTruth {
       const [client = "", number] = text.split("#");
       const last = lastOf.get(client) ?? -1;
       if (Number(number) <= last)
-        this.fail("clients-keep-their-order", `${text} at ${place} is behind ${client}#${last}`);
+        this.fail("clients-keep-their-order", `${text} at ${place} comes after ${client}#${last}`);
       lastOf.set(client, Number(number));
     }
     for (const { text, dlsn } of this.acknowledged)
       if (!found.has(text))
-        this.fail("acknowledged-is-there", `${text}, acknowledged at ${placeText(dlsn)}, is gone`);
+        this.fail("acknowledged-is-there", `${text}, acknowledged at ${placeText(dlsn)}, is lost`);
     const wrong = wrongSegment(segments, places);
     if (wrong !== undefined) this.fail("segments-are-right", wrong);
   }

@@ -11,11 +11,14 @@ import type { StreamTruth } from "./stream-truth.ts";
 
 const thinks: Micros = 600 * millisecond;
 const burstMax = 6;
-/** What may come of a record when machines fail. With the first two it may be there, with the others it is not. */
+/**
+ * The faults that machine failures can cause. After the first two the record may be stored; after the others
+ * it is not.
+ */
 const unsure: readonly string[] = ["outcome-unknown", "stream-taken"];
 const refused: readonly string[] = ["unavailable", "pending-full"];
 
-/** One process that writes numbered records through whichever proxies there are. */
+/** One process that writes numbered records through the available proxies. */
 export class StreamWriterClient {
   private readonly name: string;
   private readonly ports: ClusterPorts;
@@ -41,7 +44,7 @@ export class StreamWriterClient {
     );
   }
 
-  /** Writes to one stream after the other, a few records at once. */
+  /** Writes bursts of records to random streams. */
   load(): void {
     if (this.isOver()) return;
     const { clock, random } = this.ports;
@@ -52,7 +55,7 @@ export class StreamWriterClient {
     clock.at(clock.monotonic() + ((drawn >>> 8) % thinks), () => this.load());
   }
 
-  /** @param done is told the record's place, or undefined when nobody knows whether it is there. */
+  /** @param done receives the record's DLSN, or undefined if the write failed or its outcome is unknown. */
   write(truth: StreamTruth, done: (dlsn: Dlsn | undefined) => void): void {
     const text = `${this.name}#${this.written++}`;
     const behind = truth.high;

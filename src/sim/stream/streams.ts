@@ -34,7 +34,7 @@ class Streams implements SimService {
   private readonly cluster: LedgerCluster;
   private readonly register: LedgerRegister;
   private readonly truths: readonly StreamTruth[];
-  /** Of each reader's present life. */
+  /** The followers of each reader since its last restart. */
   private readonly followers = new Map<string, readonly StreamFollower[]>();
   private readonly unwritten = new Set<string>(names);
   private isOver = false;
@@ -91,10 +91,13 @@ class Streams implements SimService {
   }
 
   start(): void {
-    // Machines do it all.
+    // The workload runs on the machines.
   }
 
-  /** What the last owner of a stream acknowledged can be read once somebody writes on, or takes over. */
+  /**
+   * Writes a final record to each stream. What its last owner acknowledged becomes readable after another
+   * write or a takeover.
+   */
   finish(): void {
     this.isOver = true;
     this.cluster.heal();
@@ -113,7 +116,7 @@ class Streams implements SimService {
   }
 
   waitingFor(): string | undefined {
-    for (const stream of this.unwritten) return `nobody takes a record for stream ${stream}`;
+    for (const stream of this.unwritten) return `no proxy accepts a record for stream ${stream}`;
     for (const [reader, followers] of this.followers) {
       const lacks = followers.find((one) => one.lacks !== undefined)?.lacks;
       if (lacks !== undefined) return `${reader} waits for ${lacks}`;
@@ -138,5 +141,8 @@ class Streams implements SimService {
   }
 }
 
-/** Streams on bookies and write proxies: writers and readers of several streams, each process on a machine of its own. */
+/**
+ * Streams on bookies and write proxies, with writers and readers of several streams. Each process has its own
+ * machine.
+ */
 export const streams: CreateService = (world) => new Streams(world);

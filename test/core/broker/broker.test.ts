@@ -128,7 +128,7 @@ describe("a broker that leads", () => {
     ])
       expect([refused.code, refused.remark]).to.deep.equal([
         16,
-        "transactions are not supported: this broker takes no half messages",
+        "transactions are not supported: this broker does not accept half messages",
       ]);
   });
 

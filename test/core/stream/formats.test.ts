@@ -41,7 +41,7 @@ describe("formats of streams", () => {
         if (order === 0) expect(a).to.deep.equal(b);
       }),
     );
-    expect(() => decodeDlsn("nonsense")).to.throw("no place in a stream");
+    expect(() => decodeDlsn("nonsense")).to.throw("not a valid DLSN");
   });
 
   it("records come back from their entry, and a broken entry is refused", () => {
@@ -118,7 +118,7 @@ describe("formats of streams", () => {
     };
     expect(decodeRecords(entryOf([2, 3]))).to.have.length(5);
     expect(() => decodeRecords(entryOf([100_000, 2_000_000]))).to.throw("more than 2097152 records");
-    expect(() => decodeRecords(entryOf(Array(40).fill(1)))).to.throw("unpack to more than");
+    expect(() => decodeRecords(entryOf(Array(40).fill(1)))).to.throw("decompress to more than");
   }).timeout(30_000);
 
   it("a log segment has DistributedLog's numbers, of this version and of those before", () => {
@@ -144,7 +144,7 @@ describe("formats of streams", () => {
     ]);
     expect(decodeSegment("2;5;1;7")).to.include({ ledgerId: 5n, sequence: 7, startRecords: -1 });
     expect(() => decodeSegment("1;5;1")).to.throw("version 1");
-    expect(() => decodeSegment("5;5;1")).to.throw("no log segment");
+    expect(() => decodeSegment("5;5;1")).to.throw("invalid log segment metadata");
   });
 
   it("a binding is DistributedLog's, and missing fields have its defaults", () => {
@@ -170,7 +170,7 @@ describe("formats of streams", () => {
       encodeRegionId: false,
       bkZkServersForReader: "a:1",
     });
-    expect(() => decodeBinding(new TextEncoder().encode("2\nBKDL\n{}"))).to.throw("no binding");
+    expect(() => decodeBinding(new TextEncoder().encode("2\nBKDL\n{}"))).to.throw("not a namespace binding");
   });
 
   it("an address of a namespace names its servers in each spelling", () => {

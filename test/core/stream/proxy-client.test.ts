@@ -166,9 +166,9 @@ describe("a client of write proxies", function () {
     const lonely = clientOf(new Proxies(rig));
     expect(lonely.whyWaiting("s")).to.equal(undefined);
     lonely.write("s", bytes("none"), undefined, () => undefined);
-    expect(lonely.whyWaiting("s")).to.equal("there is no proxy");
+    expect(lonely.whyWaiting("s")).to.equal("no proxy is available");
     expect(() => rig.ask((done) => lonely.write("s", bytes("one"), undefined, done))).to.throw(
-      "there is no proxy",
+      "no proxy is available",
     );
   });
 });

@@ -61,7 +61,7 @@ describe("streams in shared metadata", () => {
     expect(run(store.create("deep/er"))).to.equal(true);
     expect(run(store.list())).to.deep.equal(["a", "b", "deep"]);
     for (const name of ["", ".hidden", "<x", "a b", "a//b", "/a"])
-      expect(() => run(store.create(name)), name).to.throw("no name");
+      expect(() => run(store.create(name)), name).to.throw("invalid stream name");
     run(store.remove("a"));
     expect(run(store.list())).to.deep.equal(["b", "deep"]);
   });

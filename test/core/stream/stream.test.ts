@@ -63,7 +63,7 @@ describe("a stream", function () {
     append(rig, writer, "record 300");
     rig.settle(() => newest !== undefined);
     expect(newest?.map(({ payload }) => text(payload))).to.deep.equal(["record 300"]);
-    expect(() => append(rig, writer, "late", 5n)).to.throw("transaction 5 behind");
+    expect(() => append(rig, writer, "late", 5n)).to.throw("transaction id 5 is lower than");
     rig.ask((done) => writer.close(done));
   });
 

@@ -67,13 +67,13 @@ describe("write proxies", function () {
     const { write } = proxyOf(rig, "a:1");
     for (const name of ["", "../x", "a//b", "a/", "/a", "a\u0000", "😀", "x".repeat(2_000_000)])
       expect(() => write(name, "one"), name.slice(0, 9))
-        .to.throw("no name for a stream")
+        .to.throw("invalid stream name")
         .that.includes({ code: "bad-arguments", retry: "never" });
     for (const name of ["a/b", "größe", "constructor"]) expect(write(name, "one")).to.have.property("dlsn");
     // Only DistributedLog's own tools create such a stream.
-    expect(() => write("a b", "one")).to.throw("there is no stream a b");
+    expect(() => write("a b", "one")).to.throw("stream a b does not exist");
     for (const name of ["😀", "a\u0001", "a/b/<default>/lock/0"])
-      expect(() => rig.run(rig.ports().store.create(name))).to.throw("no name for a stream");
+      expect(() => rig.run(rig.ports().store.create(name))).to.throw("invalid stream name");
   });
 
   it("refuse writes of a stream whose metadata is corrupt, and go on with the others", () => {

@@ -75,7 +75,9 @@ describe("e2e: bookies that lose their disks", function () {
     const [first, second] = [await start(1), await start(2)];
     for (const said of [first, second]) {
       expect(said).to.contain(`does not serve yet: the disk is empty`);
-      expect(said).to.contain(`\`bkshell deleteledger -l ${ledger}\` gives up what is left of it`);
+      expect(said).to.contain(
+        `lost their disks too, delete the ledger with \`bkshell deleteledger -l ${ledger}\``,
+      );
     }
     expect(await type("curl -s localhost:9001/readyz")).to.contain(`ledger ${ledger}`);
     expect(await type(`grep -c 'of ledger ${ledger} answer' $DLOG_LOG_DIR/dlog-bookie-3181.log`)).to.equal(

@@ -145,7 +145,7 @@ describe("a bookie's directories", () => {
   });
 
   it("are refused untouched when the two settings are exchanged", async () => {
-    await refusedUntouched(copy(), /exchanged/, { journalDirectory: "ledgers", ledgerDirectory: "journal" });
+    await refusedUntouched(copy(), /swapped/, { journalDirectory: "ledgers", ledgerDirectory: "journal" });
   });
 
   for (const file of [

@@ -57,6 +57,6 @@ describe("messages of write proxies", () => {
       }),
     );
     const [one] = [encodeWrites([{ id: 1, attempt: 0, stream: "s", txid: 1n, payload: new Uint8Array(9) }])];
-    expect(() => decodeWrites(one.subarray(0, -1))).to.throw("passes the end");
+    expect(() => decodeWrites(one.subarray(0, -1))).to.throw("extends past the end");
   });
 });

@@ -79,8 +79,10 @@ describe("what is checked of a stream", () => {
     });
     const places = [at(1, 0, 0), at(1, 0, 1), at(2, 0, 0)];
     expect(wrongSegment([segment(1, 2, 0), segment(2, 1, 2)], places)).to.equal(undefined);
-    expect(wrongSegment([segment(1, 2, 0), segment(3, 1, 2)], places)).to.contain("segment 3 stands");
-    expect(wrongSegment([segment(1, 1, 0)], places)).to.contain("segment 1 says 1/0/0/0");
-    expect(wrongSegment([segment(1, 2, 0), segment(2, 1, 1)], places)).to.contain("segment 2 says");
+    expect(wrongSegment([segment(1, 2, 0), segment(3, 1, 2)], places)).to.contain("found segment 3 where");
+    expect(wrongSegment([segment(1, 1, 0)], places)).to.contain("segment 1 has the metadata 1/0/0/0");
+    expect(wrongSegment([segment(1, 2, 0), segment(2, 1, 1)], places)).to.contain(
+      "segment 2 has the metadata",
+    );
   });
 });

@@ -12,8 +12,8 @@ const batchBytesMax: number = 5 * mebibyte;
 type Handle = (request: BookieRequest, answer: (response: BookieResponse) => void) => void;
 
 /**
- * Reads entry after entry until one is missing or the answer is full. The first one comes however large it is; where it is
- * missing, its status is the answer's.
+ * Reads consecutive entries until one is missing or the response is full. The first entry is returned
+ * whatever its size. If it is missing, the response carries its status.
  */
 export function readBatch(
   handle: Handle,
@@ -24,20 +24,21 @@ export function readBatch(
   const room = Math.min(bytesMax, batchBytesMax);
   let bytes = batchHeadBytes;
   let isOver = false;
-  /** @returns whether the batch goes on. */
+  /** @returns whether the batch continues. */
   const take = (answer: BookieResponse): boolean => {
     const body = answer.type === "read" && answer.status === "EOK" ? answer.body : undefined;
     const more = (body?.length ?? 0) + batchEntryBytes;
     const fits = body !== undefined && (entries.length === 0 || bytes + more <= room);
     if (fits) entries.push(body);
     bytes += more;
-    // Behind the last entry there is none.
+    // No entry follows the last one.
     isOver = !fits || entries.length === entriesMax || first.entryId === lastEntry;
     if (isOver) done(entries.length > 0 ? "EOK" : answer.status, entries);
     return !isOver;
   };
   const proceed = (): void => {
-    // Entries in memory are answered inside the call: a loop, lest many of them fill the stack.
+    // Entries in memory are returned synchronously. Loop instead of recursing, or a long run would overflow
+    // the stack.
     for (let isAnswered = true; isAnswered && !isOver; ) {
       isAnswered = false;
       let isInside = true;

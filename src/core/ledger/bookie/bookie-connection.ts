@@ -14,7 +14,10 @@ import type { BookieLimits } from "./limits.ts";
 import type { ScheduleRead } from "./read-queue.ts";
 import { ReadQueue } from "./read-queue.ts";
 
-/** Of a request, besides its entry. Apache's clients can attach a logging context of a few hundred bytes. */
+/**
+ * Size limit for a request, excluding its entry. Apache's clients can attach a logging context of a few
+ * hundred bytes.
+ */
 const overheadBytesMax: number = 16 * kibibyte;
 
 function refusalFrame(asked: EarlierRequest, status: Status): Uint8Array {
@@ -22,8 +25,8 @@ function refusalFrame(asked: EarlierRequest, status: Status): Uint8Array {
 }
 
 /**
- * One client's connection: requests in, answers out in whichever order they are ready. A client that does not read its
- * answers is not read from either.
+ * One client's connection. Responses are sent as they become ready, in any order. If the client stops reading
+ * responses, the bookie stops reading its requests.
  */
 export class BookieConnection implements AcceptedEvents {
   private readonly connection: WireConnection;
@@ -35,7 +38,7 @@ export class BookieConnection implements AcceptedEvents {
   private outstanding = 0;
   private isEarlier = false;
   private open = true;
-  /** The client sends nothing more, and waits for its answers. */
+  /** The client has half-closed the connection and is waiting for its responses. */
   private ending = false;
 
   constructor(connection: WireConnection, bookie: Bookie, limits: BookieLimits, forget: () => void) {
@@ -52,7 +55,7 @@ export class BookieConnection implements AcceptedEvents {
       asked = this.read(frame);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
-      // As BookKeeper does: what cannot be read has no transaction to answer.
+      // Close the connection, as BookKeeper does: a malformed frame has no transaction id to respond to.
       this.noteRefusal("frame", "EBADREQ", error.message);
       return this.end();
     }
@@ -123,7 +126,9 @@ export class BookieConnection implements AcceptedEvents {
     this.bookie.noteRefusal(operation, status, `client ${this.connection.remote.host}: ${why}`);
   }
 
-  /** A connection speaks version 3 until a frame is none of it, and version 2 from there on. */
+  /**
+   * A connection uses protocol version 3 until a frame fails to decode as such, and version 2 from then on.
+   */
   private read(frame: Uint8Array): EarlierRequest {
     if (!this.isEarlier) {
       try {

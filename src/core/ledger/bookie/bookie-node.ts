@@ -31,14 +31,14 @@ import { RequestGate } from "./request-gate.ts";
 export interface BookieConfig extends MutualAidOptions, BookieDirectories {
   readonly listen: Address;
   readonly service: BookieService;
-  /** An operator wants it so. */
+  /** Read-only mode, forced by the operator. */
   readonly readOnly: boolean;
   readonly connectionsMax: number;
   readonly journal: StoreLimits;
   readonly limits: BookieLimits;
-  /** Between two looks for deleted ledgers. */
+  /** Interval between garbage collection rounds. */
   readonly collectInterval: Micros;
-  /** Between two looks whether there is enough in memory for an entry log. */
+  /** Interval between checks whether the memtable is large enough to flush to an entry log. */
   readonly checkpointInterval: Micros;
 }
 
@@ -48,14 +48,14 @@ export interface BookiePorts {
   readonly wire: WireNetwork;
   readonly random: Random;
   readonly metadata: Metadata;
-  /** Of the disk with the ledgers, in bytes. */
+  /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
 }
 
 export interface BookieEvents extends MutualAidEvents {
-  /** The disk failed: the bookie acknowledges nothing any more. */
+  /** The disk failed. The bookie no longer acknowledges anything. */
   failed(error: Error): void;
-  /** It takes entries again, or only those of recoveries. */
+  /** The bookie became writable, or read-only. A read-only bookie still accepts recovery adds. */
   readOnly(readOnly: boolean, reason: string): void;
   refused?(operation: string, status: Status, why?: string): void;
   collected?(ledgers: number): void;
@@ -66,7 +66,10 @@ export interface BookieEvents extends MutualAidEvents {
 const idleMarkDelay: Micros = 500 * millisecond;
 const roomInterval: Micros = second;
 
-/** A whole bookie: what it stores, whom it serves, and how others know of it. The same in both worlds. */
+/**
+ * A complete bookie: storage, request handling and registration. Production and simulation run the same
+ * class.
+ */
 export class BookieNode {
   private readonly config: BookieConfig;
   private readonly ports: BookiePorts;
@@ -94,7 +97,7 @@ export class BookieNode {
     this.registrar = new Registrar(ports.metadata, ports.clock, { id, root, service });
   }
 
-  /** Undefined until the bookie serves. */
+  /** Undefined until the bookie starts serving. */
   get bookie(): Bookie | undefined {
     return this.served;
   }
@@ -108,7 +111,10 @@ export class BookieNode {
     return this.aid?.lackingCount;
   }
 
-  /** Why the bookie must not be counted on; empty when it is registered, has all of its entries and has disk space. */
+  /**
+   * Reasons why the bookie is not ready. Empty when it is registered, has all of its entries and has disk
+   * space.
+   */
   get notReady(): readonly string[] {
     const problem = this.failure?.message ?? this.reportedProblem;
     if (problem !== undefined) return [problem];
@@ -125,7 +131,7 @@ export class BookieNode {
     const verdict = this.guard?.verdict;
     if (verdict === undefined || verdict.state === "verified") return undefined;
     if (verdict.state === "foreign") return `Refusing writes and deleting nothing: ${verdict.reason}`;
-    const remedy = "Bring the current metadata back, or run `dlog bkshell acceptrestore`";
+    const remedy = "Switch back to the current metadata, or run `dlog bkshell acceptrestore`";
     return `Refusing new ledgers and deleting nothing: ${verdict.reason}. ${remedy}`;
   }
 
@@ -249,7 +255,7 @@ export class BookieNode {
     const problem = this.describeVerdict();
     if (problem === this.reportedProblem) return;
     this.reportedProblem = problem;
-    // Repair acts on what the metadata says.
+    // Auto-recovery acts on the metadata, so it runs only while the metadata is verified.
     if (problem !== undefined) this.aid?.pause();
     else if (this.collector !== undefined) this.aid?.begin(this.ports.disk);
     if (this.served !== undefined || this.guard?.verdict.state !== "foreign")
@@ -284,7 +290,10 @@ export class BookieNode {
     next();
   }
 
-  /** A full disk makes the bookie read-only until there is room again: writers go elsewhere, readers stay. */
+  /**
+   * A full disk makes the bookie read-only until space is freed. Writers move to other bookies; reads are
+   * still served.
+   */
   private lookForRoom(): void {
     const { store, served } = this;
     if (store === undefined || served === undefined || this.stopped) return;
@@ -292,7 +301,7 @@ export class BookieNode {
     const full = store.isFull || store.journal.room < 2 * entryBytesMax;
     if (full === this.full) return;
     this.full = full;
-    this.setReadOnly(full, full ? "the disk is full" : "there is room on the disk again");
+    this.setReadOnly(full, full ? "the disk is full" : "disk space is available again");
   }
 
   private setReadOnly(readOnly: boolean, reason: string): void {
@@ -304,7 +313,7 @@ export class BookieNode {
     this.events.readOnly(wanted, reason);
   }
 
-  /** The metadata port stays open: it is the caller's, and the registration ends with it. */
+  /** Leaves the metadata client open. The caller owns it, and closing it ends the registration. */
   stop(done: () => void): void {
     this.stopped = true;
     this.registrar.stop();

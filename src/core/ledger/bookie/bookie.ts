@@ -36,7 +36,7 @@ export interface BookieOptions {
   readonly store: EntryStore;
   readonly gate?: RequestGate;
   readonly limits: BookieLimits;
-  /** Of the disk with the ledgers, in bytes. */
+  /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
   /** A request was refused, or could not be served. */
   refused?(operation: string, status: Status, why?: string): void;
@@ -44,21 +44,22 @@ export interface BookieOptions {
 
 type Answer = (response: BookieResponse) => void;
 
-/** What a bookie without authentication answers to whoever tries. */
+/** The plugin name that a bookie without authentication returns for any auth request. */
 const noAuthentication = "AuthDisabledPlugin";
 
 /**
- * What a bookie does with each request. The rules that keep ledgers safe: an add is answered once it is synced; a fence is
- * durable before any answer to it, also one that says that there is no such entry or ledger; a fenced ledger takes nothing
- * but what a recovery writes back.
+ * Handles a bookie's requests. Three rules keep ledgers safe:
+ * - An add is acknowledged only after it is synced.
+ * - A fence is durable before any response to it is sent, including "no such entry" and "no such ledger".
+ * - A fenced ledger accepts only recovery adds.
  */
 export class Bookie {
-  /** Takes no entries but those of recoveries. */
+  /** Accept only recovery adds. */
   readOnly = false;
   private readonly options: BookieOptions;
   private readonly store: EntryStore;
   private readonly polls: LongPolls;
-  /** Where the journal has the fence of a ledger that was fenced in this life. */
+  /** Journal index of the fence record of each ledger that was fenced since the last restart. */
   private readonly fences = new Map<bigint, number>();
 
   constructor(options: BookieOptions) {
@@ -75,14 +76,14 @@ export class Bookie {
     this.polls.stop();
   }
 
-  /** The ledger's metadata is gone. */
+  /** Drops a ledger whose metadata was deleted. */
   forget(ledgerId: bigint): void {
     this.fences.delete(ledgerId);
     this.store.forget(ledgerId);
     this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
   }
 
-  /** @param answer is called once. */
+  /** @param respond is called exactly once. */
   handle(request: BookieRequest, answer: Answer, reads: ScheduleRead = readAtOnce): void {
     const { gate, limits } = this.options;
     if (request.version !== undefined && request.version !== 3)
@@ -139,7 +140,7 @@ export class Bookie {
     this.options.refused?.(operation, status, why);
   }
 
-  /** @returns undefined when the key is not the ledger's. Whoever comes first decides which it is. */
+  /** @returns undefined if the master key does not match. The first request for a ledger sets its key. */
   private ledgerFor(ledgerId: bigint, masterKey: Uint8Array): LedgerState | undefined {
     const ledger = this.store.ledgers.get(ledgerId);
     if (ledger === undefined)
@@ -189,7 +190,8 @@ export class Bookie {
     this.store.journal.whenDurable(index, () =>
       answer({ type: "write-lac", txnId, status: "EOK", ledgerId }),
     );
-    // Enough bookies have synced the entries themselves: readers need not wait until this one has synced the note.
+    // An ack quorum has already synced the entries, so readers need not wait for this bookie to sync the LAC
+    // record.
     this.polls.confirmed(ledgerId, ledger.lac);
   }
 
@@ -217,7 +219,10 @@ export class Bookie {
     this.polls.wait(ledgerId, previousLac, timeout, () => arrived(true));
   }
 
-  /** Answers a long poll: with the entry behind the one that the reader knows, where it is confirmed and here. */
+  /**
+   * Responds to a long poll, with the entry after the reader's LAC if that entry is confirmed and stored
+   * here.
+   */
   private next(ledger: LedgerState, request: ReadRequest, waited: boolean, answer: Answer): void {
     const { txnId, ledgerId, previousLac = -1 } = request;
     const maxLac = ledger.lac;
@@ -254,10 +259,11 @@ export class Bookie {
         ledgerId,
         critical("journaling a fence", () => this.store.fence(ledger)),
       );
-      // The writer that they wait for adds nothing any more.
+      // Wake the long polls: a fenced writer adds no more entries.
       this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
     }
-    // Whatever the answer says, the fence must survive a crash before it: recovery counts on this bookie from then on.
+    // The fence must be durable before any response is sent, because recovery relies on this bookie from then
+    // on.
     this.store.journal.whenDurable(this.fences.get(ledgerId) ?? -1, () => {
       fenced(ledger);
     });
@@ -284,7 +290,7 @@ export class Bookie {
       if (error !== undefined) return this.refuse(request, "EIO", answer, error.message);
       const availability = encodeAvailability(ids);
       if (availability.length > entryBytesMax)
-        return this.refuse(request, "EIO", answer, "the list of its entries exceeds a frame");
+        return this.refuse(request, "EIO", answer, "the list of entries does not fit in a frame");
       answer({ type: "list-entries", txnId, status: "EOK", ledgerId, availability });
     });
   }
@@ -308,7 +314,7 @@ function followedBy(answer: Answer, finished: () => void): Answer {
   };
 }
 
-/** An answer of the request's own kind that carries nothing but the status. */
+/** A response of the request's type that carries only the status. */
 export function refusal(request: BookieRequest, status: Status): BookieResponse {
   const { txnId } = request;
   switch (request.type) {

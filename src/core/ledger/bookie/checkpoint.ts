@@ -12,9 +12,9 @@ const name = "checkpoint";
 const magic = 0x51_4c_42_43;
 const version = 1;
 
-/** What a bookie begins with: everything but what the journal has behind the mark. */
+/** The state from which a bookie starts, before it replays the journal records after the mark. */
 export interface Checkpoint {
-  /** Journal records up to this one are in the entry logs and the ledgers below. */
+  /** Journal records up to this index are reflected in `entryLogs` and `ledgers`. */
   readonly mark: number;
   readonly entryLogs: readonly number[];
   readonly ledgers: readonly LedgerState[];
@@ -44,7 +44,7 @@ export function writeCheckpoint(disk: Disk, directory: string, bytes: Uint8Array
   return replaceFile(disk, directory, name, bytes);
 }
 
-/** @returns undefined in a directory that has none yet. @throws LogError damaged, wrong-version. */
+/** @returns undefined if the directory has no checkpoint yet. @throws LogError damaged, wrong-version. */
 export function* readCheckpoint(disk: Disk, directory: string): Task<Checkpoint | undefined> {
   const bytes = yield* readWholeFile(disk, `${directory}/${name}`);
   if (bytes === undefined) return undefined;
@@ -53,7 +53,9 @@ export function* readCheckpoint(disk: Disk, directory: string): Task<Checkpoint 
     throw new LogError("damaged", "the checkpoint does not match its checksum", { retry: "never" });
   const r = new ByteReader(bytes);
   if (r.u32() !== magic || r.u32() !== version)
-    throw new LogError("wrong-version", "the checkpoint is of another build", { retry: "never" });
+    throw new LogError("wrong-version", "the checkpoint was written by an incompatible version", {
+      retry: "never",
+    });
   const mark = r.u64() - 1;
   const entryLogs = Array.from({ length: r.u32() }, () => r.u64());
   const ledgers = Array.from({ length: r.u32() }, () => getLedger(r));

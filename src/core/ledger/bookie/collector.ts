@@ -15,12 +15,12 @@ export interface CollectorOptions {
   readonly clock: Clock;
   readonly ledgers: LedgerStore;
   readonly guard: MetadataGuard;
-  /** Between the end of one round and the next. */
+  /** Time from the end of one round to the start of the next. */
   readonly interval: Micros;
   /** Ids of the ledgers that this bookie holds. */
   held(): readonly bigint[];
   forget(id: bigint): void;
-  /** A round has ended, and deleted this many ledgers. */
+  /** Called after a round, with the number of ledgers that it deleted. */
   done(deleted: number): void;
 }
 
@@ -48,7 +48,7 @@ export class Collector {
   private run(): void {
     this.deleted = 0;
     runTask(this.round(), () => {
-      // The next round does what an aborted one has left.
+      // If a round is aborted, the next one finishes its work.
       if (this.stopped) return;
       if (this.deleted > 0) this.options.done(this.deleted);
       this.plan();
@@ -58,7 +58,7 @@ export class Collector {
   private *round(): Task<void> {
     const { guard, held, forget } = this.options;
     const { connection } = guard;
-    // Listed first: the watermark then covers the creation of each of them.
+    // List the ledgers first, so that the watermark covers the creation of each of them.
     const ids = held();
     if (ids.length === 0 || !(yield* this.confirm(connection))) return;
     const candidates = yield* this.missing(ids, connection);

@@ -26,7 +26,7 @@ export const ledgerFiles = {
   cookie: "VERSION",
   /** The zxid that created the cluster's copy of the cookie. */
   born: "born",
-  /** Exists until a bookie that started with an empty disk may serve. */
+  /** Exists until a bookie that started with an empty disk is allowed to serve. */
   returning: "returning",
   /** The incarnation of the journal that belongs to this directory. */
   journalId: "journal-id",
@@ -68,7 +68,7 @@ export function* inspectDirectories(disk: Disk, directories: BookieDirectories):
   const hasCookie = ledgers.includes(ledgerFiles.cookie);
   if ((!hasJournal && ledgers.includes(identityName)) || (!hasCookie && journal.includes(ledgerFiles.cookie)))
     throw refusal(
-      `the journal directory ${journalName} and the ledger directory ${ledgerName} appear to be exchanged`,
+      `the journal directory ${journalName} and the ledger directory ${ledgerName} appear to be swapped`,
       "Correct journalDirectory and ledgerDirectories",
     );
   const restore = (file: string): string => `Restore ${file}. ${replaceDiskRemedy}`;
@@ -109,7 +109,7 @@ function* checkJournal(disk: Disk, directories: BookieDirectories): Task<void> {
   throw new LogError("damaged", text, { retry: "never" });
 }
 
-/** Adds to a report of missing or corrupt files where they are, and what to do. */
+/** Adds the directories and a remedy to an error about missing or corrupt files. */
 export function withRemedy(error: LogError, { journalName, ledgerName }: BookieDirectories): LogError {
   if (error.code !== "damaged") return error;
   const text = `${error.message}. Restore the file in ${ledgerName} or ${journalName}. ${replaceDiskRemedy}`;

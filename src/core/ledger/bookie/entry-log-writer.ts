@@ -12,7 +12,7 @@ import type { Memtable } from "./memtable.ts";
 
 const writeBytes = mebibyte;
 
-/** One ledger's entries, while more of them come. */
+/** The index of one ledger, built as its entries are added. */
 interface Ledger {
   readonly ledgerId: bigint;
   readonly index: ByteWriter;
@@ -29,8 +29,8 @@ export interface WrittenLog {
 }
 
 /**
- * Writes an entry log piece by piece, so that no other work waits for long. Each piece is synced: many at once would hold up
- * the journal's writes to the same disk.
+ * Writes an entry log in chunks, so that other work is never blocked for long. Each chunk is synced
+ * separately, because one large sync would stall journal writes to the same disk.
  */
 export class EntryLogWriter {
   private readonly file: DiskFile;
@@ -63,7 +63,10 @@ export class EntryLogWriter {
     yield* wait<void>((done) => this.file.writeSynced(written, [joined(pieces)], done));
   }
 
-  /** Entries come by ledger, and by id within it. The caller leaves their bytes unchanged. */
+  /**
+   * Entries must arrive sorted by ledger, then by entry id. The caller must not modify their bytes
+   * afterwards.
+   */
   *add(ledgerId: bigint, entryId: number, entry: Uint8Array, checksum: number): Task<void> {
     let ledger = this.ledgers.at(-1);
     if (ledger?.ledgerId !== ledgerId) {
@@ -88,7 +91,7 @@ export class EntryLogWriter {
     if (this.pieceBytes >= writeBytes) yield* this.flush();
   }
 
-  /** The file is durable when this returns; its name is not yet. */
+  /** When this returns, the file's content is durable but its directory entry is not. */
   *finish(): Task<WrittenLog> {
     const parts = new Map<bigint, EntryLogPart>();
     const table = new ByteWriter();
@@ -120,7 +123,7 @@ function footerOf(tableOffset: number, ledgers: number, tableCrc: number): Uint8
   return footer;
 }
 
-/** Fills a new file, and makes its name durable too. */
+/** Writes a new file, and syncs its directory too. */
 export function* writeFile(
   disk: Disk,
   path: string,
@@ -140,7 +143,7 @@ export function* writeFile(
 }
 
 export function* addMemtable(writer: EntryLogWriter, memtable: Memtable): Task<void> {
-  // The journal has computed the same checksum.
+  // Reuse the checksum that the journal computed.
   for (const { ledgerId, entries } of memtable.sorted())
     for (const [entryId, record] of entries)
       yield* writer.add(ledgerId, entryId, bodyOf(record), bodyChecksumOf(record));

@@ -8,18 +8,18 @@ import { getId } from "./ledger-state.ts";
 import type { ReadCache } from "./read-cache.ts";
 
 /**
- * An entry log holds entries of many ledgers, by ledger and id, then an index for each ledger, then a table of the ledgers. It
- * never changes, and goes once all its ledgers are deleted or what is left of them has moved to another one.
+ * An entry log holds entries of many ledgers, sorted by ledger and entry id, then an index for each ledger,
+ * then a table of the ledgers. It is immutable. It is deleted once all of its ledgers are deleted, or
+ * compaction has copied its live entries.
  *
  * ```
  * records   length 4 | crc 4 | entry
  * indexes   for each ledger, for each entry: id 8 | offset 8 | length 4; then crc 4
- * table     for each ledger: id 8 | offset of its index 8 | entries 4 | first id 8 | last id 8 | bytes in the file 8
+ * table     for each ledger: id 8 | index offset 8 | entries 4 | first id 8 | last id 8 | size 8
  * footer    offset of the table 8 | ledgers 4 | crc of the table 4 | magic 4 | crc of the footer 4
  * ```
  *
- * All checksums are CRC32C. Only the table is kept in memory. Logs of the first version, "QLE1", end each row of the table before
- * the bytes in the file.
+ * All checksums are CRC32C. Only the table is kept in memory. In version 1, "QLE1", table rows lack the size.
  */
 export const recordHeadBytes = 8;
 export const indexRowBytes = 20;
@@ -36,11 +36,11 @@ export interface EntryLogPart {
   readonly count: number;
   readonly first: number;
   readonly last: number;
-  /** Its records and what the file says of them. */
+  /** Size of the ledger's records, index and table row. */
   readonly bytes: number;
 }
 
-/** Where an entry log has an entry. */
+/** The location of an entry in an entry log. */
 export interface EntryPlace {
   readonly entryId: number;
   readonly offset: number;
@@ -55,17 +55,21 @@ export function entryLogName(number: number): string {
   return `entries-${number.toString().padStart(10, "0")}`;
 }
 
-/** @throws LogError damaged when the file is not whole: it was, once the checkpoint named it. */
+/**
+ * @throws LogError damaged if the file is incomplete or corrupt. It was intact when the checkpoint listed it.
+ */
 export function* readEntryLog(number: number, file: DiskFile): Task<EntryLog> {
   const damaged = (what: string): LogError =>
     new LogError("damaged", `${entryLogName(number)}: ${what}`, { retry: "never" });
   const size = yield* wait<number>((done) => file.size(done));
-  if (size < footerBytes) throw damaged("it was cut short");
+  if (size < footerBytes) throw damaged("the file is truncated");
   const footer = yield* wait<Uint8Array>((done) => file.read(size - footerBytes, footerBytes, done));
   if (getU32(footer, 20) !== crc32c(footer, 0, 20)) throw damaged("its footer does not match its checksum");
   const isFirst = getU32(footer, 16) === firstMagic;
   if (!isFirst && getU32(footer, 16) !== magic)
-    throw new LogError("wrong-version", `${entryLogName(number)} is of a later build`, { retry: "never" });
+    throw new LogError("wrong-version", `${entryLogName(number)} was written by a newer version`, {
+      retry: "never",
+    });
   const rowBytes = isFirst ? firstTableRowBytes : tableRowBytes;
   const tableOffset = getU64(footer, 0);
   const ledgers = getU32(footer, 8);
@@ -82,7 +86,10 @@ export function* readEntryLog(number: number, file: DiskFile): Task<EntryLog> {
   return new EntryLog(number, { file, parts: isFirst ? withShares(parts, size) : parts, bytes: size });
 }
 
-/** What a ledger has of a file that does not say it, by its entries: only what is worth merging follows from it. */
+/**
+ * Estimates each ledger's size from its entry count, because version 1 does not record it. Only compaction
+ * uses the sizes.
+ */
 function withShares(parts: ReadonlyMap<bigint, EntryLogPart>, size: number): Map<bigint, EntryLogPart> {
   let entries = 0;
   for (const { count } of parts.values()) entries += count;
@@ -93,9 +100,9 @@ function withShares(parts: ReadonlyMap<bigint, EntryLogPart>, size: number): Map
 export class EntryLog {
   readonly number: number;
   readonly bytes: number;
-  /** Of ledgers that are not deleted. */
+  /** Bytes that belong to ledgers that have not been deleted. */
   liveBytes = 0;
-  /** Something in it could not be read. */
+  /** A read from this log has failed. */
   isDamaged = false;
   private readonly file: DiskFile;
   private readonly parts: Map<bigint, EntryLogPart>;
@@ -136,8 +143,9 @@ export class EntryLog {
   }
 
   /**
-   * @returns undefined when the entry is not here.
-   * @throws LogError damaged when it is, and cannot be read: nobody may take it for one that never was.
+   * @returns undefined if the entry is not in this log.
+   * @throws LogError damaged if it is here but unreadable. It must not be mistaken for an entry that was
+   * never written.
    */
   *read(ledgerId: bigint, entryId: number, cache: ReadCache): Task<Uint8Array | undefined> {
     const part = this.parts.get(ledgerId);
@@ -150,7 +158,9 @@ export class EntryLog {
     return this.entryOf(record, ledgerId, row);
   }
 
-  /** Where all the entries of a ledger are, in order. @throws LogError damaged when the index cannot be read. */
+  /**
+   * The locations of all entries of a ledger, in order. @throws LogError damaged if the index is unreadable.
+   */
   *places(ledgerId: bigint): Task<readonly EntryPlace[]> {
     const part = this.parts.get(ledgerId);
     if (part === undefined) return [];
@@ -168,7 +178,10 @@ export class EntryLog {
     }
   }
 
-  /** @param record as the file has it. @throws LogError damaged when it is not the entry. */
+  /**
+   * @param record the record as stored in the file. @throws LogError damaged if its length or checksum is
+   * wrong.
+   */
   entryOf(record: Uint8Array, ledgerId: bigint, { entryId, length }: EntryPlace): Uint8Array {
     const isWhole = record.length === recordHeadBytes + length && getU32(record, 0) === length;
     if (!isWhole || crc32c(record, recordHeadBytes) !== getU32(record, 4))
@@ -182,7 +195,7 @@ export class EntryLog {
     return new LogError("damaged", text);
   }
 
-  /** From now until `release` the file stays open, whatever takes the log's place. */
+  /** Keeps the file open until `release`, even if compaction replaces the log. */
   hold(): void {
     this.readers += 1;
   }
@@ -192,7 +205,7 @@ export class EntryLog {
     if (this.readers === 0) this.whenUnread?.();
   }
 
-  /** Once nobody reads it. */
+  /** Waits for all readers to finish, then closes the file. */
   *close(): Task<void> {
     if (this.readers > 0)
       yield* wait<void>((done) => {

@@ -14,38 +14,40 @@ import { isMissing, removeFile } from "./small-file.ts";
 
 export interface EntryLogsOptions {
   readonly directory: string;
-  /** What a merged log may have. */
+  /** Size limit for a log that compaction writes. */
   readonly bytesMax: number;
   readonly readCacheBytesMax: number;
-  /** Those that are not deleted. */
+  /** The ledgers that have not been deleted. */
   readonly ledgers: { has(ledgerId: bigint): boolean };
 }
 
-/** Logs that one is to take the place of. */
+/** A set of logs that compaction replaces with a single one. */
 interface Merge {
   readonly from: ReadonlySet<EntryLog>;
-  /** Once it is written. The next checkpoint names it. */
+  /** The replacement, once it is written. The next checkpoint lists it. */
   log: EntryLog | undefined;
 }
 
-/** What the next checkpoint makes of the logs. */
+/** The logs that the next checkpoint will list. */
 export interface LogsChange {
   readonly logs: readonly EntryLog[];
-  /** The one that it ends. */
+  /** The compaction that this change completes. */
   readonly merge: Merge | undefined;
 }
 
-/** The entry logs of a bookie: they are read, merged, and removed once a checkpoint names them no more. */
+/**
+ * A bookie's entry logs. Reads them, compacts them, and deletes those that the checkpoint no longer lists.
+ */
 export class EntryLogs {
   private readonly disk: Disk;
   private readonly options: EntryLogsOptions;
   private readonly cache: ReadCache;
   private readonly files: OpenFiles;
-  /** The oldest first: of an entry that a recovery has written again the newest copy counts. */
+  /** Oldest first. If recovery has rewritten an entry, the newest copy wins. */
   private logs: readonly EntryLog[] = [];
   private nextNumber: number;
   private merge: Merge | undefined;
-  /** What a merged log may have: less after one for which there was no room. */
+  /** Size limit for the next compacted log. Halved after a compaction runs out of disk space. */
   private mergeBytesMax: number;
   private isClosing = false;
   private whenMerged: (() => void) | undefined;
@@ -59,7 +61,7 @@ export class EntryLogs {
     this.mergeBytesMax = options.bytesMax;
   }
 
-  /** @param numbers of the logs that the checkpoint names. @throws LogError damaged. */
+  /** @param numbers the logs that the checkpoint lists. @throws LogError damaged. */
   static *open(disk: Disk, options: EntryLogsOptions, numbers: readonly number[]): Task<EntryLogs> {
     const all = new EntryLogs(disk, options, numbers);
     const logs: EntryLog[] = [];
@@ -73,8 +75,9 @@ export class EntryLogs {
   }
 
   /**
-   * Removes the logs that the checkpoint does not name: a crash left them half written, or about to be removed. The caller has
-   * replayed the journal from the checkpoint on, which proves that they hold nothing else.
+   * Deletes the logs that the checkpoint does not list: a crash left them partly written or about to be
+   * deleted. The caller has replayed the journal from the checkpoint on, which proves that they hold no other
+   * data.
    */
   *removeUnnamed(): Task<void> {
     const { directory } = this.options;
@@ -87,7 +90,7 @@ export class EntryLogs {
     return `${this.options.directory}/${entryLogName(number)}`;
   }
 
-  /** Bytes of all files, and of what is in them of ledgers that are not deleted. */
+  /** Total size of all logs, and the part that belongs to ledgers that have not been deleted. */
   get size(): { readonly bytes: number; readonly liveBytes: number } {
     return this.logs.reduce(
       (sum, log) => ({ bytes: sum.bytes + log.bytes, liveBytes: sum.liveBytes + log.liveBytes }),
@@ -100,7 +103,7 @@ export class EntryLogs {
     this.merge?.log?.forget(ledgerId);
   }
 
-  /** Ledgers that were deleted while their entries were on the way into the log, or since the log was written. */
+  /** Drops the ledgers that were deleted while the log was being written, or since. */
   private forgetDeleted(log: EntryLog): void {
     for (const id of [...log.ledgers]) if (!this.options.ledgers.has(id)) log.forget(id);
   }
@@ -129,9 +132,9 @@ export class EntryLogs {
     });
   }
 
-  // ---- Changes: each begins to count when a checkpoint names it
+  // ---- Changes: each takes effect when a checkpoint records it
 
-  /** A checkpoint would free files. */
+  /** Whether a checkpoint would free files. */
   get hasChange(): boolean {
     return this.merge?.log !== undefined || this.logs.some((log) => log.isEmpty && !this.isMerged(log));
   }
@@ -140,7 +143,7 @@ export class EntryLogs {
     return this.merge?.from.has(log) === true;
   }
 
-  /** Leaves out what is empty or merged. */
+  /** Omits the logs that are empty or have been compacted. */
   change(): LogsChange {
     const merge = this.merge?.log === undefined ? undefined : this.merge;
     const logs: EntryLog[] = [];
@@ -154,7 +157,10 @@ export class EntryLogs {
     return { logs, merge };
   }
 
-  /** A checkpoint that names these logs is durable. @param added behind them. */
+  /**
+   * Call once a checkpoint that lists these logs is durable. @param added a new log, which is appended to
+   * them.
+   */
   *carryOut({ logs, merge }: LogsChange, added: EntryLog | undefined): Task<void> {
     const kept = new Set(logs);
     const known = merge?.log === undefined ? this.logs : [...this.logs, merge.log];
@@ -170,13 +176,13 @@ export class EntryLogs {
     yield* removeFile(this.disk, this.pathOf(log.number));
   }
 
-  /** The number of the next log. */
+  /** Allocates the number of the next log. */
   newNumber(): number {
     this.nextNumber += 1;
     return this.nextNumber - 1;
   }
 
-  /** What is in memory gets a log of its own. */
+  /** Flushes a memtable to a new log. */
   add(number: number, memtable: Memtable): Task<EntryLog> {
     return this.write(number, (writer) => addMemtable(writer, memtable));
   }
@@ -187,20 +193,21 @@ export class EntryLogs {
       const { file, ...written } = yield* writeFile(this.disk, path, fill);
       return new EntryLog(number, { ...written, file: this.files.keep(path, file) });
     } catch (error) {
-      // What is half written takes room from others.
+      // Delete the partial file to free its disk space.
       if (isFull(error)) yield* removeFile(this.disk, path);
       throw error;
     }
   }
 
-  /** A checkpoint that was to name it found no room. */
+  /** Deletes a new log after the checkpoint that would have listed it ran out of disk space. */
   takeBack(log: EntryLog): Task<void> {
     return this.remove(log);
   }
 
   /**
-   * Begins to merge logs where that frees much. One at a time.
-   * @param done is told when the next checkpoint can put it into effect, or why the disk cannot be written.
+   * Starts a compaction if it would free enough space. Only one runs at a time.
+   * @param done is called when the next checkpoint can apply the result, or with the error if the disk cannot
+   * be written.
    */
   mergeIfWorth(done: (error: Error | undefined) => void): void {
     if (this.merge !== undefined || this.isClosing) return;
@@ -239,7 +246,7 @@ export class EntryLogs {
   }
 }
 
-/** Nothing closes these logs before the task ends. */
+/** Keeps these logs open until the task finishes. */
 function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Task<T> {
   for (const log of logs) log.hold();
   try {
@@ -254,7 +261,7 @@ function* openNamed(disk: Disk, path: string): Task<DiskFile> {
     return yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
   } catch (cause) {
     if (!isMissing(cause)) throw cause;
-    const text = `the checkpoint names the entry log ${path.slice(path.lastIndexOf("/") + 1)}, which is missing`;
+    const text = `the checkpoint lists the entry log ${path.slice(path.lastIndexOf("/") + 1)}, which is missing`;
     throw new LogError("damaged", text, { retry: "never", cause });
   }
 }

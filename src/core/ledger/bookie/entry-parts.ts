@@ -10,7 +10,7 @@ import { mebibyte } from "../../base/units.ts";
  */
 export interface EntryPart {
   readonly offset: number;
-  /** Of the whole entry. */
+  /** Size of the complete entry. */
   readonly entryBytes: number;
   readonly bytes: Uint8Array;
 }

@@ -38,8 +38,8 @@ interface Ports {
 }
 
 /**
- * Everything that a bookie keeps: ledgers in memory, entries in the journal and in memory at first, in entry logs later.
- * Whoever acknowledges something waits for the journal.
+ * A bookie's storage. Ledger state is kept in memory. Entries go to the journal and the memtable first, and
+ * to entry logs later. Callers must wait for the journal to sync before they acknowledge a write.
  */
 export class EntryStore {
   readonly ledgers: Map<bigint, LedgerState>;
@@ -49,13 +49,13 @@ export class EntryStore {
   private readonly logs: EntryLogs;
   private openedJournal: Journal | undefined;
   private active = new Memtable();
-  /** On its way into an entry log. */
+  /** The memtable that is being flushed to an entry log. */
   private frozen: Memtable | undefined;
   private mark: number;
-  /** Where the journal goes on behind the mark. */
+  /** Journal position of the first record after the mark. */
   private markPosition: number | undefined;
   private failure: Error | undefined;
-  /** The last entry log found no room. */
+  /** The last checkpoint ran out of disk space. */
   isFull = false;
   private readonly idle: (() => void)[] = [];
 
@@ -73,7 +73,7 @@ export class EntryStore {
     this.mark = mark;
   }
 
-  /** Opens the directories, or makes them, and recovers what is in them. */
+  /** Opens or creates the directories, and recovers their content. */
   static open(
     ports: Ports,
     options: EntryStoreOptions,
@@ -112,7 +112,7 @@ export class EntryStore {
   }
 
   get journal(): Journal {
-    assert(this.openedJournal !== undefined, "a store is used once its journal is open");
+    assert(this.openedJournal !== undefined, "a store is used only after its journal is open");
     return this.openedJournal;
   }
 
@@ -121,7 +121,7 @@ export class EntryStore {
     if (record.kind === "entry") {
       const head = headOf(written);
       const ledger = this.ledgers.get(head.ledgerId);
-      // Its ledger was deleted, and the checkpoint behind that has forgotten it.
+      // Skip the entry if its ledger was deleted and a later checkpoint has dropped it.
       if (ledger !== undefined) this.keep(ledger, head, written);
       return;
     }
@@ -134,7 +134,7 @@ export class EntryStore {
     if (record.kind === "lac") noteLac(ledger, record.lac, record.packet);
   }
 
-  // ---- Writes: each gives the index that the journal must have synced before anybody is told
+  // ---- Writes: each returns the journal index that must be synced before the write is acknowledged
 
   create(id: bigint, masterKey: Uint8Array): LedgerState {
     const ledger = newLedger(id, masterKey);
@@ -146,7 +146,7 @@ export class EntryStore {
 
   add(ledger: LedgerState, entry: Uint8Array): number {
     const record = this.journal.append({ kind: "entry", entry });
-    // The journal's blocks hold little else, so that one copy serves both.
+    // The memtable shares the journal's buffers, which hold little else, instead of copying the entry.
     this.keep(ledger, headOf(record), record);
     this.checkpointIfFull();
     return record.index;
@@ -169,7 +169,7 @@ export class EntryStore {
     ledger.lac = Math.max(ledger.lac, head.lastAddConfirmed);
   }
 
-  /** The ledger's metadata is gone: nobody asks for its entries any more. */
+  /** Drops a ledger whose metadata was deleted. */
   forget(id: bigint): void {
     this.ledgers.delete(id);
     this.active.forget(id);
@@ -188,7 +188,7 @@ export class EntryStore {
 
   // ---- Reads
 
-  /** By `done` undefined when there is no such entry. An entry is given only once it is durable. */
+  /** Passes undefined to `done` if there is no such entry. An entry is returned only once it is durable. */
   read(ledgerId: bigint, entryId: number, done: Done<Uint8Array | undefined>): void {
     const stored = this.active.get(ledgerId, entryId) ?? this.frozen?.get(ledgerId, entryId);
     if (stored !== undefined)
@@ -196,9 +196,9 @@ export class EntryStore {
     runTask(this.logs.read(ledgerId, entryId), (error, entry) => done(error, entry));
   }
 
-  /** Ids of the entries of a ledger that are durable, in order. */
+  /** Ids of a ledger's durable entries, in order. */
   entryIds(ledgerId: bigint, done: Done<readonly number[]>): void {
-    // What is in memory now: a checkpoint moves entries from there into a log meanwhile.
+    // Read the memtables now, because a checkpoint may flush them while we wait.
     const ids = new Set(
       [this.active, this.frozen].flatMap((table) => [...(table?.entryIds(ledgerId) ?? [])]),
     );
@@ -216,11 +216,11 @@ export class EntryStore {
   // ---- Checkpoints
 
   private checkpointIfFull(): void {
-    // A full disk is tried again by the timer, not with every entry.
+    // On a full disk, leave the retry to the timer instead of retrying for every entry.
     if (!this.isFull && this.active.bytes > this.options.limits.memtableBytesMax) this.checkpoint();
   }
 
-  /** To be called from time to time. A little stays in memory: each entry log is a file. */
+  /** Call periodically. A small memtable is not flushed, because every flush creates a file. */
   checkpointIfDue(): void {
     const grown = this.journal.position - (this.markPosition ?? 0);
     const isLarge = grown >= this.options.limits.memtableBytesMax / 4;
@@ -231,7 +231,10 @@ export class EntryStore {
     });
   }
 
-  /** Moves what is in memory into an entry log, so that the journal can let it go. One at a time. */
+  /**
+   * Flushes the memtable to an entry log, so that the journal can be trimmed. Only one checkpoint runs at a
+   * time.
+   */
   checkpoint(): void {
     if (this.frozen !== undefined || this.failure !== undefined) return;
     const { lastIndex: mark, position } = this.journal;
@@ -243,11 +246,11 @@ export class EntryStore {
     const change = this.logs.change();
     const kept = change.logs.map((log) => log.number);
     const logs = number === undefined ? kept : [...kept, number];
-    // The ledgers as of the mark: what changes later is in the journal behind it.
+    // Encode the ledgers as of the mark. Later changes are in the journal after it.
     const bytes = encodeCheckpoint(mark, logs, this.ledgers.values(), this.ledgers.size);
     runTask(this.save({ frozen, number, mark, position, bytes, change }), (error) => {
       this.frozen = undefined;
-      // Nothing is lost, and it is tried again when there is room.
+      // A full disk loses nothing. The checkpoint is retried when space is available.
       this.isFull = isFull(error);
       if (this.isFull) this.takeBack(frozen);
       else if (error !== undefined) this.fail(error);
@@ -257,7 +260,7 @@ export class EntryStore {
   }
 
   private *save({ frozen, number, mark, position, bytes, change }: Saving): Task<void> {
-    // The checkpoint must not know of more than what survives a crash.
+    // The checkpoint must not cover journal records that a crash could still lose.
     yield* wait<void>((done) => this.journal.whenDurable(mark, () => done(undefined, undefined)));
     const added = number === undefined ? undefined : yield* this.logs.add(number, frozen);
     try {
@@ -282,14 +285,14 @@ export class EntryStore {
     return this.failure !== undefined;
   }
 
-  /** Nothing more is written. */
+  /** Stops all further writes. */
   fail(error: Error): void {
     if (this.failure !== undefined) return;
     this.failure = error;
     this.events.failed(error);
   }
 
-  /** Whatever was acknowledged is in the journal: there is nothing to save. */
+  /** Needs no flush: every acknowledged write is in the journal. */
   close(done: () => void): void {
     const close = (): void =>
       runTask(this.logs.close(), () => {
@@ -300,7 +303,7 @@ export class EntryStore {
   }
 }
 
-/** What a store begins with. */
+/** The state recovered from the checkpoint. */
 interface Recovered {
   readonly mark: number;
   readonly ledgers: Map<bigint, LedgerState>;
@@ -309,19 +312,19 @@ interface Recovered {
 
 interface Saving {
   readonly frozen: Memtable;
-  /** Of its entry log. Undefined when nothing is in memory. */
+  /** Number of the new entry log. Undefined if the memtable is empty. */
   readonly number: number | undefined;
   readonly mark: number;
-  /** Where the journal goes on behind it. */
+  /** Journal position of the first record after the mark. */
   readonly position: number;
-  /** The checkpoint. */
+  /** The encoded checkpoint. */
   readonly bytes: Uint8Array;
   readonly change: LogsChange;
 }
 
 function headOf(record: Entry): EntryHead {
   const head = entryHeadOf(bodyOf(record));
-  assert(head !== undefined, "only entries with a head are journaled");
+  assert(head !== undefined, "only entries with a header are journaled");
   return head;
 }
 

@@ -19,7 +19,7 @@ import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
 export interface BookieIdentity {
   readonly id: BookieId;
   readonly root: string;
-  /** What the cookie says of the directories, as their owner names them. */
+  /** The directories as the operator configured them. The cookie records these names. */
   readonly journalDirectory: string;
   readonly ledgerDirectory: string;
 }
@@ -37,9 +37,11 @@ export interface Enrolment {
 }
 
 /**
- * Checks that the directories are this bookie's. The directory and the cluster keep the same cookie from the first start on. A
- * bookie with an empty disk would answer "no such entry" for what it has lost, and a recovery would believe it.
- * @returns undefined if the disk is empty: the bookie serves only after `finishReturn`, whether it has served before or not.
+ * Checks that the directories belong to this bookie. From the first start on, the directory and the cluster
+ * hold the same cookie. Without this check, a bookie with an empty disk would report lost entries as "no such
+ * entry", and recovery would believe it.
+ * @returns undefined if the disk is empty. The bookie then serves only after `finishRejoin`, even if it is
+ * new.
  * @throws LogError wrong-directory, wrong-cluster.
  */
 export function* checkIdentity(
@@ -56,7 +58,7 @@ export function* checkIdentity(
   const isReturning = (yield* read(ledgerFiles.returning)) !== undefined;
   if (isReturning || (cookie === undefined && !hasJournal)) {
     const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
-    // In this order: the cookie alone would pass for that of a bookie that has lost nothing.
+    // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
     yield* replaceFile(disk, directory, ledgerFiles.returning, new Uint8Array(0));
     yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
     return undefined;
@@ -94,7 +96,10 @@ function ownCookie(
   return cookie;
 }
 
-/** Nothing depends any more on what the bookie has lost: from here on it is one that began after its older ledgers. */
+/**
+ * Call once nothing depends on the data that the bookie lost. Recreates its cookie, which marks the bookie as
+ * newer than all existing ledgers.
+ */
 export function* finishReturn(
   ports: IdentityPorts,
   directory: string,
@@ -109,8 +114,9 @@ export function* finishReturn(
   yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
   const known = yield* cookieOf(metadata, `${root}/cookies/${id}`);
   if (known === undefined)
-    throw new LogError("wrong-cluster", `somebody has deleted the cookie of bookie ${id}`);
-  // Builds that note no birth never change a cookie: that is how `checkBorn` knows their disks from those of this one.
+    throw new LogError("wrong-cluster", `the cookie of bookie ${id} was deleted from the metadata`);
+  // Older versions, which do not record the cookie's zxid, never modify a cookie. `checkCookieZxid` uses this
+  // write to distinguish their disks from ours.
   yield* wait<ZnodeStat>((done) => metadata.set(`${root}/cookies/${id}`, bytes, anyVersion, done));
   yield* noteBorn(disk, directory, known.stat.createdIn);
   yield* removeFile(disk, `${directory}/${ledgerFiles.returning}`);
@@ -119,8 +125,8 @@ export function* finishReturn(
 }
 
 /**
- * An operator vouches for a directory that the cluster does not accept. The bookie then treats the metadata as restored, and
- * gets copies of whatever it lacks of older ledgers.
+ * Lets an operator force the cluster to accept a directory. The bookie then treats the metadata as restored,
+ * and copies any entries of older ledgers that it lacks.
  * @param bytes the directory's cookie.
  * @throws LogError if the bookie is registered, or the directory belongs to another cluster.
  */
@@ -173,7 +179,7 @@ function* instanceOf(metadata: Metadata, root: string): Task<string> {
     return yield* readInstanceId(metadata, root);
   } catch (fault) {
     if (isMetadataFault(fault, "no-node")) {
-      const todo = "make the cluster first: `bkshell metaformat`";
+      const todo = "create one with `bkshell metaformat`";
       throw new LogError("wrong-cluster", `there is no cluster of bookies at ${root}; ${todo}`, {
         cause: fault,
       });

@@ -17,7 +17,9 @@ import type { EntryPart } from "./entry-parts.ts";
 import { PartJoiner, partBytesMax, partsOf, recordOfParts } from "./entry-parts.ts";
 import { getId, noteBytesMax, putId } from "./ledger-state.ts";
 
-/** What a bookie must not forget. An entry is written as it came; the others are notes about ledgers. */
+/**
+ * A journal record. An entry is written verbatim; the other kinds are control records that describe a ledger.
+ */
 export type JournalRecord =
   | { readonly kind: "entry"; readonly entry: Uint8Array }
   | { readonly kind: "ledger"; readonly ledgerId: bigint; readonly masterKey: Uint8Array }
@@ -27,9 +29,9 @@ export type JournalRecord =
 type WrittenRecord = JournalRecord | ({ readonly kind: "part" } & EntryPart);
 
 export interface JournalEvents {
-  /** The disk failed: nothing is acknowledged any more. */
+  /** The disk failed. Nothing is acknowledged from now on. */
   failed(error: Error): void;
-  /** Room on the disk came or went. */
+  /** The disk filled up, or space became available. */
   spaceChanged(): void;
 }
 
@@ -38,7 +40,7 @@ interface Waiting {
   readonly durable: () => void;
 }
 
-/** The journal has no elections: all its records are of one term. */
+/** The journal has no elections, so all of its records have the same term. */
 const term = 1;
 const blockBytes = mebibyte;
 const replayBytes = mebibyte;
@@ -46,8 +48,8 @@ const node = nodeId("bookie");
 const group = groupId("journal");
 
 /**
- * A bookie's journal: the log's own storage, with its group commit, checksums, torn tails and preallocation. What is
- * answered was synced here first.
+ * A bookie's journal. It reuses the Raft log's storage for group commit, checksums, torn-tail handling and
+ * preallocation. Every write is synced here before it is acknowledged.
  */
 export class Journal {
   private readonly store: LogStore;
@@ -59,7 +61,7 @@ export class Journal {
   private waited = 0;
   private durableIndex: number;
   private unsynced: { index: number; bytes: number }[] = [];
-  /** Bytes that wait for the disk. */
+  /** Bytes that have been appended but not yet synced. */
   unsyncedBytes = 0;
 
   private readonly noteReserveBytes: number;
@@ -72,8 +74,8 @@ export class Journal {
   }
 
   /**
-   * @param mark records up to this index are needed no more.
-   * @param replay is given every record behind the mark, in order.
+   * @param mark records up to this index are no longer needed.
+   * @param replay is called with every record after the mark, in order.
    */
   static open(
     ports: { readonly disk: Disk; readonly random: Random },
@@ -116,7 +118,7 @@ export class Journal {
           );
         journal = new Journal(opened.store, recovered.end, options.reserveBytes);
         const begin = (): void => journal?.replay(mark + 1, replay, done);
-        // From now on it is no new directory any more: a file that is missing there is a loss.
+        // Mark the directory as in use, so that a missing file counts as data loss from now on.
         const { identity } = opened.store;
         if (identity.stage !== "empty") return begin();
         opened.store.saveIdentity({ ...identity, stage: "active" }, (failure) =>
@@ -149,12 +151,12 @@ export class Journal {
     });
   }
 
-  /** Of the record that was written last. */
+  /** Index of the most recently written record. */
   get lastIndex(): number {
     return this.end.index;
   }
 
-  /** Where the next record begins, in bytes. */
+  /** Byte position of the next record. */
   get position(): number {
     return this.end.pos;
   }
@@ -163,18 +165,21 @@ export class Journal {
     return this.durableIndex;
   }
 
-  /** Bytes that entries may still take; Number.MAX_SAFE_INTEGER while the disk takes all. */
+  /** Bytes still available for entries. Number.MAX_SAFE_INTEGER unless the disk is short of space. */
   get room(): number {
     return this.store.space().clientBytes;
   }
 
-  /** The same for what recoveries write back: they use half of the reserve. The rest is for fences and other notes. */
+  /**
+   * Bytes available for recovery adds, which may also use half of the reserve. The other half is for fences
+   * and other control records.
+   */
   get recoveryRoom(): number {
     const { clientBytes, reserveBytes } = this.store.space();
     return clientBytes + Math.max(0, reserveBytes - this.noteReserveBytes);
   }
 
-  /** @returns the record: it is durable once `whenDurable` says so of its index. */
+  /** @returns the record. Pass its index to `whenDurable` to wait for the sync. */
   append(record: JournalRecord): Entry {
     if (record.kind !== "entry" || record.entry.length <= entryBodyBytesMax) return this.write(record);
     const parts = partsOf(record.entry).map((part) => this.write({ kind: "part", ...part }));
@@ -191,7 +196,7 @@ export class Journal {
       sequence: 0,
     };
     const [entry] = encodeEntries(this.end, term, [content], this.space);
-    assert(entry !== undefined, "one content gives one record");
+    assert(entry !== undefined, "one content encodes to one record");
     this.end = endOf(entry);
     this.unsynced.push({ index: entry.index, bytes: entry.size });
     this.unsyncedBytes += entry.size;
@@ -199,10 +204,10 @@ export class Journal {
     return entry;
   }
 
-  /** Calls `durable` once everything up to `index` is synced, in a turn of its own or at once. */
+  /** Calls `durable` once all records up to `index` are synced; synchronously if they already are. */
   whenDurable(index: number, durable: () => void): void {
     if (index <= this.durableIndex) return durable();
-    // Nearly always the newest one; a reader may wait for an older.
+    // Keep the waiters sorted. A writer waits for the newest record, but a reader may wait for an older one.
     let at = this.waiting.length;
     while (at > this.waited && (this.waiting[at - 1] as Waiting).index > index) at -= 1;
     if (at === this.waiting.length) this.waiting.push({ index, durable });
@@ -229,12 +234,12 @@ export class Journal {
     this.waited = 0;
   }
 
-  /** Records up to `index` are needed no more. */
+  /** Discards the records up to `index`. */
   trim(index: number): void {
     this.store.trim(index);
   }
 
-  /** An idle journal notes how far it is synced, as every log does. @returns false when it is not idle. */
+  /** Writes a sync marker if the journal is idle, as the Raft log does. @returns false if it is not idle. */
   markIdle(): boolean {
     return this.store.markIdle();
   }
@@ -283,6 +288,9 @@ function decodeRecord(entry: Entry): WrittenRecord {
     case noteKinds.lac:
       return { kind: "lac", ledgerId, lac: r.u64() - 1, packet: r.bytes(noteBytesMax) };
     default:
-      throw new LogError("wrong-version", `the journal has a record of kind ${kind}: a later build wrote it`);
+      throw new LogError(
+        "wrong-version",
+        `the journal has a record of unknown kind ${kind}; a newer version wrote it`,
+      );
   }
 }

@@ -1,20 +1,20 @@
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
 
-/** Of a master key, and of a packet with a last add confirmed. */
+/** Size limit for a master key and for an explicit LAC packet. */
 export const noteBytesMax = 1_024;
 
-/** What a bookie knows of one ledger besides its entries. */
+/** A bookie's state for one ledger, apart from its entries. */
 export interface LedgerState {
   readonly id: bigint;
-  /** Whoever writes or fences shows it. Set by whoever came first. */
+  /** Required to write or fence. The first request for the ledger sets it. */
   readonly masterKey: Uint8Array;
-  /** From then on only recoveries add entries. */
+  /** A fenced ledger accepts only recovery adds. */
   fenced: boolean;
-  /** The highest one stored; -1 for none. */
+  /** The highest stored entry id; -1 for none. */
   lastEntryId: number;
-  /** The highest last add confirmed that entries and writers have told of. */
+  /** The highest last add confirmed (LAC) that an entry or the writer has reported. */
   lac: number;
-  /** What the writer left when it was idle, as it came, with its digest. */
+  /** The explicit LAC packet that an idle writer sent, verbatim and including its digest. */
   explicitLac: Uint8Array | undefined;
 }
 
@@ -25,7 +25,7 @@ export function newLedger(id: bigint, masterKey: Uint8Array): LedgerState {
 
 const none = new Uint8Array(0);
 
-/** -1 is written as 0. */
+/** Entry ids are stored plus one, so that -1 becomes 0. */
 export function putLedger(w: ByteWriter, ledger: LedgerState): void {
   putId(w, ledger.id);
   w.u8(ledger.fenced ? 1 : 0).bytes(ledger.masterKey);

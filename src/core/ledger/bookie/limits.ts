@@ -1,23 +1,23 @@
 import { mebibyte } from "../../base/units.ts";
 import { entryBytesMax } from "../protocol/entry.ts";
 
-/** What a bookie keeps within bounds, by name. */
+/** A bookie's resource limits. */
 export interface BookieLimits {
   /** A larger entry is refused (EBADREQ). */
   readonly entryBytesMax: number;
-  /** Entries are written to an entry log once the newest ones take so much memory. */
+  /** The memtable is flushed to an entry log when it exceeds this size. */
   readonly memtableBytesMax: number;
-  /** Bytes of entries that wait for the journal's disk; beyond, ETOOMANYREQUESTS. */
+  /** Bytes of entries waiting for a journal sync. Further adds get ETOOMANYREQUESTS. */
   readonly unsyncedBytesMax: number;
-  /** Requests of one connection without an answer; beyond, ETOOMANYREQUESTS. */
+  /** Requests in flight per connection. Further ones get ETOOMANYREQUESTS. */
   readonly connectionRequestsMax: number;
-  /** Reads of one connection that are loading their entries; further ones wait. It bounds the memory for responses. */
+  /** Concurrent entry loads per connection; further reads wait. This bounds the memory used by responses. */
   readonly connectionReadsMax: number;
-  /** Long polls that wait, of all connections. */
+  /** Waiting long polls, across all connections. */
   readonly longPollsMax: number;
   /** Longest wait of a long poll, in milliseconds. */
   readonly longPollMsMax: number;
-  /** Blocks of entry logs that are kept in memory for reads. */
+  /** Size of the cache of entry log blocks. */
   readonly readCacheBytesMax: number;
 }
 

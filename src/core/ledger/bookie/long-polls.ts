@@ -7,7 +7,7 @@ interface Waiting {
   readonly done: () => void;
 }
 
-/** Readers that wait until more of a ledger is confirmed. */
+/** Readers that are waiting for a ledger's last add confirmed to advance. */
 export class LongPolls {
   private readonly clock: Clock;
   private readonly ledgers = new Map<bigint, Set<Waiting>>();
@@ -17,7 +17,10 @@ export class LongPolls {
     this.clock = clock;
   }
 
-  /** Calls `done` once: when the ledger's last add confirmed is above `above`, it is fenced, or the time is over. */
+  /**
+   * Calls `done` once: when the last add confirmed exceeds `above`, the ledger is fenced, or the timeout
+   * expires.
+   */
   wait(ledgerId: bigint, above: number, timeout: Micros, done: () => void): void {
     const waiting: Waiting = {
       above,
@@ -38,13 +41,13 @@ export class LongPolls {
     waiting.done();
   }
 
-  /** @param lac Infinity when nothing more will come. */
+  /** @param lac Infinity if the ledger will get no more entries. */
   confirmed(ledgerId: bigint, lac: number): void {
     for (const waiting of [...(this.ledgers.get(ledgerId) ?? [])])
       if (lac > waiting.above) this.end(ledgerId, waiting);
   }
 
-  /** Ends all of them. */
+  /** Completes all waiting polls. */
   stop(): void {
     for (const id of [...this.ledgers.keys()]) this.confirmed(id, Number.POSITIVE_INFINITY);
   }

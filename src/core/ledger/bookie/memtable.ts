@@ -1,6 +1,6 @@
 import type { Entry } from "../../base/entry.ts";
 
-/** The newest entries of all ledgers as the journal's records, until they are in an entry log. */
+/** The most recent entries of all ledgers, held as journal records until they are flushed to an entry log. */
 export class Memtable {
   private readonly ledgers = new Map<bigint, Map<number, Entry>>();
   bytes = 0;
@@ -9,7 +9,7 @@ export class Memtable {
     return this.ledgers.size === 0;
   }
 
-  /** An entry that comes again, from a recovery, takes the place of the first. */
+  /** An entry that recovery rewrites replaces the earlier copy. */
   add(ledgerId: bigint, entryId: number, record: Entry): void {
     let entries = this.ledgers.get(ledgerId);
     if (entries === undefined) {
@@ -33,7 +33,7 @@ export class Memtable {
     this.ledgers.delete(ledgerId);
   }
 
-  /** By ledger, each one's entries in order. */
+  /** Sorted by ledger, then by entry id. */
   *sorted(): Iterable<{ readonly ledgerId: bigint; readonly entries: readonly [number, Entry][] }> {
     const ids = [...this.ledgers.keys()].sort((a, b) => (a < b ? -1 : 1));
     for (const ledgerId of ids) {

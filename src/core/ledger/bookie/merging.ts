@@ -4,22 +4,23 @@ import type { EntryLog, EntryPlace } from "./entry-log.ts";
 import { recordHeadBytes } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 
-/** What a file costs besides its bytes, as a part of what a merged log may have. */
+/** The fixed cost of a file, as a fraction of the size limit of a compacted log. */
 const filePart = 1 / 64;
-/** Merging is worth it once it gains so much more than it writes, as a part of the same. */
+/** A compaction must free this much more than it writes, as a fraction of the same limit. */
 const gainPart = 1 / 8;
 
 /**
- * Neighbours in which most is deleted, or that are small: those whose merging gains most beyond what has to be written for it.
- * None when it is not worth it. Only neighbours keep their order, by which the newest copy of an entry is known.
- * @param bytesMax of what is left of them.
+ * Selects the run of adjacent logs, mostly deleted or small, whose compaction frees the most space beyond
+ * what it writes. Returns none if the gain is too small. The logs must be adjacent because their order
+ * identifies the newest copy of an entry.
+ * @param bytesMax limit on their total live bytes.
  */
 export function worthMerging(logs: readonly EntryLog[], bytesMax: number): readonly EntryLog[] {
   const fileBytes = bytesMax * filePart;
   let best = { from: 0, to: 0, gain: bytesMax * gainPart };
   let from = 0;
   let liveBytes = 0;
-  /** Of the logs from `from` on, less the file that they become. */
+  /** The gain from the logs starting at `from`, minus the cost of the file that replaces them. */
   let gain = -fileBytes;
   for (const [at, log] of logs.entries()) {
     if (gain <= -fileBytes || liveBytes + log.liveBytes > bytesMax) {
@@ -40,9 +41,9 @@ interface Source extends EntryPlace {
 }
 
 /**
- * Copies what is left in neighbouring logs.
- * @param logs the oldest first: of an entry that several have the newest copy counts.
- * @param goesOn false ends it with an error.
+ * Copies the live entries of adjacent logs.
+ * @param logs oldest first. If several logs hold an entry, the newest copy wins.
+ * @param shouldContinue returns false to abort with an error.
  */
 export function* copyEntries(
   logs: readonly EntryLog[],
@@ -56,7 +57,7 @@ export function* copyEntries(
     for (const log of logs)
       for (const place of yield* log.places(ledgerId)) sources.set(place.entryId, { ...place, log });
     for (const source of [...sources.values()].sort((a, b) => a.entryId - b.entryId)) {
-      if (!goesOn()) throw new Error("no merging any more");
+      if (!goesOn()) throw new Error("the compaction was cancelled");
       const record = yield* records.read(source);
       const entry = source.log.entryOf(record, ledgerId, source);
       yield* writer.add(ledgerId, source.entryId, entry, getU32(record, 4));
@@ -66,7 +67,7 @@ export function* copyEntries(
 
 const windowBytes = 262_144;
 
-/** Reads records that mostly lie behind each other. */
+/** Reads records through a window, because they are mostly contiguous. */
 class RecordReader {
   private log: EntryLog | undefined;
   private start = 0;

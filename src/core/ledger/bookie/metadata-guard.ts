@@ -20,13 +20,13 @@ import { fenceAll, reportOf, survey } from "./restore-survey.ts";
 import type { Watermark } from "./watermark.ts";
 import { noneKept, WatermarkFile } from "./watermark.ts";
 
-/** Between two writes of the cookie while no new ledger arrives. */
+/** Interval between writes of the cookie while no new ledger arrives. */
 const idleInterval: Micros = 10 * second;
-/** Between two writes at least. */
+/** Minimum interval between writes. */
 const busyInterval: Micros = 100 * millisecond;
-/** Between two checks while the metadata is not verified. */
+/** Interval between checks while the metadata is not verified. */
 const retryInterval: Micros = second;
-/** Between two comparisons of all ledgers with restored metadata. */
+/** Interval between comparisons of all ledgers with restored metadata. */
 const surveyInterval: Micros = 5 * second;
 
 export interface GuardOptions extends Pick<Expectation, "id" | "root" | "instanceId" | "born"> {
@@ -36,7 +36,7 @@ export interface GuardOptions extends Pick<Expectation, "id" | "root" | "instanc
   readonly directory: string;
   readonly ledgers: LedgerStore;
   readonly store: EntryStore;
-  /** A check has ended. */
+  /** Called after each check. */
   checked(): void;
   /** The watermark cannot be written. */
   failed(error: Error): void;
@@ -58,7 +58,7 @@ export class MetadataGuard {
   private readonly unsubscribe: () => void;
   private born: bigint;
   private last: Verdict = { state: "foreign", reason: "the metadata has not been checked yet" };
-  /** Counts connections and their ends. */
+  /** Incremented on every connect and disconnect. */
   private connections = 0;
   /** The connection on which `last` was established. */
   private checkedOn = -1;
@@ -129,7 +129,7 @@ export class MetadataGuard {
     this.schedule(0);
   }
 
-  /** The bookie has begun to store a ledger. */
+  /** Call when the bookie starts to store a new ledger. */
   ledgerAdded(id: bigint): void {
     this.noteId(id);
     this.newestLedgerIndex = this.options.store.journal.lastIndex;
@@ -239,7 +239,7 @@ export class MetadataGuard {
     if (isReported && decision?.token !== reported.token && clock.monotonic() < reported.at + surveyInterval)
       return;
     if (!isReported) yield* this.records.announce(id);
-    // All znodes of a copy are new, so their dates prove nothing.
+    // All znodes of a copy are new, so their timestamps prove nothing.
     const found = yield* survey(this.options, stat.createdIn === this.born ? mark : undefined, () => {
       this.checkRunning();
       if (connection !== this.connections)
@@ -254,7 +254,7 @@ export class MetadataGuard {
       this.reported = { token, connection, at: clock.monotonic() };
       return;
     }
-    // Their writers may still run, and nothing that they add could be found again.
+    // Fence them: their writers may still be running, and any entries that they add would be unreachable.
     yield* fenceAll(store, [...found.orphans, ...found.reused]);
     this.checkRunning();
     const kept = decision.orphans === "keep" ? { token, ids: found.orphans } : noneKept;

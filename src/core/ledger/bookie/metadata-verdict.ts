@@ -18,7 +18,7 @@ export type Verdict =
   | { readonly state: "verified" | "restored"; readonly reason: string; readonly cookie: Znode }
   | { readonly state: "foreign"; readonly reason: string };
 
-/** What the bookie's directory says about its cluster. */
+/** What the bookie's directory records about its cluster. */
 export interface Expectation {
   readonly id: BookieId;
   readonly root: string;
@@ -29,14 +29,14 @@ export interface Expectation {
   readonly mark: Watermark | undefined;
 }
 
-/** What the metadata says; undefined where the znode does not exist. */
+/** What the metadata contains. A field is undefined if its znode does not exist. */
 export interface Evidence {
   readonly instanceId: string | undefined;
   readonly layout: string | undefined;
   readonly cookie: Znode | undefined;
 }
 
-/** Reads nothing older than this call. */
+/** Syncs first, so that the result is no older than this call. */
 export function* readEvidence(metadata: Metadata, root: string, id: BookieId): Task<Evidence> {
   yield* wait<void>((done) => metadata.sync(root, done));
   const text = (znode: Znode | undefined): string | undefined =>

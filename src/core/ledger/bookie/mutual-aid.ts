@@ -22,28 +22,28 @@ const retryDelay: Micros = second;
 
 export interface MutualAidOptions {
   readonly id: BookieId;
-  /** The znode above the cluster's metadata, such as `/messaging/bookkeeper/ledgers`. */
+  /** The root znode of the cluster's metadata, such as `/messaging/bookkeeper/ledgers`. */
   readonly root: string;
   readonly ledgerDirectory: string;
-  /** Of the bookie as a client of the others. */
+  /** Limits for this bookie as a client of other bookies. */
   readonly clientLimits?: Partial<LedgerClientLimits> | undefined;
-  /** Left out: this bookie copies nothing for others. */
+  /** If omitted, this bookie does not re-replicate the ledgers of other bookies. */
   readonly repair?: RepairOptions | undefined;
 }
 
 export interface MutualAidEvents {
-  /** The bookie has lost its disk, and cannot serve yet. */
+  /** The bookie has lost its disk and cannot serve yet. */
   returnWaits?(reason: string): void;
-  /** It serves again, and gets copies of so many ledgers. */
+  /** The bookie is serving again, and will receive copies of this many ledgers. */
   returned?(ledgers: number): void;
   /** It has received all of those copies. */
   refilled?(): void;
-  /** Another bookie is lost, and ledgers count on it. */
+  /** Another bookie is lost, and ledgers still refer to it. */
   lost?(bookie: BookieId): void;
   repaired?(entries: number, lacking: ReadonlyMap<bigint, string>): void;
 }
 
-/** What bookies do for each other when one of them has lost its disk. */
+/** Auto-recovery: restores replication after a bookie, this one or another, has lost its disk. */
 export class MutualAid {
   readonly ledgers: LedgerStore;
   private readonly context: ClientContext;
@@ -67,7 +67,10 @@ export class MutualAid {
     return new MutualAid({ clock, bookies, store, limits, writers: new Set() }, options, events);
   }
 
-  /** Until nothing depends on what this bookie has lost. What it has shut out is durable then. */
+  /**
+   * Retries until nothing depends on the data that this bookie lost. On return, the fences that it set are
+   * durable.
+   */
   *prepareReturn(store: EntryStore): Task<void> {
     const fence = ({ ledgerId, masterKey }: LedgerKeys): void =>
       void store.fence(store.ledgers.get(ledgerId) ?? store.create(ledgerId, masterKey));

@@ -14,14 +14,14 @@ interface Place {
 }
 
 /**
- * Pieces of entry logs that were read lately. Readers go through a ledger from front to back, and its entries lie behind
- * each other: a block holds the next ones too. What was used least recently goes first.
+ * An LRU cache of pieces of entry logs. Readers scan a ledger sequentially and its entries are contiguous, so
+ * caching a block also prefetches the following entries.
  */
 export class ReadCache {
   private readonly bytesMax: number;
   private readonly pieces = new Map<string, Uint8Array>();
   private bytes = 0;
-  /** Who waits for a piece that is being read. */
+  /** Callbacks waiting for a piece that is being read. */
   private readonly loading = new Map<string, Done<Uint8Array | undefined>[]>();
 
   constructor(bytesMax: number) {
@@ -51,7 +51,9 @@ export class ReadCache {
     return piece;
   }
 
-  /** Reads a piece and keeps it if it is sound. Readers come in crowds: whoever wants it meanwhile waits for the same read. */
+  /**
+   * Reads a piece and caches it if it is valid. Concurrent requests for the same piece share one disk read.
+   */
   private load(
     key: string,
     { file, offset, length }: Place,
@@ -71,7 +73,9 @@ export class ReadCache {
     });
   }
 
-  /** A piece that is used as a whole. @returns undefined when it is not `sound`, and forgets it. */
+  /**
+   * Reads a piece that is cached as a unit. @returns undefined, and caches nothing, if `isValid` rejects it.
+   */
   *whole(
     log: number,
     file: DiskFile,
@@ -84,7 +88,7 @@ export class ReadCache {
     return this.find(key) ?? (yield* this.load(key, { file, offset, length }, isWhole));
   }
 
-  /** Bytes at a place, and in memory those around them. Fewer come back only at the end of the file. */
+  /** Reads a range and caches the surrounding block. Returns fewer bytes only at the end of the file. */
   *read(log: number, file: DiskFile, offset: number, length: number): Task<Uint8Array> {
     const block = Math.floor(offset / blockBytes);
     const from = offset - block * blockBytes;

@@ -27,7 +27,8 @@ export class ReadQueue {
 
   /** Call when the connection is no longer blocked. */
   advance(): void {
-    // Entries in memory are answered inside the call: a loop, so that many of them do not overflow the stack.
+    // Entries in memory are returned synchronously. Loop instead of recursing, or a long run would overflow
+    // the stack.
     if (this.isAdvancing) return;
     this.isAdvancing = true;
     try {

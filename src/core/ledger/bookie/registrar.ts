@@ -19,12 +19,12 @@ export interface Registration {
   readonly service: BookieService;
 }
 
-/** `none`: the bookie withdraws. */
+/** `none` removes the registration. */
 export type Availability = "writable" | "readonly" | "none";
 
 /**
- * Keeps a bookie registered: under `available` while it takes entries, under `available/readonly` while it only serves what it
- * has. The znodes end with the session, and are made again in the next one.
+ * Keeps a bookie registered: under `available` while it is writable, and under `available/readonly` while it
+ * is read-only. The znodes are ephemeral, so they are recreated in each new session.
  */
 export class Registrar {
   private readonly metadata: Metadata;
@@ -32,7 +32,7 @@ export class Registrar {
   private readonly registration: Registration;
   private readonly forgetSession: () => void;
   private wanted: () => Availability | undefined = () => undefined;
-  /** What the metadata says of this session, as far as this bookie knows. */
+  /** The registration in the current session, as far as this bookie knows. */
   private registered: Availability = "none";
   private working = false;
   private stopped = false;
@@ -58,7 +58,7 @@ export class Registrar {
     this.update();
   }
 
-  /** To be called when the wanted availability may have changed, and after each new connection. */
+  /** Call when the wanted availability may have changed, and after each reconnect. */
   update(): void {
     const wanted = this.wanted();
     if (this.working || this.stopped || wanted === undefined || this.registered === wanted) return;
@@ -82,7 +82,7 @@ export class Registrar {
   private *register(wanted: Availability): Task<void> {
     const { id, root } = this.registration;
     const places = { writable: `available/${id}`, readonly: `available/readonly/${id}` };
-    // The new one comes first: writers and readers see the bookie twice for a moment, and never not at all.
+    // Create before deleting. Clients may briefly see the bookie twice, but never miss it.
     if (wanted !== "none") yield* this.take(places[wanted]);
     for (const other of ["writable", "readonly"] as const)
       if (other !== wanted) yield* this.drop(`${root}/${places[other]}`);
@@ -98,7 +98,8 @@ export class Registrar {
       } catch (fault) {
         if (!isMetadataFault(fault, "node-exists")) throw fault;
       }
-      // What a killed process left would go with its session, under the feet of this one.
+      // Replace a znode left by a killed process. Otherwise it would vanish when that session expires, while
+      // we are running.
       yield* this.drop(`${root}/${below}`);
     }
   }

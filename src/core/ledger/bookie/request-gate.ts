@@ -29,12 +29,12 @@ export class RequestGate {
     this.store = store;
   }
 
-  /** Every request passes. */
+  /** Whether all requests are allowed. */
   get isOpen(): boolean {
     return this.guard.isVerified && !this.store.hasFailed;
   }
 
-  /** Calls one of `serve` and `refuse`, at once or later. */
+  /** Calls either `serve` or `refuse`, possibly synchronously. */
   check(
     request: BookieRequest,
     serve: (request: BookieRequest) => void,
@@ -63,7 +63,7 @@ export class RequestGate {
     store.read(request.ledgerId, request.entryId, (error, stored) => {
       if (error !== undefined || store.hasFailed) return done("EIO");
       if (stored === undefined || sameBytes(stored, request.body)) return done(undefined);
-      // Two ledgers have this id. The fence stops the second one's writer at once.
+      // Two ledgers have this id. The fence stops the second one's writer immediately.
       const index = ledger.fenced ? store.journal.lastIndex : store.fence(ledger);
       store.journal.whenDurable(index, () => done("EFENCED"));
     });

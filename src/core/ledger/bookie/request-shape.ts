@@ -38,7 +38,8 @@ function entryFlawOf({ ledgerId, entryId, body }: AddRequest, bytesMax: number):
   const head = entryHeadOf(body);
   if (head === undefined || entryId < 0 || Math.max(entryId, head.lastAddConfirmed) > entryIdMax)
     return "the entry id, last add confirmed or length is out of range";
-  // A body under other ids than the request's would be stored where no reader looks for it.
+  // If the ids in the body differed from the request's, the entry would be stored where no reader looks for
+  // it.
   if (head.ledgerId !== ledgerId || head.entryId !== entryId)
     return `the request is for entry ${entryId}, but carries entry ${head.entryId} of ledger ${head.ledgerId}`;
   return undefined;

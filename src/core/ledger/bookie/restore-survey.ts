@@ -29,7 +29,7 @@ export function* survey(
     const stat = yield* ledgers.stat(id);
     check();
     if (stat === undefined) orphans.add(id);
-    // Ids are issued in order. This one had been issued before the watermark, yet its znode is younger.
+    // Ids are issued in order. This one was issued before the watermark, yet its znode is newer.
     else if (mark !== undefined && id <= mark.highestLedgerId && stat.createdAt > mark.writtenAt)
       reused.add(id);
   }
@@ -41,7 +41,7 @@ export function reportOf({ orphans, reused }: Survey, token: string, highestLedg
   return { token, highestLedgerId, orphanCount: orphans.size, orphans: some(orphans), reused: some(reused) };
 }
 
-/** Ends once the fences are durable. */
+/** Returns once the fences are durable. */
 export function* fenceAll(store: EntryStore, ids: readonly bigint[]): Task<void> {
   const { journal } = store;
   for (let at = 0; at < ids.length; at += fenceBatchMax) {

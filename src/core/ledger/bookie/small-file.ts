@@ -7,7 +7,7 @@ export function isMissing(error: unknown): boolean {
   return error instanceof DiskFault && error.code === "missing";
 }
 
-/** Replaces a file: a crash leaves the old one or the new one. */
+/** Replaces a file atomically: a crash leaves either the old or the new content. */
 export function* replaceFile(disk: Disk, directory: string, name: string, bytes: Uint8Array): Task<void> {
   const temporary = `${directory}/${name}.new`;
   yield* removeFile(disk, temporary);
@@ -19,7 +19,7 @@ export function* replaceFile(disk: Disk, directory: string, name: string, bytes:
   yield* wait<void>((done) => disk.syncDirectory(directory, done));
 }
 
-/** One that is not there is fine. */
+/** Ignores a missing file. */
 export function* removeFile(disk: Disk, path: string): Task<void> {
   try {
     yield* wait<void>((done) => disk.remove(path, done));

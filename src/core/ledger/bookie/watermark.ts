@@ -18,7 +18,7 @@ const textBytesMax = 128;
 /** The latest state of the metadata that a bookie has seen: its own last write to its cookie. */
 export interface Watermark {
   readonly zxid: bigint;
-  /** Of the cookie's znode. */
+  /** Version of the cookie's znode. */
   readonly version: number;
   /** Milliseconds since the Unix epoch, by the metadata server's clock. */
   readonly writtenAt: number;
@@ -99,7 +99,7 @@ export class WatermarkFile {
   }
 }
 
-/** Puts a checksum of everything before them into the last four bytes. */
+/** Writes a checksum of the preceding bytes into the last four. */
 function sealed(bytes: Uint8Array): Uint8Array {
   putU32(bytes, bytes.length - 4, crc32c(bytes, 0, bytes.length - 4));
   return bytes;

@@ -7,21 +7,23 @@ import type { Question } from "../protocol/frames.ts";
 import { bookieProtocol, decodeResponse, encodeQuestion } from "../protocol/frames.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
-/** @param answer undefined when none came: the bookie may have done what it was asked, or may still do it. */
+/**
+ * @param response undefined if none arrived. The bookie may have executed the request, or may still do so.
+ */
 export type Answered = (answer: BookieResponse | undefined) => void;
 
 interface Asked {
   /** 0 until it is sent. */
   txnId: number;
   readonly question: Question;
-  /** The question's own part of a frame, where it is encoded already. */
+  /** The request's body, if it is already encoded. */
   readonly part: Uint8Array | undefined;
   readonly since: Micros;
   readonly deadline: Micros;
   readonly answered: Answered;
 }
 
-/** How exactly time-outs are kept. */
+/** The resolution of timeouts. */
 const sweepInterval: Micros = 100 * millisecond;
 
 const nothing: Uint8Array = new Uint8Array(0);
@@ -32,27 +34,26 @@ export interface LinkPorts {
 }
 
 /**
- * One connection to a bookie at a time. Requests that are made while it is dialled wait; when it breaks, all of them end
- * without an answer and the next request dials anew. Answers to a request of an earlier connection never count, for they
- * arrive on that one.
+ * The connection to one bookie. Requests wait while it connects. If it breaks, all pending requests complete
+ * without a response, and the next request reconnects. Late responses on an earlier connection are ignored.
  */
 export class BookieLink {
   private readonly ports: LinkPorts;
   private readonly idleMax: Micros;
-  /** Finds the bookie's address; undefined when nobody knows it. */
+  /** Resolves the bookie's address; undefined if it is unknown. */
   private readonly resolve: (done: (address: string | undefined) => void) => void;
   private wire: DialledWire | undefined;
-  /** Counts the connections: what a former one reports is ignored. */
+  /** Identifies the current connection, so that events from earlier ones are ignored. */
   private dial = 0;
   private isOpen = false;
   private isDialling = false;
-  /** The connection takes no more for now. */
+  /** The connection's send buffer is full. */
   private isFull = false;
   private unsent: Asked[] = [];
   private readonly waiting = new NumberMap<Asked>();
   private nextTxnId = 1;
   private sweeper: Timer | undefined;
-  /** When the bookie was heard of, or asked, last. */
+  /** When the connection opened or last received a response. */
   private heardAt: Micros = 0;
 
   constructor(
@@ -65,7 +66,7 @@ export class BookieLink {
     this.resolve = resolve;
   }
 
-  /** @param answered is called once, in a turn of its own. */
+  /** @param onResponse is called once, asynchronously. */
   ask(question: Question, timeout: Micros, answered: Answered, part?: Uint8Array): void {
     const since = this.ports.clock.monotonic();
     this.unsent.push({ txnId: 0, question, part, since, deadline: since + timeout, answered });
@@ -74,7 +75,7 @@ export class BookieLink {
     else if (!this.isOpen && !this.isDialling) this.connect();
   }
 
-  /** Nothing that was asked is answered any more. */
+  /** Completes all pending requests without a response. */
   close(): void {
     this.sweeper?.cancel();
     this.sweeper = undefined;
@@ -137,7 +138,7 @@ export class BookieLink {
     const { wire } = this;
     if (wire === undefined) return false;
     if (part === undefined) return wire.send(encodeQuestion(question, txnId));
-    // All bookies that are asked the same share its bytes.
+    // The encoded body is shared by all bookies that receive this request.
     return wire.send(encodeQuestion(question, txnId, nothing), [part]);
   }
 
@@ -146,7 +147,7 @@ export class BookieLink {
     try {
       response = decodeResponse(frame);
     } catch {
-      // It speaks something else.
+      // The peer does not speak the bookie protocol.
       return this.broken();
     }
     this.heardAt = this.ports.clock.monotonic();
@@ -157,7 +158,7 @@ export class BookieLink {
     asked.answered(response);
   }
 
-  /** Nothing that was asked on this connection is answered any more. */
+  /** Disconnects, and completes all pending requests without a response. */
   private broken(): void {
     this.hangUp();
     const waiting = this.waiting.values().sort((a, b) => a.txnId - b.txnId);
@@ -190,7 +191,8 @@ export class BookieLink {
       late.push(...this.unsent.filter(({ deadline }) => deadline <= now));
       this.unsent = this.unsent.filter(({ deadline }) => deadline > now);
     }
-    // A bookie that has said nothing since is gone, or cut off: the next request dials anew.
+    // A bookie that has been silent since an expired request was issued is down or partitioned. The next
+    // request reconnects.
     const isSilent = late.some(({ since }) => since >= this.heardAt);
     if (isSilent) this.broken();
     else if (this.waiting.size === 0 && this.unsent.length === 0 && now - this.heardAt >= this.idleMax)

@@ -21,11 +21,14 @@ export interface LedgerPorts {
   readonly random: Random;
   readonly network: WireNetwork;
   readonly metadata: Metadata;
-  /** Told each time that a bookie does not answer, or does not do what it has to. Others take its place, if there are any. */
+  /**
+   * Called whenever a bookie fails to respond or fails a request. It is replaced if another bookie is
+   * available.
+   */
   readonly suspected?: (bookie: BookieId) => void;
 }
 
-/** How long the metadata may take to say where a bookie is. */
+/** Timeout for looking up a bookie's address in the metadata. */
 const addressPatience: Micros = second;
 
 /** Registrations and ledgers are written by others, and the network throws on an address that is not `host:port`. */
@@ -40,7 +43,7 @@ export class Bookies {
   private readonly root: string;
   private readonly limits: LedgerClientLimits;
   private readonly links = new Map<BookieId, BookieLink>();
-  /** Where bookies were found last, for when the metadata does not answer. */
+  /** Last known addresses, used while the metadata is unavailable. */
   private readonly addresses = new Map<BookieId, string>();
   private readonly suspectedAt = new Map<BookieId, Micros>();
   private draws = 0;
@@ -53,8 +56,8 @@ export class Bookies {
   }
 
   /**
-   * @param answered is called once, in a turn of its own.
-   * @param part the question's own part of a frame, where several bookies are asked the same.
+   * @param onResponse is called once, asynchronously.
+   * @param part the encoded request body, if several bookies receive the same request.
    */
   ask(bookie: BookieId, question: Question, timeout: Micros, answered: Answered, part?: Uint8Array): void {
     if (this.isOver) return this.ports.clock.soon(() => answered(undefined));
@@ -71,8 +74,9 @@ export class Bookies {
   }
 
   /**
-   * Finds a bookie's address, anew for each connection: it may come back at another one. A bookie may serve while the
-   * metadata does not answer, or does not know it any more; then the last address counts, or the id, which mostly is one.
+   * Resolves a bookie's address for each new connection, because the bookie may restart at another one. A
+   * bookie can still be serving while the metadata is unavailable or no longer lists it. Then use its last
+   * known address, or its id, which is usually an address.
    */
   private resolve(bookie: BookieId, done: (address: string | undefined) => void): void {
     const { clock, metadata } = this.ports;
@@ -91,7 +95,7 @@ export class Bookies {
     });
   }
 
-  /** Avoids the bookie for a while, where there are others. */
+  /** Avoids the bookie for a while, if there are alternatives. */
   suspect(bookie: BookieId): void {
     this.suspectedAt.set(bookie, this.ports.clock.monotonic());
     if (!this.isOver) this.ports.suspected?.(bookie);
@@ -107,8 +111,8 @@ export class Bookies {
 
   /**
    * Picks writable bookies.
-   * @param without bookies that may not be among them.
-   * @param beside bookies that they will stand beside: other hosts are preferred.
+   * @param excluded bookies that must not be picked.
+   * @param beside the other members of the ensemble. Bookies on different hosts are preferred.
    * @throws LedgerFault not-enough-bookies
    */
   *pick(
@@ -133,7 +137,7 @@ export class Bookies {
     return this.isOver;
   }
 
-  /** Ends every connection. Whatever is asked, or was, has no answer. */
+  /** Closes all connections. Pending and future requests complete without a response. */
   close(): void {
     this.isOver = true;
     for (const link of this.links.values()) link.close();

@@ -8,7 +8,7 @@ import type { Digest } from "../protocol/digest.ts";
 import type { Bookies } from "./bookies.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 
-/** What all ledgers of one client share. */
+/** State shared by all ledgers of one client. */
 export interface ClientContext {
   readonly clock: Clock;
   readonly bookies: Bookies;
@@ -18,14 +18,14 @@ export interface ClientContext {
   readonly writers: Set<{ abandon(fault: LedgerFault): void }>;
 }
 
-/** What an open ledger's parts need to know of it. */
+/** The id and credentials of an open ledger. */
 export interface LedgerKeys {
   readonly ledgerId: bigint;
   readonly digest: Digest;
   readonly masterKey: Uint8Array;
 }
 
-/** @returns what came of a call to the metadata, in the ledger's terms. */
+/** Converts a metadata error to a ledger fault. */
 export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
   if (error instanceof LedgerFault) return error;
   const { message, code } = error as MetadataFault;
@@ -36,7 +36,7 @@ export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
         return new LedgerFault("bad-metadata", `the metadata has no BookKeeper cluster (${message})`, error);
       return new LedgerFault("no-such-ledger", `there is no ledger ${ledgerId}`, error);
     case "node-exists":
-      return new LedgerFault("ledger-exists", `there is a ledger ${ledgerId} already`, error);
+      return new LedgerFault("ledger-exists", `ledger ${ledgerId} already exists`, error);
     case "malformed-frame":
     case "wrong-version":
       return new LedgerFault("bad-metadata", `ledger ${ledgerId}: ${message}`, error);
@@ -56,8 +56,9 @@ export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
 }
 
 /**
- * The same for a write. A request whose answer was lost may still take effect, also when a later attempt was refused.
- * @param uncertain says what may have happened.
+ * Like `ledgerFaultOf`, for a write. A request whose response was lost may still take effect, even if a retry
+ * was refused.
+ * @param uncertain describes what may have happened.
  */
 export function writeFaultOf(ledgerId: bigint, error: unknown, uncertain: string): LedgerFault {
   const fault = ledgerFaultOf(ledgerId, error);

@@ -25,15 +25,18 @@ export interface EnsembleWriterOptions {
   readonly masterKey: Uint8Array;
   readonly quorums: Quorums;
   readonly bookies: readonly BookieId[];
-  /** The last entry that is safe already; -1 for none. */
+  /** The last entry that is already on an ack quorum; -1 for none. */
   readonly lastStored: number;
-  /** Whether it writes for a recovery: bookies take that on a fenced ledger. */
+  /** Send recovery adds, which bookies accept on a fenced ledger. */
   readonly recovery: boolean;
-  /** Bookies may answer before they have synced. Entries of former acknowledgements cannot move then: no bookie is replaced. */
+  /**
+   * Bookies may respond before they sync. Entries acknowledged this way cannot be moved, so no bookie is
+   * replaced.
+   */
   readonly deferredSync: boolean;
-  /** Makes a new ensemble known before any entry counts on it. An error ends the writer. */
+  /** Publishes a new ensemble before any entry depends on it. An error fails the writer. */
   readonly publish: (fragment: Fragment) => Task<void>;
-  /** Called when fewer entries are pending, and when the writer ended. */
+  /** Called when the number of pending entries drops, and when the writer ends. */
   readonly room?: () => void;
 }
 
@@ -43,7 +46,10 @@ export interface EnsembleWriterPorts {
   readonly limits: LedgerClientLimits;
 }
 
-/** One place of the ensemble, and the bookie that has it now. Answers count only for the slot that asked. */
+/**
+ * One position in the ensemble, and the bookie that currently fills it. A response counts only for the slot
+ * that sent the request.
+ */
 interface Slot {
   readonly bookie: BookieId;
   failed: boolean;
@@ -52,52 +58,56 @@ interface Slot {
 
 interface PendingEntry {
   readonly entryId: number;
-  /** The request as all bookies are sent it, but for the head of the frame. */
+  /** The encoded request, without the frame header. All bookies receive the same bytes. */
   readonly part: Uint8Array;
   readonly since: Micros;
-  /** Places of the write set that have stored it, as bits. */
+  /** Bit mask of the write set positions that have stored the entry. */
   acked: number;
-  /** Places that were asked and have not answered. */
+  /** Bit mask of the positions with a request in flight. */
   open: number;
   stored: Done<void> | undefined;
 }
 
-/** A bookie that has too much to do is asked again after this. */
+/** Delay before retrying an overloaded bookie. */
 const busyDelay: Micros = 50 * millisecond;
-/** While there is no replacement for a bookie that failed, one is looked for this often; it may be itself. */
+/** Interval between attempts to replace a failed bookie. The replacement may be the same bookie. */
 const replacementDelay: Micros = 2 * second;
-/** The same while entries find no ack quorum, and so wait. */
+/** The shorter interval that applies while entries are blocked for lack of an ack quorum. */
 const urgentDelay: Micros = 250 * millisecond;
 
 /**
- * Writes entries to the bookies of one ledger and acknowledges them in the order of their ids, each once an ack quorum has
- * stored it. It replaces bookies that fail; where there is no other, it goes on while every entry still finds an ack quorum.
+ * Writes entries to the bookies of one ledger. It acknowledges them in id order, each once an ack quorum has
+ * stored it. It replaces failed bookies; if there is no replacement, it continues as long as every entry can
+ * still reach an ack quorum.
  */
 export class EnsembleWriter {
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
-  /** What the head of each request's frame is made from. */
+  /** Template for the frame header of each request. */
   private readonly head: Question;
   private slots: Slot[];
-  /** Entries that are not acknowledged, or that a bookie has yet to answer for. */
+  /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
   private readonly space = new BlockSpace(entrySpaceBytes);
   private last: number;
   private bytes = 0;
-  /** While the ensemble changes nothing is acknowledged: where the new one begins is decided already. */
+  /**
+   * Nothing is acknowledged during an ensemble change, because the first entry of the new ensemble is already
+   * fixed.
+   */
   private isChanging = false;
-  /** Looks for bookies in place of those that failed. */
+  /** A search for replacement bookies is in progress. */
   private isReplacing = false;
   private replacement: Timer | undefined;
-  /** Since when entries find no ack quorum. */
+  /** When entries stopped being able to reach an ack quorum. */
   private stuckSince: Micros | undefined;
-  /** Why nothing more is written. */
+  /** Why the writer has stopped. */
   private ended: LedgerFault | undefined;
   private settled: (() => void)[] = [];
 
   constructor(ports: EnsembleWriterPorts, options: EnsembleWriterOptions) {
     const { ensembleSize } = options.quorums;
-    assert(options.bookies.length === ensembleSize, "an ensemble has the size of its ledger's");
+    assert(options.bookies.length === ensembleSize, "the ensemble has the ledger's ensemble size");
     this.ports = ports;
     this.options = options;
     this.slots = options.bookies.map(slotOf);
@@ -105,7 +115,7 @@ export class EnsembleWriter {
     this.head = this.questionOf(0, new Uint8Array(0));
   }
 
-  /** This entry and all before it are on ack quorums. */
+  /** This entry and all earlier ones are stored on ack quorums. */
   get lastStored(): number {
     return this.last;
   }
@@ -126,7 +136,7 @@ export class EnsembleWriter {
     return entryId <= this.last || this.entries.has(entryId);
   }
 
-  /** @param stored is told once, after those of all entries before it. */
+  /** @param stored is called once, after the callbacks of all earlier entries. */
   add(entryId: number, body: Uint8Array, stored: Done<void>): void {
     assert(!this.has(entryId), "an entry is written once");
     if (this.ended !== undefined) {
@@ -179,7 +189,7 @@ export class EnsembleWriter {
         return this.end(new LedgerFault("ledger-fenced", `ledger ${this.options.ledgerId} was fenced`));
       case "EUA":
         return this.end(
-          new LedgerFault("wrong-password", `not the password of ledger ${this.options.ledgerId}`),
+          new LedgerFault("wrong-password", `wrong password for ledger ${this.options.ledgerId}`),
         );
       case "ETOOMANYREQUESTS":
         if (clock.monotonic() - entry.since >= limits.addTimeout) break;
@@ -195,7 +205,7 @@ export class EnsembleWriter {
     this.startChange();
   }
 
-  /** Nothing more is expected of the bookie. */
+  /** Marks the bookie as failed, and stops waiting for its responses. */
   private dropSlot(index: number, slot: Slot): void {
     slot.failed = true;
     slot.failedAt = this.ports.clock.monotonic();
@@ -207,7 +217,7 @@ export class EnsembleWriter {
     }
   }
 
-  /** Tells the callers of all entries that are safe, in order. */
+  /** Acknowledges, in order, all entries that have reached an ack quorum. */
   private acknowledge(): void {
     while (!this.isChanging && this.ended === undefined) {
       const next = this.entries.get(this.last + 1);
@@ -220,7 +230,7 @@ export class EnsembleWriter {
     }
   }
 
-  /** Forgets an entry that was acknowledged and that no bookie has yet to answer for. */
+  /** Drops an entry that is acknowledged and has no request in flight. */
   private settle(entry: PendingEntry): void {
     if (entry.stored !== undefined || entry.open !== 0 || !this.entries.delete(entry.entryId)) return;
     this.bytes -= entry.part.length;
@@ -230,7 +240,7 @@ export class EnsembleWriter {
     this.options.room?.();
   }
 
-  /** Calls back once every bookie that is counted on has answered for the entries up to this one. */
+  /** Calls back once every bookie that has not failed has responded for all entries up to `upTo`. */
   private whenSettled(upTo: number, done: Done<void>): void {
     const look = (): void => {
       if (this.ended !== undefined) return done(this.ended, undefined);
@@ -241,7 +251,7 @@ export class EnsembleWriter {
     this.ports.clock.soon(look);
   }
 
-  // ---- Bookies that fail
+  // ---- Bookie failures
 
   private startChange(): void {
     if (this.isReplacing || this.ended !== undefined) return;
@@ -257,7 +267,7 @@ export class EnsembleWriter {
     });
   }
 
-  /** A bookie that fails while another one is replaced makes a change of its own, behind this one. */
+  /** A bookie that fails during an ensemble change causes another change afterwards. */
   private *replaceFailed(): Task<void> {
     for (;;) {
       this.checkNotTooLarge();
@@ -265,7 +275,7 @@ export class EnsembleWriter {
       const found = yield* this.replacementsFor(failed);
       if (this.ended !== undefined || found.size === 0) return;
       const bookies = this.slots.map(({ bookie }, index) => found.get(index) ?? bookie);
-      // From here on nothing is acknowledged, so that the new ensemble holds all that follows.
+      // Stop acknowledging now, so that the new ensemble stores every later entry.
       this.isChanging = true;
       if (bookies.some((bookie, index) => bookie !== this.slots[index]?.bookie))
         yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
@@ -290,7 +300,10 @@ export class EnsembleWriter {
     throw new LedgerFault("not-enough-bookies", `no ack quorum has stored ${what}; ${remedy}`);
   }
 
-  /** What a former bookie stored does not count for the new one. */
+  /**
+   * Resends an entry to the replacement bookies. An ack from a replaced bookie does not count for its
+   * successor.
+   */
   private sendAgain(entry: PendingEntry, replaced: ReadonlyMap<number, BookieId>): void {
     if (entry.entryId <= this.last) return;
     for (const index of replaced.keys()) {
@@ -301,23 +314,25 @@ export class EnsembleWriter {
     }
   }
 
-  /** @returns bookies for as many of the places as there are; none when nobody can say which there are. */
+  /** @returns replacements for as many positions as possible; none if the metadata is unavailable. */
   private *replacementsFor(failed: readonly number[]): Task<ReadonlyMap<number, BookieId>> {
     const { bookies, clock } = this.ports;
     const found = new Map<number, BookieId>();
     const healthy = this.slots.filter((slot) => !slot.failed).map(({ bookie }) => bookie);
-    // One that failed a moment ago is no replacement for itself; once it has come back it is.
+    // A bookie that has just failed cannot replace itself. After a short delay it can, because it may have
+    // restarted.
     const since = clock.monotonic() - urgentDelay;
     for (const index of failed) {
       const taken = [...healthy, ...found.values()];
-      // It comes back in its own place alone: twice in an ensemble it would count for two copies.
+      // A failed bookie may rejoin only at its own index. At two indexes it would count twice towards the ack
+      // quorum.
       const barred = this.slots.filter(({ failedAt }, place) => place !== index || failedAt > since);
       const without = [...barred.map(({ bookie }) => bookie), ...found.values()];
       try {
         const [bookie] = yield* bookies.pick(1, new Set(without), taken);
         if (bookie !== undefined) found.set(index, bookie);
       } catch (error) {
-        // There is none, or nobody can say.
+        // No bookie is available, or the metadata is unreachable.
         if (error instanceof LedgerFault || error instanceof MetadataFault) return found;
         throw error;
       }
@@ -325,7 +340,10 @@ export class EnsembleWriter {
     return found;
   }
 
-  /** Without a replacement the writer goes on while every entry still finds an ack quorum. Else it waits a little. */
+  /**
+   * Without a replacement, the writer continues as long as every entry can reach an ack quorum. Otherwise it
+   * waits up to `addTimeout`, then fails.
+   */
   private goOnWithout(): void {
     const { deferredSync, ledgerId } = this.options;
     const { clock, limits } = this.ports;
@@ -349,9 +367,12 @@ export class EnsembleWriter {
     });
   }
 
-  // ---- Durability on demand, and the end
+  // ---- Force and shutdown
 
-  /** Has every bookie sync what it stored. @param done is told the last entry that is on the disks of ack quorums now. */
+  /**
+   * Makes every bookie sync its entries. @param done receives the last entry that is now durable on an ack
+   * quorum.
+   */
   force(done: Done<number>): void {
     runTask(this.forceAll(), (error, value) => done(error, value as number));
   }
@@ -365,7 +386,7 @@ export class EnsembleWriter {
     return upTo;
   }
 
-  /** Ends the writer, for this reason. Entries that are not acknowledged may be in the ledger or not. */
+  /** Stops the writer with this error. Unacknowledged entries may or may not be in the ledger. */
   end(reason: Error): void {
     if (this.ended !== undefined) return;
     this.ended =

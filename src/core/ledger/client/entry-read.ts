@@ -10,10 +10,13 @@ import type { Bookies } from "./bookies.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
 import { writeSet } from "./schedule.ts";
 
-/** So many entries behind each other are asked of the same bookie where it has them: it answers them, and reads its disk, at once. */
+/**
+ * This many consecutive entries are requested from the same bookie, if it stores them, so that it can batch
+ * its disk reads and responses.
+ */
 const runLength = 64;
 
-/** The bookies that should have the entry, those first that are well. */
+/** The bookies that should store the entry, healthy ones first. */
 export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: number): readonly BookieId[] {
   const ensemble = fragmentOf(metadata, entryId).bookies;
   const { ensembleSize } = metadata;
@@ -25,8 +28,8 @@ export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: 
 }
 
 /**
- * Reads one entry. The next bookie is asked when one has no whole copy, and beside one that takes long.
- * @param done is told the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`.
+ * Reads one entry. Tries the next bookie if one has no valid copy, and speculatively if one is slow.
+ * @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`.
  */
 export function readEntry(
   context: ClientContext,
@@ -41,7 +44,7 @@ export function readEntry(
 class EntryRead {
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
-  /** Those to ask, in order. */
+  /** The bookies to try, in order. */
   private readonly bookies: BookieId[];
   private readonly entryId: number;
   private readonly done: Done<Entry>;
@@ -76,7 +79,7 @@ class EntryRead {
     const since = clock.monotonic();
     bookies.ask(bookie, question, limits.readTimeout, (answer) => {
       if (this.isOver) return;
-      // A connection that broke says little of the bookie: it is asked once more, after the others.
+      // A broken connection does not mean that the bookie is down. Retry it once, after the others.
       const isBroken = answer === undefined && clock.monotonic() - since < limits.readTimeout;
       if (isBroken && this.bookies.indexOf(bookie) === this.bookies.lastIndexOf(bookie))
         this.bookies.push(bookie);
@@ -108,7 +111,7 @@ class EntryRead {
     const what = `entry ${this.entryId} of ledger ${this.keys.ledgerId} (${this.refusals.join("; ")})`;
     if (!this.isMissing) return new LedgerFault("bookies-unavailable", `cannot read ${what}`);
     if (this.damage !== undefined)
-      return new LedgerFault("damaged", `no whole copy is left of ${what}`, this.damage);
+      return new LedgerFault("damaged", `no intact copy remains of ${what}`, this.damage);
     return new LedgerFault("no-such-entry", `no bookie has ${what}`);
   }
 

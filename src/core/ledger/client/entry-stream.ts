@@ -7,13 +7,13 @@ import { ReadWindow } from "./read-window.ts";
 
 export interface EntryStreamOptions {
   readonly from: number;
-  /** The last entry that is wanted; Infinity for all. */
+  /** The last entry to deliver; Infinity for all. */
   readonly to: number;
-  /** Waits for entries that are still to come, until the ledger is closed. */
+  /** Wait for new entries until the ledger is closed. */
   readonly follow: boolean;
 }
 
-/** Entries of a ledger in order, fetched a little ahead of whoever asks for them. */
+/** Delivers a ledger's entries in order, with read-ahead. */
 export class EntryStream {
   private readonly reader: LedgerReader;
   private readonly limits: LedgerClientLimits;
@@ -42,13 +42,16 @@ export class EntryStream {
     });
   }
 
-  /** @param done is told the next entry, or undefined at the end; never inside the call. One call at a time. */
+  /**
+   * @param done receives the next entry, or undefined at the end; always asynchronously. Only one call may be
+   * pending.
+   */
   next(done: Done<Entry | undefined>): void {
     this.waiting = done;
     this.reader.soon(() => this.proceed());
   }
 
-  /** Gives no more entries; whoever waits is told the end. */
+  /** Stops delivering entries. A pending `next` receives undefined. */
   end(): void {
     this.isOver = true;
     this.reader.soon(() => this.proceed());
@@ -69,7 +72,7 @@ export class EntryStream {
       this.nextId += 1;
       this.fetch();
     }
-    // A read that failed may be made again.
+    // Allow the caller to retry a failed read.
     if (error !== undefined) {
       this.failed.clear();
       this.fetchId = nextId;
@@ -85,7 +88,7 @@ export class EntryStream {
 
   private fetch(): void {
     const ahead = this.window.size;
-    // Requests that leave together cost less than one by one.
+    // Wait until half of the window is free, because batched requests are cheaper.
     if (this.fetchId - this.nextId > ahead / 2) return;
     const last = Math.min(this.options.to, this.reader.lastConfirmed);
     while (
@@ -103,7 +106,8 @@ export class EntryStream {
       this.reader.read(entryId, (error, entry) => {
         this.inFlight.delete(entryId);
         if (error === undefined) this.keep(entry);
-        // It was requested before the entries turned out to be large, and may have timed out behind them.
+        // The request was sent before the window shrank, and may have timed out while queued after large
+        // entries.
         else if (distance >= this.window.size) this.fetchAgain(entryId);
         else if (entryId >= this.nextId && !this.fetched.has(entryId)) this.failed.set(entryId, error);
         this.proceed();
@@ -126,7 +130,7 @@ export class EntryStream {
     this.fetchId = Math.max(this.nextId, Math.min(this.fetchId, entryId));
   }
 
-  /** Behind the last add confirmed: waits until there is more. */
+  /** Waits for the next entry when the reader has passed the last add confirmed. */
   private awaitNext(): void {
     const { nextId } = this;
     if (this.isAwaiting || nextId <= this.reader.lastConfirmed) return;

@@ -4,8 +4,8 @@ import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { ClientContext } from "./context.ts";
 
 /**
- * Has each bookie sync what it stored of a ledger.
- * @param slots one that has failed by the time it answers does not count.
+ * Makes each bookie sync its entries of a ledger.
+ * @param slots a response does not count if its slot has failed by the time it arrives.
  */
 export function forceAt(
   { bookies, limits }: Pick<ClientContext, "bookies" | "limits">,

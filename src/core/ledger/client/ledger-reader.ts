@@ -15,36 +15,36 @@ import { isClosed, ledgerFaultOf } from "./context.ts";
 import { bookiesFor, readEntry } from "./entry-read.ts";
 import { coversAckQuorums } from "./schedule.ts";
 
-/** Between questions to bookies that have nothing of the ledger yet, and so answer at once. */
+/** Backoff between polls of bookies that do not know the ledger yet, and therefore respond immediately. */
 const emptyDelayMin: Micros = 10 * millisecond;
 const emptyDelayMax: Micros = second;
 const refreshDelay: Micros = second;
 
-/** Reads a ledger: one that is closed, or one that its writer still appends to. */
+/** Reads a ledger, which may be closed or still being written. */
 export class LedgerReader {
   readonly ledgerId: bigint;
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
   private held: VersionedMetadata;
   private confirmed: number;
-  /** Somebody has changed the metadata since it was read. */
+  /** The metadata has changed since it was read. */
   private isStale = false;
   private isWatching = false;
   private isRefreshing = false;
-  /** After a failure, when the metadata is asked again. */
+  /** When to retry after a failed metadata read. */
   private refreshAt: Micros = 0;
-  /** Why nothing more will come: the ledger was deleted, for one. */
+  /** Why no more entries will arrive, for example because the ledger was deleted. */
   private lost: LedgerFault | undefined;
   /** Called when the metadata changes, or the reader is closed. */
   private readonly wakers = new Set<() => void>();
   /**
-   * The bookie that told of the last add confirmed. The next wait is at this one, because a bookie of Apache's that was behind when the
-   * wait began forgets it when it catches up, and answers only at the time limit.
+   * The bookie that reported the last add confirmed. The next long poll goes to it, because an Apache bookie
+   * that is lagging when a poll starts forgets the poll as it catches up, and responds only at the timeout.
    */
   private informed: BookieId | undefined;
   private isOver = false;
 
-  /** @param confirmed where the caller knows it: of its own ledger. */
+  /** @param confirmed the last add confirmed, if the caller knows it because it is the ledger's writer. */
   constructor(context: ClientContext, keys: LedgerKeys, opened: VersionedMetadata, confirmed = -1) {
     this.context = context;
     this.keys = keys;
@@ -57,7 +57,7 @@ export class LedgerReader {
     return this.held.metadata;
   }
 
-  /** The last entry that is known to be acknowledged; of a closed ledger, its last one. -1 for none. */
+  /** The last entry known to be acknowledged; for a closed ledger, its last entry. -1 for none. */
   get lastConfirmed(): number {
     return this.confirmed;
   }
@@ -67,7 +67,7 @@ export class LedgerReader {
     const { context, keys, held } = this;
     readEntry(context, keys, held.metadata, entryId, (error, entry) => {
       if (error === undefined) return done(undefined, entry);
-      // Its bookies may have been replaced since: whatever they had was copied to others.
+      // Re-replication may have moved the entry to other bookies, so reread the metadata.
       runTask(context.store.read(this.ledgerId), (failure, found) => {
         if (found !== undefined) this.hold(found);
         if (this.held.version > held.version) return this.read(entryId, done);
@@ -88,7 +88,7 @@ export class LedgerReader {
     if (isClosed(found.metadata)) this.confirmed = found.metadata.lastEntryId;
   }
 
-  /** Ends every wait. */
+  /** Cancels all waits. */
   close(): void {
     this.isOver = true;
     this.wake();
@@ -98,7 +98,7 @@ export class LedgerReader {
     return isClosed(this.metadata);
   }
 
-  /** Calls back in a turn of its own. */
+  /** Calls back asynchronously. */
   soon(run: () => void): void {
     this.context.clock.soon(run);
   }
@@ -113,7 +113,7 @@ export class LedgerReader {
     for (const tell of wakers) tell();
   }
 
-  /** Asks for newer metadata, unless the ledger is closed, and for word of its next change. */
+  /** Rereads the metadata and watches it for changes, unless the ledger is closed. */
   *refresh(): Task<void> {
     if (isClosed(this.metadata)) return;
     this.isStale = false;
@@ -133,7 +133,7 @@ export class LedgerReader {
     }
   }
 
-  /** Bookies go on serving while the metadata does not answer, so nobody waits for it here. */
+  /** Does not wait for the refresh, because bookies keep serving while the metadata is unavailable. */
   private keepFresh(): void {
     const { clock } = this.context;
     if (this.isRefreshing || (this.isWatching && !this.isStale) || clock.monotonic() < this.refreshAt) return;
@@ -147,8 +147,8 @@ export class LedgerReader {
   }
 
   /**
-   * The last add confirmed as bookies know it: at least what was acknowledged when the last entry or explicit LAC left the
-   * writer. Enough bookies are asked to meet every ack quorum.
+   * Reads the last add confirmed from enough bookies to intersect every ack quorum. The result is at least
+   * what was acknowledged when the writer sent its last entry or explicit LAC.
    */
   *readLastConfirmed(): Task<number> {
     yield* this.refresh();
@@ -166,7 +166,7 @@ export class LedgerReader {
           answered[index] = isKnown;
           if (coversAckQuorums(metadata, answered)) left = 0;
           else if (left > 0) return;
-          const text = `too few bookies of ledger ${this.ledgerId} answer`;
+          const text = `too few bookies of ledger ${this.ledgerId} responded`;
           const isEnough = coversAckQuorums(metadata, answered);
           done(isEnough ? undefined : new LedgerFault("bookies-unavailable", text), undefined);
         });
@@ -175,7 +175,7 @@ export class LedgerReader {
     return this.confirmed;
   }
 
-  /** @param done is told the last add confirmed. */
+  /** @param done receives the last add confirmed. */
   update(done: Done<number>): void {
     runTask(this.readLastConfirmed(), (error, last) => done(error, last ?? this.confirmed));
   }
@@ -184,7 +184,7 @@ export class LedgerReader {
     const { ledgerId, context } = this;
     context.bookies.ask(bookie, { type: "read-lac", ledgerId }, context.limits.readTimeout, (answer) => {
       if (answer?.type === "read-lac") {
-        // One damaged copy says nothing; another bookie has a whole one.
+        // Ignore a corrupt copy; another bookie has an intact one.
         try {
           if (answer.lacBody !== undefined) this.learn(decodeLac(this.keys.digest, answer.lacBody, ledgerId));
           if (answer.lastEntryBody !== undefined) {
@@ -198,7 +198,7 @@ export class LedgerReader {
           return done(false);
         }
       }
-      // Apache's bookies answer EIO, and an explicit LAC, where they have that and no entry.
+      // An Apache bookie that has an explicit LAC but no entry responds with EIO and that LAC.
       const isLacAlone = answer?.type === "read-lac" && answer.lacBody !== undefined;
       done(isLacAlone || ["EOK", "ENOENTRY", "ENOLEDGER"].includes(answer?.status ?? ""));
     });
@@ -209,9 +209,9 @@ export class LedgerReader {
   }
 
   /**
-   * Waits until an entry is confirmed or the ledger is closed before it. A bookie holds back its answer until then, and
-   * most often brings the entry with it.
-   * @returns the entry when it came along; undefined when it can be read, or there is none.
+   * Waits until an entry is confirmed or the ledger is closed before it. This is a long poll, whose response
+   * usually piggybacks the entry.
+   * @returns the entry if it was piggybacked; undefined if it can now be read, or does not exist.
    */
   *awaitEntry(entryId: number): Task<Entry | undefined> {
     let delay = emptyDelayMin;
@@ -235,7 +235,7 @@ export class LedgerReader {
     return undefined;
   }
 
-  /** @returns the answer; undefined when there was none, or the metadata changed meanwhile. */
+  /** @returns the response; undefined if none arrived, or the metadata changed in the meantime. */
   private *poll(bookie: BookieId, entryId: number): Task<BookieResponse | undefined> {
     const { bookies, limits } = this.context;
     const timeoutMs = Math.ceil(limits.longPollTimeout / millisecond);
@@ -285,7 +285,7 @@ export class LedgerReader {
     try {
       return decodeEntry(this.keys.digest, body, { ledgerId: this.ledgerId, entryId });
     } catch {
-      // Another bookie has a whole copy.
+      // Another bookie has an intact copy.
       return undefined;
     }
   }

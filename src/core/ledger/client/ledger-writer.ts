@@ -15,16 +15,18 @@ import { LedgerReader } from "./ledger-reader.ts";
 import { entrySpaceBytes } from "./limits.ts";
 
 export interface WriterOptions {
-  /** The caller numbers the entries: in any order, without gaps in the end. */
+  /** The caller assigns entry ids. They may arrive in any order, but must eventually have no gaps. */
   readonly ownEntryIds: boolean;
   /** Appends are acknowledged before bookies have synced them; `force` makes them durable. */
   readonly deferredSync: boolean;
 }
 
-/** The one writer of a ledger that this client has created. */
+/** The single writer of a ledger that this client created. */
 export class LedgerWriter {
   readonly ledgerId: bigint;
-  /** Called when an append that was refused as `pending-full` may be made again, or is refused for good. */
+  /**
+   * Called when an append that was refused with `pending-full` can be retried, or would now fail permanently.
+   */
   onRoom: () => void = () => {};
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
@@ -33,19 +35,19 @@ export class LedgerWriter {
   private readonly space = new BlockSpace(entrySpaceBytes);
   private held: VersionedMetadata;
   private nextEntryId = 0;
-  /** Bytes of all payloads that were appended. */
+  /** Total payload bytes appended. */
   private bytes = 0;
-  /** The same up to and with the last entry that was acknowledged. */
+  /** Payload bytes up to and including the last acknowledged entry. */
   private storedBytes = 0;
   private confirmed = -1;
   private confirmedBytes = 0;
-  /** The last add confirmed that bookies know of. */
+  /** The last add confirmed that has been sent to bookies. */
   private writtenLac = -1;
   private lacTimer: Timer | undefined;
   /** Shared by all appends that were in flight when the writer failed. */
   private uncertain: LedgerFault | undefined;
   private closing: "no" | "draining" | "closed" = "no";
-  /** Told once nothing is pending any more. */
+  /** Callbacks to run once no append is pending. */
   private drained: (() => void)[] = [];
 
   constructor(context: ClientContext, keys: LedgerKeys, created: VersionedMetadata, options: WriterOptions) {
@@ -81,21 +83,22 @@ export class LedgerWriter {
     return this.confirmed;
   }
 
-  /** Bytes of the payloads up to and with the last confirmed entry. */
+  /** Payload bytes up to and including the last confirmed entry. */
   get length(): number {
     return this.confirmedBytes;
   }
 
-  /** Reads what is confirmed now. */
+  /** A reader for the entries that are confirmed now. */
   reader(): LedgerReader {
     return new LedgerReader(this.context, this.keys, this.held, this.confirmed);
   }
 
   /**
-   * @param payload belongs to the writer until `done`.
-   * @param done is told the entry's id once it is stored, after all entries before it.
-   * @param ownId with `ownEntryIds` alone.
-   * @throws LedgerFault pending-full while too much is under way; ledger-closed; entry-too-large; duplicate-entry
+   * @param payload must not be modified until `done` is called.
+   * @param done receives the entry's id once it and all earlier entries are stored.
+   * @param ownId only with `ownEntryIds`.
+   * @throws LedgerFault pending-full while too many appends are in flight; ledger-closed; entry-too-large;
+   * duplicate-entry
    */
   append(payload: Uint8Array, done: Done<number>, ownId?: number): void {
     this.admit(payload);
@@ -128,27 +131,30 @@ export class LedgerWriter {
     if (entries.fault !== undefined) throw entries.fault.asPermanent();
     if (this.closing !== "no") throw new LedgerFault("ledger-closed", `ledger ${ledgerId} is closed`);
     if (payload.length > payloadBytesMax) {
-      const text = `an entry of ${payload.length} bytes; at most ${payloadBytesMax} are allowed`;
+      const text = `the entry has ${payload.length} bytes; the limit is ${payloadBytesMax}`;
       throw new LedgerFault("entry-too-large", text);
     }
     const { pendingAddsMax, pendingBytesMax } = context.limits;
     const isFull =
       entries.pendingEntries >= pendingAddsMax || entries.pendingBytes + payload.length > pendingBytesMax;
-    // A payload that is larger than the whole limit passes alone.
+    // A payload that exceeds the limit by itself is admitted when nothing else is pending.
     if (isFull && entries.pendingEntries > 0)
-      throw new LedgerFault("pending-full", `${entries.pendingEntries} appends wait for the bookies already`);
+      throw new LedgerFault(
+        "pending-full",
+        `${entries.pendingEntries} appends are already waiting for the bookies`,
+      );
   }
 
   private numberOf(ownId: number | undefined): number {
     if (ownId === undefined) {
       if (this.options.ownEntryIds)
-        throw new LedgerFault("bad-arguments", "this ledger's entries are numbered by the caller");
+        throw new LedgerFault("bad-arguments", "this ledger requires the caller to supply entry ids");
       return this.nextEntryId++;
     }
     if (!this.options.ownEntryIds || !Number.isSafeInteger(ownId) || ownId < 0)
-      throw new LedgerFault("bad-arguments", `no entry id that may be chosen: ${ownId}`);
+      throw new LedgerFault("bad-arguments", `the caller cannot choose entry id ${ownId}`);
     if (this.entries.has(ownId)) {
-      const text = `entry ${ownId} of ledger ${this.ledgerId} was appended already`;
+      const text = `entry ${ownId} of ledger ${this.ledgerId} was already appended`;
       throw new LedgerFault("duplicate-entry", text);
     }
     return ownId;
@@ -163,7 +169,10 @@ export class LedgerWriter {
 
   // ---- The last add confirmed, for readers
 
-  /** Each entry carries the last add confirmed of its time. After the last one, nothing would. */
+  /**
+   * Each entry piggybacks the last add confirmed. When the writer goes idle, an explicit LAC has to announce
+   * the final entries.
+   */
   private armLacTimer(): void {
     const { clock, limits } = this.context;
     if (this.lacTimer !== undefined || limits.explicitLacDelay === 0) return;
@@ -197,7 +206,7 @@ export class LedgerWriter {
         last.firstEntryId === before.firstEntryId &&
         last.bookies.every((bookie, index) => bookie === before.bookies[index]);
       if (metadata.state !== "OPEN" || !isOurs) throw this.fenced();
-      // A fragment in which nothing was acknowledged is replaced.
+      // Replace a fragment that contains no acknowledged entry.
       const kept = metadata.fragments.filter(({ firstEntryId }) => firstEntryId < fragment.firstEntryId);
       if (kept.length >= fragmentsMax)
         throw new LedgerFault("bookies-unavailable", `ledger ${this.ledgerId} has ${kept.length} fragments`);
@@ -205,7 +214,7 @@ export class LedgerWriter {
     });
   }
 
-  /** A change of the ensemble may still be under way when the ledger is closed. */
+  /** Keeps the newer version: an ensemble change may still be in flight when the ledger is closed. */
   private hold(newer: VersionedMetadata): void {
     if (newer.version > this.held.version) this.held = newer;
   }
@@ -215,8 +224,8 @@ export class LedgerWriter {
   }
 
   /**
-   * Writes changed metadata. Others may have changed it since: those who replicate entries that a lost bookie had do so
-   * while the ledger is open. The change is made anew on what they wrote.
+   * Updates the metadata with compare-and-set. Re-replication can modify the metadata of an open ledger, so
+   * on a conflict the update is reapplied to the new version.
    */
   private *change(
     made: (metadata: LedgerMetadata) => LedgerMetadata | undefined,
@@ -239,15 +248,15 @@ export class LedgerWriter {
     }
   }
 
-  // ---- Durability on demand, and the end
+  // ---- Force and close
 
-  /** Leaves the ledger open, as a crash would: whoever opens it with recovery closes it. */
+  /** Leaves the ledger open, as a crash would. The next client that opens it with recovery closes it. */
   abandon(fault: LedgerFault): void {
     this.lacTimer?.cancel();
     if (this.closing !== "closed") this.entries.end(fault);
   }
 
-  /** With `deferredSync`: everything that was acknowledged before this call is durable once `done` is told. */
+  /** With `deferredSync`: when `done` is called, every append acknowledged before this call is durable. */
   force(done: Done<number>): void {
     const bytes = this.storedBytes;
     this.entries.force((error, upTo) => {
@@ -264,8 +273,8 @@ export class LedgerWriter {
   }
 
   /**
-   * Takes no more appends, waits for those under way and closes the ledger behind the last one.
-   * @param done is told the last entry's id. After an append that failed for good, the ledger ends before it.
+   * Refuses further appends, waits for those in flight, and closes the ledger after the last one.
+   * @param done receives the last entry's id. If an append failed permanently, the ledger ends before it.
    */
   close(done: Done<number>): void {
     if (this.closing === "no") this.closing = "draining";
@@ -279,7 +288,7 @@ export class LedgerWriter {
     });
     if (this.options.deferredSync && this.entries.fault === undefined)
       yield* wait<number>((told) => this.force(told));
-    // Entries behind a gap that the caller left can never be read.
+    // Fail the entries after a gap in the caller's ids: they can never be read.
     this.entries.end(new LedgerFault("ledger-closed", `ledger ${this.ledgerId} is closed`));
     this.lacTimer?.cancel();
     if (this.context.bookies.isClosed && this.closing !== "closed")
@@ -288,7 +297,7 @@ export class LedgerWriter {
     yield* this.change(
       (metadata) => {
         if (metadata.state === "OPEN") return { ...metadata, state: "CLOSED", lastEntryId, length };
-        // A recovery that ended has kept every acknowledged entry.
+        // A completed recovery has kept every acknowledged entry.
         if (metadata.state === "CLOSED" && metadata.lastEntryId >= lastEntryId) return undefined;
         throw this.fenced();
       },

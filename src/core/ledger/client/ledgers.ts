@@ -27,7 +27,7 @@ export interface CreateLedger {
   readonly digestType: DigestType;
   readonly password: Uint8Array;
   readonly customMetadata: ReadonlyMap<string, Uint8Array>;
-  /** The cluster chooses one unless the caller does. */
+  /** If omitted, the cluster allocates an id. */
   readonly ledgerId?: bigint | undefined;
   readonly ownEntryIds: boolean;
   readonly deferredSync: boolean;
@@ -35,17 +35,17 @@ export interface CreateLedger {
 
 export interface OpenLedger {
   readonly password: Uint8Array;
-  /** Shuts the writer out and closes the ledger; otherwise it may go on. */
+  /** Fence the writer and close the ledger. Otherwise the writer may continue. */
   readonly recover: boolean;
 }
 
 export interface LedgersOptions {
-  /** The znode above all ledgers. */
+  /** The root znode of all ledgers. */
   readonly root: string;
   readonly limits?: Partial<LedgerClientLimits> | undefined;
 }
 
-/** How many ids a create draws at most: callers who choose their own may have taken some. */
+/** Maximum number of ids that a create tries. Callers that choose their own ids may have taken some. */
 const idAttemptsMax = 100;
 
 /** The ledgers of one cluster: a client of its bookies and its metadata. */
@@ -65,7 +65,7 @@ export class Ledgers {
     this.bookies = new Bookies(ports, root, this.limits);
   }
 
-  /** Reads once how the cluster keeps its ledgers. */
+  /** Reads the cluster's ledger layout on first use. */
   private *begin(): Task<ClientContext> {
     if (this.isOver) throw new LedgerFault("client-closed", "the client was closed");
     if (this.context !== undefined) return this.context;
@@ -88,7 +88,7 @@ export class Ledgers {
     runTask(this.createLedger(options), (error, writer) => done(error, writer as LedgerWriter));
   }
 
-  /** An id for `create`, for a caller who must know it before there is a ledger. */
+  /** Allocates an id for `create`, for callers that need it before the ledger exists. */
   newId(done: Done<bigint>): void {
     runTask(this.drawId(), (error, id) => done(error, id as bigint));
   }
@@ -142,7 +142,7 @@ export class Ledgers {
         ledgerId = chosen ?? (yield* store.newId());
         return [ledgerId, yield* store.create(ledgerId, metadata)];
       } catch (error) {
-        // While an id is drawn, nothing has been created yet.
+        // If allocating the id failed, nothing has been created.
         const fault =
           ledgerId < 0n
             ? ledgerFaultOf(ledgerId, error)
@@ -152,7 +152,7 @@ export class Ledgers {
     }
   }
 
-  /** 63 bits by chance. */
+  /** 63 random bits. */
   private token(): bigint {
     const draw = (): bigint => BigInt(this.ports.random.draw("ledger.token", this.tokens++));
     return ((draw() << 32n) | draw()) >> 1n;
@@ -172,7 +172,7 @@ export class Ledgers {
     }
     const { metadata } = held;
     if (metadata.password !== undefined && !sameBytes(metadata.password, password))
-      throw new LedgerFault("wrong-password", `not the password of ledger ${ledgerId}`);
+      throw new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`);
     const keys = keysOf(ledgerId, metadata.digestType ?? "CRC32", password);
     if (recover && !isClosed(metadata)) held = yield* recoverLedger(context, keys, held);
     const reader = new LedgerReader(context, keys, held);
@@ -180,7 +180,7 @@ export class Ledgers {
     return reader;
   }
 
-  /** Asks no bookie. Undefined when there is no such ledger. */
+  /** Contacts no bookie. @returns undefined if the ledger does not exist. */
   *metadataOf(ledgerId: bigint): Task<LedgerMetadata | undefined> {
     const { store } = yield* this.begin();
     try {
@@ -190,14 +190,14 @@ export class Ledgers {
     }
   }
 
-  /** @param done is told whether there was such a ledger. Its room is freed by the bookies, some time later. */
+  /** @param done receives whether the ledger existed. Bookies reclaim its disk space later. */
   remove(ledgerId: bigint, done: Done<boolean>): void {
     runTask(this.removeLedger(ledgerId), (error, existed) => done(error, existed as boolean));
   }
 
   private *removeLedger(ledgerId: bigint): Task<boolean> {
     const { store } = yield* this.begin();
-    // If an answer is lost, the retry finds no ledger and cannot tell whether there was one.
+    // If a response is lost, the retry finds no ledger and cannot determine whether it existed.
     const before = yield* wait<ZnodeStat | undefined>((done) =>
       store.port.exists(store.pathOf(ledgerId), (_, stat) => done(undefined, stat)),
     );
@@ -208,7 +208,7 @@ export class Ledgers {
     }
   }
 
-  /** Ends every call and every connection to bookies. Ledgers that are being written are left open. */
+  /** Fails all pending calls and closes all bookie connections. Ledgers that are being written stay open. */
   close(): void {
     this.isOver = true;
     const fault = new LedgerFault("client-closed", "the client was closed");
@@ -226,9 +226,10 @@ function flawOf(options: CreateLedger): string | undefined {
   const sizes = [ensembleSize, writeQuorumSize, ackQuorumSize];
   const isOrdered = ensembleSize >= writeQuorumSize && writeQuorumSize >= ackQuorumSize;
   if (!sizes.every(Number.isSafeInteger) || !isOrdered || ackQuorumSize < 1)
-    return `an ensemble of ${ensembleSize}, a write quorum of ${writeQuorumSize} and an ack quorum of ${ackQuorumSize}: each may be at most the one before, and none below 1`;
+    return `ensemble size ${ensembleSize}, write quorum ${writeQuorumSize} and ack quorum ${ackQuorumSize} must be integers with ensemble size >= write quorum >= ack quorum >= 1`;
   if (writeQuorumSize > writeQuorumMax)
-    return `a write quorum of ${writeQuorumSize}; at most ${writeQuorumMax}`;
-  if (ledgerId !== undefined && (ledgerId < 0n || ledgerId > ledgerIdMax)) return `the ledger id ${ledgerId}`;
+    return `the write quorum is ${writeQuorumSize}; the limit is ${writeQuorumMax}`;
+  if (ledgerId !== undefined && (ledgerId < 0n || ledgerId > ledgerIdMax))
+    return `ledger id ${ledgerId} is out of range`;
   return undefined;
 }

@@ -1,28 +1,28 @@
 import type { Micros } from "../../base/units.ts";
 import { kibibyte, mebibyte, millisecond, second } from "../../base/units.ts";
 
-/** Limits and times of a ledger client, by name. */
+/** Limits and timeouts of a ledger client. */
 export interface LedgerClientLimits {
-  /** Appends of one ledger that have no answer yet, and their bytes. */
+  /** Limits on the number and size of one ledger's appends in flight. */
   readonly pendingAddsMax: number;
   readonly pendingBytesMax: number;
-  /** A bookie that has not stored an entry by then is replaced. */
+  /** A bookie that does not store an entry within this time is replaced. */
   readonly addTimeout: Micros;
   readonly readTimeout: Micros;
-  /** A read that has no answer by then goes to the next bookie as well. */
+  /** A read that has no response after this time is also sent to the next bookie. */
   readonly speculativeReadDelay: Micros;
-  /** How long a bookie holds back the answer to a reader that is at the end of the ledger. */
+  /** How long a bookie holds a long poll from a reader at the end of the ledger. */
   readonly longPollTimeout: Micros;
   /**
-   * A writer that is idle for so long tells bookies of its last entry, so that readers see it. 0 for never. A busy one never is: its
-   * next entry tells of the one before.
+   * A writer that is idle for this long sends an explicit LAC, so that readers see its last entry. 0 disables
+   * it. A busy writer needs none, because each entry piggybacks the LAC.
    */
   readonly explicitLacDelay: Micros;
-  /** How long a bookie that failed is avoided where there are others. */
+  /** How long a failed bookie is avoided, if there are alternatives. */
   readonly suspicionTime: Micros;
-  /** A connection without a request for so long is closed. */
+  /** A connection that is idle for this long is closed. */
   readonly linkIdleMax: Micros;
-  /** Entries that a reader fetches ahead of its caller, and their bytes. */
+  /** Limits on the number and size of the entries that a reader prefetches. */
   readonly readAheadEntriesMax: number;
   readonly readAheadBytesMax: number;
 }
@@ -41,11 +41,14 @@ export const defaultLedgerClientLimits: LedgerClientLimits = {
   readAheadBytesMax: 4 * mebibyte,
 };
 
-/** Every bookie takes a request of this size. Larger ones exceed the limit of earlier versions, and from 5 MiB Apache's default. */
+/**
+ * Every bookie accepts a request of this size. Larger ones exceed the limit of earlier versions and, from 5
+ * MiB, Apache's default.
+ */
 export const portableRequestBytes: number = 4 * mebibyte;
 
-/** Memory for entries on their way is taken at once for many. */
+/** Buffers for entries in flight are allocated in blocks of this size. */
 export const entrySpaceBytes: number = 64 * kibibyte;
 
-/** Bookies that store one entry, so that a number has a bit for each. */
+/** Largest write quorum. The acks of an entry are tracked in a bit mask. */
 export const writeQuorumMax = 30;

@@ -5,11 +5,14 @@ export interface Placement {
   /** Bookies of the same ensemble that are already chosen. */
   readonly beside: readonly BookieId[];
   readonly isSuspect: (id: BookieId) => boolean;
-  /** An integer in [0, 2^32) each time. */
+  /** Returns a random integer in [0, 2^32). */
   readonly draw: () => number;
 }
 
-/** @returns `count` of the candidates by chance: first healthy ones on hosts of their own, last those that failed lately. */
+/**
+ * @returns `count` random candidates. Healthy bookies on distinct hosts come first, and recently failed ones
+ * last.
+ */
 export function placed(
   candidates: readonly BookieId[],
   { count, beside, isSuspect, draw }: Placement,
@@ -30,7 +33,7 @@ export function placed(
   return chosen;
 }
 
-/** A bookie whose id is no address counts as a host of its own. */
+/** A bookie whose id is not an address counts as a separate host. */
 function hostOf(id: BookieId): string {
   const at = id.lastIndexOf(":");
   return at > 0 ? id.slice(0, at) : id;

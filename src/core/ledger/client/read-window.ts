@@ -1,6 +1,6 @@
 /**
- * How many entries to request at a time. The size of an entry is unknown until it arrives, so the window starts at one entry, doubles
- * while entries are small, and shrinks at once when a large one arrives.
+ * How many entries to request at a time. The size of an entry is unknown until it arrives, so the window
+ * starts at one entry, doubles while entries are small, and shrinks immediately when a large one arrives.
  */
 export class ReadWindow {
   size = 1;

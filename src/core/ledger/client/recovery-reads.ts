@@ -11,18 +11,21 @@ import type { ClientContext, LedgerKeys } from "./context.ts";
 import { ReadWindow } from "./read-window.ts";
 import { refusalsThatProve, writeSet } from "./schedule.ts";
 
-/** Entries that are asked for at the same time. It begins with one, for most ledgers end soon. */
+/**
+ * Maximum number of concurrent entry reads. The window starts at one, because most ledgers end soon after the
+ * LAC.
+ */
 const aheadMax = 64;
-/** The same in bytes, estimated from recent entries. */
+/** The same limit in bytes, estimated from recent entries. */
 const aheadBytesMax: number = 16 * mebibyte;
 
 export interface FoundEntry {
   readonly entry: Entry;
-  /** The whole entry, as bookies store it. */
+  /** The encoded entry, as bookies store it. */
   readonly body: Uint8Array;
 }
 
-/** Reads a fenced ledger from an entry on, in the ensemble that it had when the recovery began. */
+/** Reads a fenced ledger forward from a given entry, using the ensemble that it had when recovery began. */
 export class RecoveryReads {
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
@@ -42,8 +45,8 @@ export class RecoveryReads {
   }
 
   /**
-   * @param done is told the next entry, or undefined when no ack quorum can have it; or `bookies-unavailable` when nobody can
-   * say. Never inside the call.
+   * @param done receives the next entry; undefined if no ack quorum can have stored it; or
+   * `bookies-unavailable` if too few bookies respond to decide. Always called asynchronously.
    */
   next(done: Done<FoundEntry | undefined>): void {
     this.waiting = done;
@@ -93,13 +96,13 @@ export class RecoveryReads {
 
   private foundIn(answer: BookieResponse | undefined, entryId: number): FoundEntry | undefined {
     if (answer?.type !== "read" || answer.status !== "EOK" || answer.body === undefined) return undefined;
-    // What is written back is kept for long; the frame that it came in is not.
+    // Copy the body: it is kept until it is written back, which is longer than its frame lives.
     const body = answer.body.slice();
     try {
       const { ledgerId, digest } = this.keys;
       return { entry: decodeEntry(digest, body, { ledgerId, entryId }), body };
     } catch {
-      // Another copy may be whole.
+      // Another copy may be intact.
       return undefined;
     }
   }

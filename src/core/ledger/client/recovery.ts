@@ -19,20 +19,22 @@ import type { FoundEntry } from "./recovery-reads.ts";
 import { RecoveryReads } from "./recovery-reads.ts";
 import { coversAckQuorums } from "./schedule.ts";
 
-/** Entries that are written back at the same time. */
+/** Maximum number of concurrent recovery adds. */
 const rewritesMax = 100;
 const rewriteBytesMax: number = 16 * mebibyte;
 
 /**
- * Closes a ledger whose writer is gone, or is to be shut out: behind its last entry that may have been acknowledged.
+ * Closes a ledger whose writer has crashed or must be fenced. The ledger ends after the last entry that may
+ * have been acknowledged.
  *
- * 1. Mark the ledger as in recovery. From here on its writer cannot change the ensemble.
- * 2. Fence it at so many bookies that no ack quorum is left to the writer, and learn its last add confirmed.
- * 3. Read on from there. An entry that one bookie has may have been acknowledged: write it back to its whole write set.
- *    One that so many bookies refuse that no ack quorum can have it was never acknowledged: there the ledger ends.
- * 4. Close it, with the ensembles that took the entries.
+ * 1. Mark the ledger as in recovery. From now on its writer cannot change the ensemble.
+ * 2. Fence enough bookies that the writer has no ack quorum left, and learn the last add confirmed from them.
+ * 3. Read forward from there. An entry that any bookie has may have been acknowledged, so write it back to
+ *    its write set. An entry that so many bookies lack that no ack quorum can have it was never
+ *    acknowledged, and ends the ledger.
+ * 4. Close the ledger, recording the ensembles that stored the entries.
  *
- * Where too few bookies answer, the recovery fails and may be made again. It never guesses.
+ * If too few bookies respond, recovery fails and can be retried. It never guesses.
  * Source: BookKeeper protocol, "Ledger recovery".
  * @returns the metadata of the closed ledger.
  */
@@ -62,10 +64,10 @@ export function* recoverLedger(
 class Recovery {
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
-  /** As it was when the recovery began: that is where the writer has put its entries. */
+  /** The metadata when recovery began, which lists the bookies that the writer used. */
   private readonly held: VersionedMetadata;
   private readonly last: Fragment;
-  /** With the ensembles that this recovery has changed; nobody knows of them until the ledger is closed. */
+  /** Includes this recovery's ensemble changes, which are published only when the ledger is closed. */
   private fragments: readonly Fragment[];
 
   constructor(context: ClientContext, keys: LedgerKeys, held: VersionedMetadata) {
@@ -78,7 +80,7 @@ class Recovery {
 
   *run(): Task<VersionedMetadata> {
     const confirmed = yield* this.fence();
-    // An ensemble may have been changed after the last entry that bookies know to be confirmed.
+    // The ensemble may have changed after the last entry that the bookies know to be confirmed.
     const start = Math.max(confirmed, this.last.firstEntryId - 1);
     const end = yield* this.writeBack(start);
     const length = end.length ?? (yield* this.lengthUpTo(start));
@@ -105,7 +107,7 @@ class Recovery {
         left -= 1;
         if (answer?.status === "EUA") {
           left = 0;
-          return done(new LedgerFault("wrong-password", `not the password of ledger ${ledgerId}`), undefined);
+          return done(new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`), undefined);
         }
         fenced[index] = isSettled(answer);
         confirmed = Math.max(confirmed, this.confirmedIn(answer));
@@ -125,7 +127,9 @@ class Recovery {
     return confirmed;
   }
 
-  /** What a bookie's last entry says. A damaged one says nothing; the recovery then begins earlier. */
+  /**
+   * The LAC in a bookie's last entry. A corrupt entry is ignored, which only makes recovery start earlier.
+   */
   private confirmedIn(answer: BookieResponse | undefined): number {
     if (answer?.type !== "read" || answer.body === undefined) return -1;
     const { ledgerId, digest } = this.keys;
@@ -152,7 +156,7 @@ class Recovery {
     const reads = new RecoveryReads(this.context, this.keys, metadata, start + 1);
     let length: number | undefined;
     let lastEntryId = start;
-    /** Waits until no more than so many entries are on their way. */
+    /** Rechecks the condition of `until`, which waits until at most `pendingMax` entries are in flight. */
     let look: (() => void) | undefined;
     const until = (pendingMax: number): Task<void> =>
       wait<void>((done) => {
@@ -185,7 +189,7 @@ class Recovery {
     this.fragments = [...kept, fragment];
   }
 
-  /** Where the last ensemble holds no entry, the length stands in the last entry of the one before. */
+  /** If the last ensemble holds no entry, the length comes from the last entry of the previous one. */
   private *lengthUpTo(entryId: number): Task<number> {
     if (entryId < 0) return 0;
     const entry = yield* wait<Entry>((done) =>
@@ -206,14 +210,14 @@ class Recovery {
     } catch (error) {
       if (!isMetadataFault(error, "bad-version")) throw error;
     }
-    // Another recovery was faster, or somebody replaced a lost bookie meanwhile.
+    // Another recovery finished first, or re-replication replaced a lost bookie in the meantime.
     const found = yield* store.read(ledgerId);
     if (isClosed(found.metadata)) return found;
     return yield* new Recovery(this.context, this.keys, found).run();
   }
 }
 
-/** Whether the bookie is fenced from here on, and said whether it has what was asked for. */
+/** Whether the response shows that the bookie is fenced, and is definite about the requested entry. */
 function isSettled(answer: BookieResponse | undefined): boolean {
   return answer?.status === "EOK" || answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER";
 }

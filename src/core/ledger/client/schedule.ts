@@ -15,7 +15,7 @@ export function writeSet({ ensembleSize, writeQuorumSize }: Quorums, entryId: nu
   return set;
 }
 
-/** @returns the place of a bookie within the entry's write set; -1 when it does not store the entry. */
+/** @returns the bookie's position in the entry's write set; -1 if it does not store the entry. */
 export function placeInWriteSet(
   { ensembleSize, writeQuorumSize }: Quorums,
   entryId: number,
@@ -26,10 +26,10 @@ export function placeInWriteSet(
 }
 
 /**
- * Whether no entry can be acknowledged by bookies outside `answered` alone: every write set has fewer than an ack quorum of
- * others. Once such bookies are fenced, the writer gets no further append acknowledged, and what one of them does not know
- * was never acknowledged by all that matter.
- * @param answered for each bookie of the ensemble.
+ * Whether the bookies in `responded` intersect every ack quorum, that is, every write set has fewer than an
+ * ack quorum of other bookies. Once these bookies are fenced, the writer cannot get another append
+ * acknowledged, and every acknowledged entry is on at least one of them.
+ * @param responded one flag per bookie of the ensemble.
  */
 export function coversAckQuorums(quorums: Quorums, answered: readonly boolean[]): boolean {
   const { ensembleSize, ackQuorumSize } = quorums;
@@ -40,7 +40,7 @@ export function coversAckQuorums(quorums: Quorums, answered: readonly boolean[])
   return true;
 }
 
-/** So many "no such entry" of an entry's write set prove that no ack quorum stored it. */
+/** This many "no such entry" responses from an entry's write set prove that no ack quorum stored it. */
 export function refusalsThatProve({ writeQuorumSize, ackQuorumSize }: Quorums): number {
   return writeQuorumSize - ackQuorumSize + 1;
 }

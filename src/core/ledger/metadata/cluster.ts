@@ -9,10 +9,10 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /**
- * Makes the znodes of a new cluster: all at once, then `LAYOUT`.
+ * Creates the znodes of a new cluster: all but `LAYOUT` atomically, then `LAYOUT`.
  * @param root its parent must exist.
- * @param instanceId a UUID that no other cluster has: cookies carry it.
- * @throws MetadataFault node-exists when there is a cluster.
+ * @param instanceId a UUID that identifies the cluster. Cookies carry it.
+ * @throws MetadataFault node-exists if there is already a cluster.
  */
 export function* formatCluster(
   metadata: Metadata,
@@ -32,7 +32,8 @@ export function* formatCluster(
 }
 
 /**
- * How the cluster spreads its ledgers. A cluster without `LAYOUT` is given the hierarchical one, as the original does.
+ * Reads the cluster's ledger layout. If `LAYOUT` is missing, it is created as hierarchical, as BookKeeper
+ * does.
  * @throws MetadataFault no-node when there is no cluster at `root`.
  */
 export function* readLayout(metadata: Metadata, root: string): Task<LedgerLayout> {

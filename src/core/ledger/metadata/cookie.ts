@@ -4,15 +4,16 @@ import { message, optional, required, text } from "../protocol/protobuf.ts";
 import { parseText, printText } from "../protocol/text-format.ts";
 
 /**
- * What a bookie wrote down at its first start, in its directories and at `cookies/ID`. It serves only while both are
- * the same: a bookie with an empty disk must not answer "never seen" for entries that it has lost.
+ * The identity that a bookie records at its first start, both in its directories and at `cookies/ID`. It
+ * serves only while the two match, because a bookie with an empty disk must not report lost entries as never
+ * written.
  */
 export interface Cookie {
   readonly bookieHost: string;
   readonly journalDir: string;
-  /** `N`, then the N directories, with tabs between. */
+  /** The count `N`, then the N directories, separated by tabs. */
   readonly ledgerDirs: string;
-  /** That of the cluster; none before it was formatted with one. */
+  /** The cluster's instance id; undefined if the cluster was not formatted with one. */
   readonly instanceId?: string | undefined;
   readonly indexDirs?: string | undefined;
 }
@@ -26,20 +27,20 @@ const format: MessageType<Cookie> = message<Cookie>({
 });
 
 const cookieVersion = 5;
-/** Those before had plain lines. */
+/** Earlier versions used plain lines. */
 const cookieVersionMin = 4;
 
 export function encodeCookie(cookie: Cookie): Uint8Array {
   return new TextEncoder().encode(`${cookieVersion}\n${printText(format, cookie)}`);
 }
 
-/** @throws LogError malformed-frame; wrong-version for a version that this one does not read. */
+/** @throws LogError malformed-frame; wrong-version for an unsupported version. */
 export function decodeCookie(data: Uint8Array): Cookie {
   const whole = new TextDecoder().decode(data);
   const head = /^(\d{1,9})\r?\n/.exec(whole);
-  if (head === null) throw new LogError("malformed-frame", "a cookie without its version");
+  if (head === null) throw new LogError("malformed-frame", "the cookie has no version line");
   const version = Number(head[1]);
   if (version < cookieVersionMin || version > cookieVersion)
-    throw new LogError("wrong-version", `a cookie of version ${version}; 4 and 5 are read`);
+    throw new LogError("wrong-version", `cookie version ${version} is not supported; expected 4 or 5`);
   return parseText(format, whole.slice(head[0].length));
 }

@@ -5,7 +5,7 @@ import { anyVersion, isMetadataFault, MetadataFault } from "../../io/metadata.ts
 
 const nothing: Uint8Array = new Uint8Array(0);
 
-/** Makes a persistent znode without data, and those above it, unless they exist. `root` must exist. */
+/** Creates an empty persistent znode and its ancestors, unless they exist. `root` must exist. */
 export function* ensureNode(metadata: Metadata, root: string, below: string): Task<void> {
   let path = root;
   for (const name of below.split("/")) {
@@ -20,7 +20,7 @@ export function* ensureNode(metadata: Metadata, root: string, below: string): Ta
 
 const createAttemptsMax = 3;
 
-/** Creates a znode; if one above it is missing, first that. */
+/** Creates a znode, and any missing ancestors. */
 export function* createBelow(
   metadata: Metadata,
   root: string,
@@ -32,7 +32,7 @@ export function* createBelow(
     try {
       return yield* wait<string>((done) => metadata.create(`${root}/${below}`, data, kind, done));
     } catch (fault) {
-      // An empty parent may be cleaned away by others just then.
+      // Retry, because another client may delete an empty parent concurrently.
       if (!isMetadataFault(fault, "no-node") || attempt === createAttemptsMax) throw fault;
     }
     const parent = below.slice(0, below.lastIndexOf("/"));
@@ -43,8 +43,8 @@ export function* createBelow(
 const idMax31 = 2 ** 31 - 1;
 
 /**
- * A new ledger id, unique in the cluster: ZooKeeper's counter of sequential znodes. When its 31 bits are used up, further
- * counters below `idgen-long` give the upper half of 63-bit ids.
+ * Allocates a cluster-wide unique ledger id from ZooKeeper's sequential znode counter. Once its 31 bits are
+ * exhausted, further counters under `idgen-long` supply the upper half of 63-bit ids.
  */
 export function* newLedgerId(metadata: Metadata, root: string): Task<bigint> {
   const long = yield* wait<unknown>((done) => metadata.exists(`${root}/idgen-long`, done));
@@ -66,7 +66,7 @@ export const counterIdMax: bigint = 2n ** 52n;
 const stepsMax = 1_000_000n;
 const stepsPerMultiMax = 500n;
 
-/** Moves the id counter on, so that every later id is above `past`. @returns the last id that was skipped. */
+/** Advances the id counter, so that every later id is above `past`. @returns the last id that was skipped. */
 export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint): Task<bigint> {
   for (;;) {
     const id = yield* newLedgerId(metadata, root);
@@ -98,10 +98,10 @@ function* longId(metadata: Metadata, root: string): Task<bigint> {
   throw new MetadataFault("refused", `${root}/idgen-long`);
 }
 
-/** @returns undefined once the counter has gone beyond 31 bits. */
+/** @returns undefined once the counter has overflowed 31 bits. */
 function* nextOf(metadata: Metadata, root: string, counter: string): Task<number | undefined> {
   const path = yield* createBelow(metadata, root, `${counter}/ID-`, nothing, "ephemeral-sequential");
-  // The znode has done its work. If this fails it goes with the session.
+  // The znode is no longer needed. If this delete fails, it expires with the session.
   metadata.remove(path, -1, () => {});
   const id = Number(path.slice(path.lastIndexOf("/ID-") + 4));
   return id >= 0 && id <= idMax31 ? id : undefined;

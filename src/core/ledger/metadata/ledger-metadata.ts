@@ -1,9 +1,9 @@
 import type { DigestType } from "../protocol/digest.ts";
 
-/** A bookie as metadata names it: `host:port`, or whatever its operator chose. */
+/** A bookie's name in the metadata: `host:port`, or an id that its operator chose. */
 export type BookieId = string;
 
-/** The bookies that take the entries from `firstEntryId` on, up to the next fragment. */
+/** The bookies that store the entries from `firstEntryId` up to the next fragment. */
 export interface Fragment {
   readonly firstEntryId: number;
   /** The ensemble: `ensembleSize` different bookies. */
@@ -12,32 +12,32 @@ export interface Fragment {
 
 export type LedgerState = "OPEN" | "IN_RECOVERY" | "CLOSED";
 
-/** What everybody agrees on about a ledger. It changes only by writes that name the version that they change. */
+/** The shared state of a ledger. Every update is a compare-and-set on the znode's version. */
 export interface LedgerMetadata {
-  /** That of the text: a ledger keeps the one that it was created with. */
+  /** The serialization format. A ledger keeps the one that it was created with. */
   readonly formatVersion: 2 | 3;
   readonly ensembleSize: number;
   readonly writeQuorumSize: number;
   readonly ackQuorumSize: number;
   readonly state: LedgerState;
-  /** Of a closed ledger; -1 when it is empty, and until it is closed. */
+  /** The last entry of a closed ledger; -1 if the ledger is empty or not closed. */
   readonly lastEntryId: number;
-  /** Bytes of all payloads of a closed ledger; 0 until it is closed. */
+  /** Total payload bytes of a closed ledger; 0 until it is closed. */
   readonly length: number;
-  /** In the order of their entries; the first begins at 0. */
+  /** Ordered by first entry id. The first fragment starts at 0. */
   readonly fragments: readonly Fragment[];
   readonly digestType?: DigestType | undefined;
   readonly password?: Uint8Array | undefined;
   /** Milliseconds since the Unix epoch. */
   readonly createdAt?: number | undefined;
   readonly customMetadata: ReadonlyMap<string, Uint8Array>;
-  /** Chosen by the creator, so that it knows its own ledger again when an answer was lost. 0 after the first change. */
+  /** Lets the creator recognize its own ledger after a lost response. 0 after the first update. */
   readonly creationToken?: bigint | undefined;
 }
 
 export const fragmentsMax = 10_000;
 
-/** @returns the ensemble that holds an entry; for entries to come, the last one. */
+/** @returns the fragment that holds an entry; the last one for future entries. */
 export function fragmentOf({ fragments }: LedgerMetadata, entryId: number): Fragment {
   let at = fragments.length - 1;
   while (at > 0 && (fragments[at] as Fragment).firstEntryId > entryId) at -= 1;
@@ -48,7 +48,7 @@ export function lastFragment({ fragments }: LedgerMetadata): Fragment {
   return fragments[fragments.length - 1] as Fragment;
 }
 
-/** @returns what cannot be about it, for an error; undefined when all is well. */
+/** @returns what is invalid about the metadata, for an error message; undefined if it is valid. */
 export function flawOf(metadata: LedgerMetadata): string | undefined {
   const { ensembleSize, writeQuorumSize, ackQuorumSize, fragments, state, lastEntryId, length } = metadata;
   if (!(ensembleSize >= writeQuorumSize && writeQuorumSize >= ackQuorumSize && ackQuorumSize >= 1))

@@ -9,21 +9,24 @@ import type { LedgerLayout } from "./ledger-path.ts";
 import { ledgerIdOf, ledgerPath } from "./ledger-path.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "./metadata-codec.ts";
 
-/** A ledger's metadata and the version of its znode, which the next change must name. */
+/** A ledger's metadata and its znode version, which the next update must supply. */
 export interface VersionedMetadata {
   readonly metadata: LedgerMetadata;
   readonly version: number;
-  /** The transaction that made the ledger, where it was read. */
+  /** The zxid that created the ledger. Set only if the metadata was read. */
   readonly createdIn?: bigint | undefined;
 }
 
-/** How often a call is made whose answers were lost. Each waits for a connection as long as a session may last. */
+/**
+ * Maximum attempts of a call whose responses are lost. Each attempt waits up to a session timeout for a
+ * connection.
+ */
 const attemptsMax = 5;
 
-/** The ledgers of a cluster, as the metadata port keeps them. Every change names the version that it changes. */
+/** Stores a cluster's ledger metadata through the metadata port. Every update is a compare-and-set. */
 export class LedgerStore {
   readonly port: Metadata;
-  /** The path above all ledgers. */
+  /** The root znode of all ledgers. */
   readonly root: string;
   readonly layout: LedgerLayout;
 
@@ -41,7 +44,7 @@ export class LedgerStore {
     return yield* newLedgerId(this.port, this.root);
   }
 
-  /** @throws MetadataFault node-exists when somebody else has the id. */
+  /** @throws MetadataFault node-exists if another client has taken the id. */
   *create(id: bigint, metadata: LedgerMetadata): Task<VersionedMetadata> {
     const data = encodeLedgerMetadata(metadata);
     for (let attempt = 1; ; attempt++) {
@@ -51,7 +54,8 @@ export class LedgerStore {
       } catch (fault) {
         if (isMetadataFault(fault, "connection-lost") && attempt < attemptsMax) continue;
         if (!isMetadataFault(fault, "node-exists") || attempt === 1) throw fault;
-        // An attempt before this one may have made it. The creation token makes our bytes unlike anybody else's.
+        // An earlier attempt may have succeeded. The creation token distinguishes our bytes from any other
+        // client's.
         const found = yield* wait<Znode>((done) => this.port.get(this.pathOf(id), done));
         if (found.stat.version === 0 && sameBytes(found.data, data)) return { metadata, version: 0 };
         throw fault;
@@ -65,7 +69,7 @@ export class LedgerStore {
     return { metadata: decodeLedgerMetadata(data), version: stat.version, createdIn: stat.createdIn };
   }
 
-  /** @returns undefined when there is no such ledger, or no more. */
+  /** @returns undefined if the ledger does not exist. */
   *find(id: bigint): Task<VersionedMetadata | undefined> {
     try {
       return yield* this.read(id);
@@ -90,7 +94,7 @@ export class LedgerStore {
     }
   }
 
-  /** @throws MetadataFault bad-version when somebody changed the ledger since. */
+  /** @throws MetadataFault bad-version if another client has changed the ledger since `version`. */
   *write(id: bigint, metadata: LedgerMetadata, version: number): Task<VersionedMetadata> {
     const changed = { ...metadata, creationToken: 0n };
     const data = encodeLedgerMetadata(changed);
@@ -102,7 +106,7 @@ export class LedgerStore {
       } catch (fault) {
         if (isMetadataFault(fault, "connection-lost") && attempt < attemptsMax) continue;
         if (!isMetadataFault(fault, "bad-version") || attempt === 1) throw fault;
-        // An attempt before this one may have taken effect.
+        // An earlier attempt may have succeeded.
         const found = yield* this.retried<Znode>((done) => this.port.get(path, done));
         if (found.stat.version !== version + 1 || !sameBytes(found.data, data)) throw fault;
         return { metadata: changed, version: version + 1 };
@@ -111,7 +115,7 @@ export class LedgerStore {
   }
 
   /**
-   * Deletes the ledger, whatever its version. Bookies notice and free its room.
+   * Deletes the ledger regardless of its version. Bookies garbage-collect its entries later.
    * @returns whether it existed.
    */
   *remove(id: bigint): Task<boolean> {
@@ -125,8 +129,8 @@ export class LedgerStore {
   }
 
   /**
-   * Ids of all ledgers, those of one znode at a time, in ascending order.
-   * @param each is given some ids; the next ones are read when its task ends.
+   * Lists all ledger ids in ascending order, one parent znode at a time.
+   * @param each receives a batch of ids. The next batch is read when its task finishes.
    */
   *list(each: (ids: readonly bigint[]) => Task<void>): Task<void> {
     yield* this.listBelow("", each);
@@ -137,19 +141,19 @@ export class LedgerStore {
     try {
       names = yield* this.retried<readonly string[]>((done) => this.port.children(this.root + below, done));
     } catch (fault) {
-      // Deleted meanwhile.
+      // The znode was deleted concurrently.
       if (below !== "" && isMetadataFault(fault, "no-node")) return;
       throw fault;
     }
     const ids = names.flatMap((name) => ledgerIdOf(this.layout, `${below}/${name}`.slice(1)) ?? []);
     if (ids.length > 0) yield* each(ids);
     const inner = names.filter((name) => /^\d{2,4}$/.test(name));
-    // The hierarchical layout has short ids below names of two digits, and long ones below three.
+    // The hierarchical layout keeps short ids under two-digit names, and long ids under three-digit names.
     inner.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     for (const name of inner) yield* this.listBelow(`${below}/${name}`, each);
   }
 
-  /** Makes what lies above the ledgers' own znodes, for a cluster that was formatted without it. */
+  /** Creates a znode under the root, for a cluster that was formatted without it. */
   *ensure(below: string): Task<void> {
     yield* ensureNode(this.port, this.root, below);
   }

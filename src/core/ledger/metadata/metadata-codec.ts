@@ -27,7 +27,7 @@ interface CustomEntry {
   readonly value?: Uint8Array;
 }
 
-/** As the original names its fields: format 2 writes these names. */
+/** Uses BookKeeper's field names, because format 2 writes them. */
 interface LedgerMetadataFormat {
   readonly quorumSize: number;
   readonly ensembleSize: number;
@@ -65,7 +65,7 @@ const headline = "BookieMetadataFormatVersion\t";
 const headPattern = /^BookieMetadataFormatVersion\t(\d{1,9})\n/;
 const headBytesMax = headline.length + 10;
 
-/** The data of a ledger's znode, byte for byte as the original writes it. */
+/** Encodes the data of a ledger's znode, byte for byte as BookKeeper does. */
 export function encodeLedgerMetadata(metadata: LedgerMetadata): Uint8Array {
   const written: LedgerMetadataFormat = {
     quorumSize: metadata.writeQuorumSize,
@@ -98,13 +98,17 @@ export function encodeLedgerMetadata(metadata: LedgerMetadata): Uint8Array {
   return to.finish();
 }
 
-/** @throws LogError malformed-frame; wrong-version for a format that this version does not read. */
+/** @throws LogError malformed-frame; wrong-version for an unsupported format. */
 export function decodeLedgerMetadata(data: Uint8Array): LedgerMetadata {
   const head = headPattern.exec(new TextDecoder().decode(data.subarray(0, headBytesMax)));
-  if (head === null) throw new LogError("malformed-frame", "a znode that does not begin as ledger metadata");
+  if (head === null)
+    throw new LogError("malformed-frame", "the znode does not start with a ledger metadata header");
   const formatVersion = Number(head[1]);
   if (formatVersion !== 2 && formatVersion !== 3)
-    throw new LogError("wrong-version", `ledger metadata of format ${formatVersion}; 2 and 3 are read`);
+    throw new LogError(
+      "wrong-version",
+      `ledger metadata format ${formatVersion} is not supported; expected 2 or 3`,
+    );
   const body = data.subarray(head[0].length);
   const read =
     formatVersion === 2
@@ -114,7 +118,7 @@ export function decodeLedgerMetadata(data: Uint8Array): LedgerMetadata {
     formatVersion,
     ensembleSize: read.ensembleSize,
     writeQuorumSize: read.quorumSize,
-    // Writers that had no ack quorum yet waited for all bookies.
+    // Writers that predate ack quorums waited for the entire write quorum.
     ackQuorumSize: read.ackQuorumSize ?? read.quorumSize,
     state: read.state,
     lastEntryId: read.lastEntryId ?? -1,

@@ -8,8 +8,8 @@ import { ProtoReader, ProtoWriter } from "../protocol/protobuf-bytes.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 
 /**
- * How bookies say that they are there: an ephemeral znode at `available/ID`, or at `available/readonly/ID`, with the
- * addresses of their services.
+ * A bookie registers with an ephemeral znode at `available/ID` or `available/readonly/ID`, which lists the
+ * endpoints of its services.
  */
 export interface Endpoint {
   readonly id: string;
@@ -41,7 +41,7 @@ const format: MessageType<BookieService> = message<BookieService>({
   properties: repeated(7, message<Property>({ key: optional(1, text), value: optional(2, text) })),
 });
 
-/** The endpoint that ledger clients dial. */
+/** The endpoint that ledger clients connect to. */
 export const bookieEndpoint = "bookie";
 
 export function encodeBookieService(service: BookieService): Uint8Array {
@@ -50,28 +50,30 @@ export function encodeBookieService(service: BookieService): Uint8Array {
   return to.finish();
 }
 
-/** @returns no endpoints for the empty data that bookies before 4.11 leave. @throws LogError malformed-frame */
+/**
+ * @returns no endpoints for the empty data that bookies before 4.11 write. @throws LogError malformed-frame
+ */
 export function decodeBookieService(data: Uint8Array): BookieService {
   return format.getFields(new ProtoReader(data), {});
 }
 
-/** A bookie that is registered. */
+/** A registered bookie. */
 export interface Bookie {
   readonly id: BookieId;
-  /** Where clients reach it, as `host:port`. */
+  /** The address for clients, as `host:port`. */
   readonly address: string;
-  /** It serves what it has, and takes the entries of recoveries alone. */
+  /** The bookie serves reads, and accepts only recovery adds. */
   readonly readOnly: boolean;
 }
 
-/** @returns the endpoint's address; a bookie that names none is reached by its id. */
+/** @returns the endpoint's address, or the bookie's id if it lists no endpoint. */
 export function addressOf(id: BookieId, service: BookieService): string {
   const endpoint = service.endpoints.find((one) => one.id === bookieEndpoint);
   if (endpoint === undefined) return id;
   return `${endpoint.host.includes(":") ? `[${endpoint.host}]` : endpoint.host}:${endpoint.port}`;
 }
 
-/** Ids of the bookies that are registered now. @param watch is told once when that changes. */
+/** Ids of the currently registered bookies. @param watch fires once when they change. */
 export function* bookieIds(
   metadata: Metadata,
   root: string,
@@ -79,7 +81,8 @@ export function* bookieIds(
 ): Task<{ readonly writable: readonly BookieId[]; readonly readOnly: readonly BookieId[] }> {
   const names = (path: string): Task<readonly string[]> =>
     wait<readonly string[]>((done) => metadata.children(`${root}/${path}`, done, watch));
-  // A bookie that becomes read-only registers there first: read in this order it is seen twice or once, never not at all.
+  // A bookie that becomes read-only registers as such before it leaves `available`. Reading in this order
+  // never misses it.
   const writable = (yield* names("available")).filter((name) => name !== "readonly");
   let readOnly: readonly string[] = [];
   try {
@@ -90,7 +93,7 @@ export function* bookieIds(
   return { writable, readOnly: readOnly.filter((id) => !writable.includes(id)) };
 }
 
-/** @returns undefined when the bookie is not registered any more. */
+/** @returns undefined if the bookie is not registered. */
 export function* readBookie(metadata: Metadata, root: string, id: BookieId): Task<Bookie | undefined> {
   for (const readOnly of [false, true]) {
     try {

@@ -32,7 +32,7 @@ export interface RestoreReport {
 
 export type OrphanPolicy = "keep" | "delete";
 
-/** The operator's answer to one report. The id counter was advanced before it was written. */
+/** The operator's decision on one report. The id counter was advanced before it was written. */
 export interface RestoreDecision {
   readonly token: string;
   readonly orphans: OrphanPolicy;
@@ -57,7 +57,10 @@ export class RestoreRecords {
     this.root = root;
   }
 
-  /** Says that a report will follow. It replaces an earlier one, which may belong to the session of a killed process. */
+  /**
+   * Announces that a report will follow. Replaces an earlier one, which may belong to the session of a killed
+   * process.
+   */
   *announce(bookie: BookieId): Task<void> {
     yield* this.withdraw(bookie);
     yield* this.publish(bookie, { token: "", highestLedgerId: -1n, orphanCount: 0, orphans: [], reused: [] });
@@ -84,8 +87,8 @@ export class RestoreRecords {
   }
 
   /**
-   * Where each bookie stands. One that has verified the metadata writes its cookie within seconds.
-   * @param versions of the cookies when the caller first asked; filled in by the first call.
+   * The state of each bookie. A bookie that has verified the metadata writes its cookie within seconds.
+   * @param versions the cookie versions at the first call, which fills them in.
    */
   *census(versions: Map<BookieId, number>): Task<Census> {
     const all = yield* this.reports();
@@ -110,7 +113,10 @@ export class RestoreRecords {
     return this.read(`${decisionsPath}/${bookie}`, decisionOf);
   }
 
-  /** Advances the id counter past every reported id, then answers the reports. @returns the last id that was skipped. */
+  /**
+   * Advances the id counter past every reported id, then writes a decision for each report. @returns the last
+   * id that was skipped.
+   */
   *accept(reports: ReadonlyMap<BookieId, RestoreReport>, orphans: OrphanPolicy): Task<bigint> {
     let highest = -1n;
     for (const { highestLedgerId } of reports.values())
@@ -121,7 +127,7 @@ export class RestoreRecords {
     return skipped;
   }
 
-  /** Bookies that were told to keep their orphans. */
+  /** Bookies that were instructed to keep their orphans. */
   *keepers(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
     const keepers = new Map<BookieId, RestoreDecision>();
     for (const bookie of yield* this.children(decisionsPath)) {

@@ -2,12 +2,12 @@ import { ByteReader, putU32, putU64 } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 
 /**
- * Which entries of a ledger a bookie has, in the few bytes that striping leaves: runs of consecutive entries, and groups of
- * runs that are equally long and equally far apart.
+ * A compact encoding of which entries of a ledger a bookie has. Striping produces runs of consecutive
+ * entries, and a group describes runs of equal length whose starts are one period apart.
  *
  * ```
  * head    version 4 | groups 4 | zeros 56
- * group   start of its first run 8 | start of its last run 8 | entries of a run 4 | from one start to the next 4
+ * group   start of its first run 8 | start of its last run 8 | entries of a run 4 | period 4
  * ```
  */
 interface Group {
@@ -23,7 +23,7 @@ const version = 0;
 /** A period is a signed 32-bit field. */
 const periodMax = 0x7fff_ffff;
 
-/** @param entryIds in ascending order, each once. */
+/** @param entryIds ascending, without duplicates. */
 export function encodeAvailability(entryIds: readonly number[]): Uint8Array {
   const groups: Group[] = [];
   for (let at = 0; at < entryIds.length; ) {
@@ -52,13 +52,13 @@ export function encodeAvailability(entryIds: readonly number[]): Uint8Array {
 }
 
 /**
- * @returns whether an entry is among them.
- * @throws LogError malformed-frame; wrong-version for a version that this one does not read.
+ * @returns a predicate for whether an entry is present.
+ * @throws LogError malformed-frame; wrong-version for an unsupported version.
  */
 export function decodeAvailability(packet: Uint8Array): (entryId: number) => boolean {
   const r = new ByteReader(packet);
   const given = r.u32();
-  if (given !== version) throw new LogError("wrong-version", `a list of entries of version ${given}`);
+  if (given !== version) throw new LogError("wrong-version", `entry list version ${given} is not supported`);
   const count = r.u32();
   r.skip(headBytes - 8);
   if (count * groupBytes !== r.remaining)

@@ -3,12 +3,12 @@ import { crc32 } from "../../base/crc32.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { sha1 } from "../../base/sha1.ts";
 
-/** How a ledger's entries are protected. `HMAC` is the one that only who knows the password can make. */
+/** How a ledger's entries are protected. Only `HMAC` requires the password to compute. */
 export type DigestType = "CRC32" | "CRC32C" | "HMAC" | "DUMMY";
 
 export const masterKeyBytes = 20;
 
-/** What a bookie compares before it adds an entry or fences. */
+/** The key that a bookie checks before it adds an entry or fences the ledger. */
 export function masterKeyOf(password: Uint8Array): Uint8Array {
   return keyOf("ledger", password);
 }
@@ -17,13 +17,13 @@ function keyOf(purpose: "ledger" | "mac", password: Uint8Array): Uint8Array {
   return sha1(joined([new TextEncoder().encode(purpose), password]));
 }
 
-/** Stands between the head of an entry and its payload, and covers both. */
+/** The digest sits between an entry's header and its payload, and covers both. */
 export interface Digest {
   readonly type: DigestType;
   readonly bytes: number;
-  /** Computes it over everything but its own place, which begins at `at`, and puts it there. */
+  /** Computes the digest of the rest of the packet, and writes it at `at`. */
   seal(packet: Uint8Array, at: number): void;
-  /** Whether what stands at `at` is the digest of the rest. */
+  /** Whether the bytes at `at` are the digest of the rest of the packet. */
   holds(packet: Uint8Array, at: number): boolean;
 }
 

@@ -3,25 +3,25 @@ import { LogError } from "../../base/errors.ts";
 import type { Digest } from "./digest.ts";
 
 /**
- * An entry as bookies store and carry it:
+ * An entry as bookies store and transmit it:
  *
  * ```
  * ledgerId 8 | entryId 8 | lastAddConfirmed 8 | length 8 | digest 0 to 20 | payload
  * ```
  *
- * Only clients make and check the digest. Bookies file the entry under the ids in its head.
+ * Only clients compute and verify the digest. Bookies index the entry by the ids in its header.
  */
 export interface EntryHead {
   readonly ledgerId: bigint;
   readonly entryId: number;
-  /** The writer's, when it made the entry; -1 before the first. */
+  /** The writer's LAC when it created the entry; -1 if nothing was confirmed yet. */
   readonly lastAddConfirmed: number;
-  /** Bytes of all payloads of the ledger up to and with this one. */
+  /** Total payload bytes of the ledger, up to and including this entry. */
   readonly length: number;
 }
 
 export interface Entry extends EntryHead {
-  /** A view into what was read. */
+  /** A view into the buffer that was read. */
   readonly payload: Uint8Array;
 }
 
@@ -29,10 +29,10 @@ export const entryHeadBytes = 32;
 export const lacHeadBytes = 16;
 /** Pulsar's default frame size: its largest message of 5 MiB, and 10 KiB of padding. */
 export const payloadBytesMax = 5_253_120;
-/** The largest payload with its head and the longest digest. */
+/** The largest payload plus the header and the longest digest. */
 export const entryBytesMax: number = payloadBytesMax + entryHeadBytes + 20;
 
-/** @param space where it stands among others. */
+/** @param space the shared buffer to allocate from. */
 export function encodeEntry(
   digest: Digest,
   head: EntryHead,
@@ -49,7 +49,7 @@ export function encodeEntry(
   return entry;
 }
 
-/** @returns undefined when the bytes are too few, or a number in them is beyond 2^53 - 1. */
+/** @returns undefined if the entry is too short, or a header field exceeds 2^53 - 1. */
 export function entryHeadOf(entry: Uint8Array): EntryHead | undefined {
   if (entry.length < entryHeadBytes) return undefined;
   const head = {
@@ -63,8 +63,8 @@ export function entryHeadOf(entry: Uint8Array): EntryHead | undefined {
 }
 
 /**
- * @param entryId `lastEntry` for whichever it is.
- * @throws LogError damaged when the digest does not hold or the entry is another one.
+ * @param entryId `lastEntry` accepts any entry id.
+ * @throws LogError damaged if the digest does not match or the ids are not the expected ones.
  */
 export function decodeEntry(
   digest: Digest,
@@ -79,12 +79,15 @@ export function decodeEntry(
   if (head.ledgerId !== ledgerId || (entryId >= 0 && head.entryId !== entryId))
     throw new LogError(
       "damaged",
-      `entry ${head.entryId} of ledger ${head.ledgerId} came for entry ${entryId} of ledger ${ledgerId}`,
+      `received entry ${head.entryId} of ledger ${head.ledgerId} instead of entry ${entryId} of ledger ${ledgerId}`,
     );
   return { ...head, payload: entry.subarray(start) };
 }
 
-/** What a writer leaves with bookies when it is idle, so that readers see its last entries: `ledgerId 8 | lac 8 | digest`. */
+/**
+ * The explicit LAC that an idle writer sends so that readers see its last entries: `ledgerId 8 | lac 8 |
+ * digest`.
+ */
 export function encodeLac(digest: Digest, ledgerId: bigint, lac: number): Uint8Array {
   const packet = new Uint8Array(lacHeadBytes + digest.bytes);
   putBigint(packet, 0, ledgerId);
@@ -93,7 +96,7 @@ export function encodeLac(digest: Digest, ledgerId: bigint, lac: number): Uint8A
   return packet;
 }
 
-/** @throws LogError damaged when the digest does not hold or the ledger is another one. */
+/** @throws LogError damaged if the digest does not match or the packet belongs to another ledger. */
 export function decodeLac(digest: Digest, packet: Uint8Array, ledgerId: bigint): number {
   const isWhole = packet.length === lacHeadBytes + digest.bytes && digest.holds(packet, lacHeadBytes);
   const lac = isWhole && getBigint(packet, 0) === ledgerId ? getInteger(packet, 8) : Number.NaN;

@@ -9,9 +9,9 @@ import type { BookieResponse } from "./response.ts";
 import type { Status } from "./status.ts";
 
 /**
- * Version 2 of the protocol, which many clients still prefer: fixed layouts behind `version 1 | operation 1 | flags 2`. It
- * has no transactions; answers name the operation, the ledger and the entry. What a bookie is asked, and answers, is the
- * same as in version 3.
+ * Version 2 of the protocol, which many clients still prefer. It has fixed layouts after `version 1 |
+ * operation 1 | flags 2`. There are no transaction ids; a response identifies the operation, the ledger and
+ * the entry. Requests and responses mean the same as in version 3.
  */
 const operations = { add: 1, read: 2, auth: 3, batchRead: 7 } as const;
 const fencing = 1;
@@ -36,16 +36,16 @@ const codes: { readonly [status in Status]: number } = {
   EUNKNOWNLEDGERSTATE: 107,
 };
 
-/** Several entries from `first` on in one answer. */
+/** Reads several entries, starting at `first`, in one response. */
 export interface BatchRead {
   readonly first: ReadRequest;
   readonly requestId: bigint;
-  /** 0 or less for any number. */
+  /** 0 or less for no limit. */
   readonly entriesMax: number;
   readonly bytesMax: number;
 }
 
-/** A request of version 2, and what its answers look like. */
+/** A version 2 request, with the encoder for its response. */
 export type EarlierRequest =
   | {
       readonly type: "single";
@@ -58,28 +58,28 @@ export type EarlierRequest =
       readonly encode: (status: Status, entries: readonly Uint8Array[]) => Uint8Array;
     };
 
-/** @throws LogError malformed-frame: the connection is broken off. */
+/** @throws LogError malformed-frame; the caller closes the connection. */
 export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
-  if (frame.length < headBytes) throw malformed("a frame without a header");
+  if (frame.length < headBytes) throw malformed("the frame has no header");
   const head = getU32(frame, 0);
   const given = head >>> 24;
   const operation = (head >>> 16) & 255;
   const flags = head & 0xffff;
-  if (given === 0) throw malformed("version 0 of the protocol");
+  if (given === 0) throw malformed("protocol version 0 is not supported");
   const common = {
     txnId: 0n,
-    // A bookie refuses what it takes for another version than 3.
+    // Map versions 1 and 2 to 3, the only version that a bookie serves. Any other is refused.
     version: given <= 2 ? 3 : 1,
     ...((flags & urgent) !== 0 ? { priority: highPriority } : {}),
   };
-  // An answer repeats the version and the operation, without flags.
+  // A response echoes the version and the operation, without the flags.
   const answerHead = (head & 0xffff_0000) >>> 0;
   switch (operation) {
     case operations.add: {
       const bodyAt = headBytes + masterKeyBytes;
       const body = frame.subarray(bodyAt);
       const ids = entryHeadOf(body);
-      if (ids === undefined) throw malformed("an entry that ends within its head");
+      if (ids === undefined) throw malformed("the entry's header is truncated");
       const masterKey = frame.subarray(headBytes, bodyAt);
       const { ledgerId, entryId } = ids;
       const flag = (flags & recoveryAdd) !== 0 ? "RECOVERY_ADD" : undefined;
@@ -110,7 +110,7 @@ export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
       };
     }
     default:
-      throw malformed(`the unknown operation ${operation}`);
+      throw malformed(`unknown operation ${operation}`);
   }
 }
 
@@ -118,7 +118,7 @@ function malformed(what: string): LogError {
   return new LogError("malformed-frame", what);
 }
 
-/** @param keyAt where the master key of a fencing read stands. Version 1 had none. */
+/** @param keyAt the offset of a fencing read's master key. Version 1 has none. */
 function readOf(
   frame: Uint8Array,
   flags: number,
@@ -127,9 +127,9 @@ function readOf(
 ): Omit<ReadRequest, "txnId"> {
   const isFencing = (flags & fencing) !== 0;
   const hasKey = isFencing && version > 1;
-  if (frame.length < keyAt + (hasKey ? masterKeyBytes : 0)) throw malformed("a read that ends early");
+  if (frame.length < keyAt + (hasKey ? masterKeyBytes : 0)) throw malformed("the read request is truncated");
   const entryId = getInteger(frame, headBytes + 8);
-  if (Number.isNaN(entryId)) throw malformed("an entry id beyond 2^53 - 1");
+  if (Number.isNaN(entryId)) throw malformed("the entry id exceeds 2^53 - 1");
   return {
     type: "read",
     ledgerId: getBigint(frame, headBytes),
@@ -144,7 +144,7 @@ interface Ids {
   readonly entryId: number;
 }
 
-/** `head 4 | code 4 | ledgerId 8 | entryId 8`, and more. */
+/** Writes `head 4 | code 4 | ledgerId 8 | entryId 8`, and leaves `moreBytes` for the rest. */
 function begun(head: number, status: Status, { ledgerId, entryId }: Ids, moreBytes: number): Uint8Array {
   const answer = new Uint8Array(2 * headBytes + idBytes + moreBytes);
   putU32(answer, 0, head);
@@ -186,7 +186,7 @@ function batchOf(frame: Uint8Array, head: number, first: ReadRequest): EarlierRe
   return { type: "batch", batch, encode };
 }
 
-/** What a batch's answer has besides its entries, and besides each of them, as its limit counts. */
+/** The overhead of a batch response and of each entry in it. Both count towards the batch's size limit. */
 export const batchHeadBytes = 36;
 export const batchEntryBytes = 4;
 

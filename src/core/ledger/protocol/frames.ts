@@ -28,16 +28,19 @@ import {
 import type { Status } from "./status.ts";
 import { status as statusType } from "./status.ts";
 
-/** Frames between clients and bookies: version 3 of BookKeeper's protocol. Nobody greets; the first frame is a request. */
+/**
+ * Frames between clients and bookies: version 3 of BookKeeper's protocol. There is no handshake; the first
+ * frame is a request.
+ */
 export const bookieProtocol: WireProtocol = {
   name: "bookkeeper",
   frameBytesMax: entryBytesMax + 2 * kibibyte,
   firstFrameBytesMax: entryBytesMax + 2 * kibibyte,
-  // An answer carries the entry too, and a little more around it than the request that added it.
+  // A read response carries the entry too, with slightly more overhead than the add request.
   answerBytesMax: entryBytesMax + 3 * kibibyte,
 };
 
-/** The version of the protocol that requests and answers name. */
+/** The protocol version in the headers of requests and responses. */
 export const protocolVersion = 3;
 
 type Operation = Exclude<BookieRequest["type"], "unserved">;
@@ -45,7 +48,7 @@ type Operation = Exclude<BookieRequest["type"], "unserved">;
 interface Shape {
   /** The operation's number in the header. */
   readonly operation: number;
-  /** The field that holds the operation's own part, in requests and in answers. */
+  /** The field that holds the operation's body, in both requests and responses. */
   readonly field: number;
   readonly request: MessageType<object>;
   readonly response: MessageType<object>;
@@ -66,7 +69,10 @@ const shapes: { readonly [operation in Operation]: Shape } = {
 const operationNames = new Map<number, Operation>();
 for (const name of Object.keys(shapes) as Operation[]) operationNames.set(shapes[name].operation, name);
 
-/** RANGE_READ_ENTRY, RANGE_ADD_ENTRY and BATCH_READ_ENTRY: the protocol names them, and no bookie serves them. */
+/**
+ * RANGE_READ_ENTRY, RANGE_ADD_ENTRY and BATCH_READ_ENTRY: the protocol defines them, but no bookie serves
+ * them.
+ */
 const unservedOperations: ReadonlySet<number> = new Set([3, 4, 12]);
 
 interface Header {
@@ -98,12 +104,12 @@ export function encodeRequest(request: BookieRequest): Uint8Array {
 }
 
 type WithoutTransaction<T> = T extends unknown ? Omit<T, "txnId"> : never;
-/** A request before its connection has numbered it. */
+/** A request before its connection has assigned a transaction id. */
 export type Question = WithoutTransaction<BookieRequest>;
 
 /**
- * @param part the question's own, where it was encoded before: it is the same for every bookie. Empty where it follows as a
- * piece of its own.
+ * @param part the request's body, if it is already encoded; it is the same for every bookie. Empty if the
+ * caller sends it as a separate buffer.
  */
 export function encodeQuestion(
   question: Question,
@@ -120,7 +126,7 @@ export function encodeQuestion(
 
 const noBytes: Uint8Array = new Uint8Array(0);
 
-/** @param space where it stands among others. */
+/** Encodes a request's body. @param space the shared buffer to allocate from. */
 export function encodePart(question: Question, space?: BlockSpace): Uint8Array {
   if (question.type === "unserved") return noBytes;
   const { field, request } = shapes[question.type];
@@ -150,12 +156,12 @@ export function encodeResponse(response: BookieResponse): Uint8Array {
   return to.finish();
 }
 
-/** What stands at the top of a frame. */
+/** The top-level fields of a frame. */
 interface Envelope {
   readonly head: Header;
   readonly status: Status | undefined;
   readonly operation: Operation | undefined;
-  /** A reader of the operation's own part. */
+  /** A reader for the operation's body. */
   readonly part: ProtoReader | undefined;
 }
 
@@ -169,16 +175,19 @@ function open(frame: Uint8Array): Envelope {
     else if (tag === statusTag) status = statusType.get(from);
     else from.skip(tag);
   }
-  if (head === undefined) throw new LogError("malformed-frame", "a frame without a header");
+  if (head === undefined) throw new LogError("malformed-frame", "the frame has no header");
   if (head.version < 1 || head.version > protocolVersion)
-    throw new LogError("malformed-frame", `version ${head.version} of the protocol`);
+    throw new LogError("malformed-frame", `protocol version ${head.version} is not supported`);
   const operation = operationNames.get(head.operation);
   if (operation === undefined && !unservedOperations.has(head.operation))
-    throw new LogError("malformed-frame", `the unknown operation ${head.operation}`);
+    throw new LogError("malformed-frame", `unknown operation ${head.operation}`);
   return { head, status, operation, part: operation && partOf(frame, shapes[operation].field) };
 }
 
-/** Frames are read twice, for their fields may stand in any order. The last one of a number counts. */
+/**
+ * A second pass over the frame, because fields may appear in any order. If a field is repeated, the last one
+ * wins.
+ */
 function partOf(frame: Uint8Array, field: number): ProtoReader | undefined {
   const from = new ProtoReader(frame);
   const wanted = field * 8 + lengthDelimited;
@@ -191,12 +200,12 @@ function partOf(frame: Uint8Array, field: number): ProtoReader | undefined {
   return part;
 }
 
-/** What a request without its own part is read as. */
+/** The field values of a request without a body. */
 const defaults = { ledgerId: 0n, entryId: 0, lac: 0, masterKey: noBytes, body: noBytes };
 
 /**
- * A bookie answers requests of versions 1 and 2 with EBADVERSION.
- * @throws LogError malformed-frame: the connection is broken off.
+ * Requests of versions 1 and 2 decode, and the bookie responds with EBADVERSION.
+ * @throws LogError malformed-frame; the caller closes the connection.
  */
 export function decodeRequest(frame: Uint8Array): BookieRequest {
   const { head, operation, part } = open(frame);
@@ -209,14 +218,14 @@ export function decodeRequest(frame: Uint8Array): BookieRequest {
   return { type: operation, ...common, ...defaults } as BookieRequest;
 }
 
-/** @throws LogError malformed-frame: the connection is broken off. */
+/** @throws LogError malformed-frame; the caller closes the connection. */
 export function decodeResponse(frame: Uint8Array): BookieResponse {
   const { head, status, operation, part } = open(frame);
   const { txnId } = head;
-  if (status === undefined) throw new LogError("malformed-frame", "an answer without a status");
+  if (status === undefined) throw new LogError("malformed-frame", "the response has no status");
   if (operation === undefined || part === undefined)
     return { type: "bare", txnId, status, operation: head.operation };
   const response = shapes[operation].response.getFields(part, { type: operation, txnId, status } as object);
-  // The part has a status of its own. Whichever is not EOK counts.
+  // The body has its own status. If either one is not EOK, that one applies.
   return (status === "EOK" ? response : { ...response, status }) as BookieResponse;
 }

@@ -3,13 +3,13 @@ import type { BlockSpace } from "../../base/bytes.ts";
 import { pieceOf } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 
-/** Protobuf's encoding below the level of messages: variable-length integers, tags, lengths. */
+/** Protobuf's wire primitives: varints, tags and lengths. */
 export const varint = 0;
 const fixed64 = 1;
 export const lengthDelimited = 2;
 const fixed32 = 5;
 
-/** The bits of a whole number above its lowest 32, as two's complement has them. */
+/** The upper 32 bits of an integer, in two's complement. */
 export function highWord(value: number): number {
   return Math.floor(value / 0x1_0000_0000) >>> 0;
 }
@@ -29,12 +29,12 @@ export class ProtoWriter {
   private readonly target: Uint8Array;
   private at = 0;
 
-  /** @param space where the message stands among others; by default it has memory of its own. */
+  /** @param space the shared buffer to allocate from. By default the message gets its own. */
   constructor(size: number, space?: BlockSpace) {
     this.target = space === undefined ? new Uint8Array(size) : pieceOf(space, size);
   }
 
-  /** A variable-length integer from its lower and upper 32 bits. */
+  /** Writes a varint, given as its lower and upper 32 bits. */
   words(low: number, high: number): this {
     while (high !== 0 || low > 127) {
       this.target[this.at++] = (low & 127) | 128;
@@ -56,12 +56,12 @@ export class ProtoWriter {
   }
 }
 
-/** Reads the fields of one message. Whatever cannot be is a `malformed-frame`. */
+/** Reads the fields of one message. Invalid input throws `malformed-frame`. */
 export class ProtoReader {
   private readonly source: Uint8Array;
   private at: number;
   private readonly end: number;
-  /** The upper 32 bits of the integer that was read last. */
+  /** The upper 32 bits of the most recently read integer. */
   private high = 0;
 
   constructor(source: Uint8Array, start = 0, end: number = source.length) {
@@ -78,7 +78,7 @@ export class ProtoReader {
     return this.at;
   }
 
-  /** @returns the lower 32 bits of a variable-length integer, unsigned. */
+  /** @returns the lower 32 bits of a varint, unsigned. */
   private low(): number {
     const first = this.byte();
     this.high = 0;
@@ -95,7 +95,7 @@ export class ProtoReader {
         return low >>> 0;
       }
     }
-    throw new LogError("malformed-frame", "an integer of more than ten bytes");
+    throw new LogError("malformed-frame", "a varint is longer than ten bytes");
   }
 
   private byte(): number {
@@ -106,7 +106,7 @@ export class ProtoReader {
   integer(): number {
     const low = this.low();
     const value = (this.high | 0) * 0x1_0000_0000 + low;
-    if (!Number.isSafeInteger(value)) throw new LogError("malformed-frame", "an integer beyond 2^53 - 1");
+    if (!Number.isSafeInteger(value)) throw new LogError("malformed-frame", "an integer exceeds 2^53 - 1");
     return value;
   }
 
@@ -119,14 +119,14 @@ export class ProtoReader {
 
   tag(): number {
     const tag = this.low();
-    if (this.high !== 0 || tag < 8) throw new LogError("malformed-frame", "a field without a number");
+    if (this.high !== 0 || tag < 8) throw new LogError("malformed-frame", "a field has an invalid number");
     return tag;
   }
 
   private length(): number {
     const length = this.low();
     if (this.high !== 0 || length > this.end - this.at)
-      throw new LogError("malformed-frame", "a field that passes the end of its message");
+      throw new LogError("malformed-frame", "a field extends past the end of its message");
     return length;
   }
 
@@ -136,14 +136,14 @@ export class ProtoReader {
     return this.source.subarray(this.at - length, this.at);
   }
 
-  /** A reader of the message that stands here; this one goes on after it. */
+  /** Returns a reader for the nested message at this position, and skips it. */
   nested(): ProtoReader {
     const length = this.length();
     this.at += length;
     return new ProtoReader(this.source, this.at - length, this.at);
   }
 
-  /** Moves past the value of a field that nobody here knows. */
+  /** Skips the value of an unknown field. */
   skip(tag: number): void {
     const wireType = tag & 7;
     if (wireType === varint) this.low();
@@ -153,6 +153,6 @@ export class ProtoReader {
       if (bytes > this.end - this.at)
         throw new LogError("malformed-frame", "the message ends within a field");
       this.at += bytes;
-    } else throw new LogError("malformed-frame", `a field of the unknown wire type ${wireType}`);
+    } else throw new LogError("malformed-frame", `a field has the unknown wire type ${wireType}`);
   }
 }

@@ -3,8 +3,8 @@ import type { ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
 import { bytesOfTag, bytesOfWords, highWord, lengthDelimited, varint } from "./protobuf-bytes.ts";
 
 /**
- * Protobuf messages from a description of their fields. Writers, readers and the text format share it, so that each
- * message is written down once. Unknown fields are skipped, as protobuf wants it.
+ * Builds protobuf messages from a description of their fields. Encoding, decoding and the text format share
+ * the description, so each message is defined once. Unknown fields are skipped, as protobuf requires.
  */
 export interface ProtoType<T> {
   readonly kind: "integer" | "bigint" | "enum" | "text" | "bytes" | "message";
@@ -13,13 +13,13 @@ export interface ProtoType<T> {
   size(value: T): number;
   put(to: ProtoWriter, value: T): void;
   /**
-   * @returns undefined for a name of an enum that this side does not know: the field counts as absent.
+   * @returns undefined for an unknown enum value. The field is then treated as absent.
    * @throws LogError malformed-frame
    */
   get(from: ProtoReader): T | undefined;
 }
 
-/** A whole number within 2^53 - 1 either way: int64 and int32 for everything that is counted. */
+/** An int32 or int64 within ±(2^53 - 1). Used for all counts and offsets. */
 export const integer: ProtoType<number> = {
   kind: "integer",
   wireType: varint,
@@ -28,7 +28,7 @@ export const integer: ProtoType<number> = {
   get: (from) => from.integer(),
 };
 
-/** All 64 bits, signed: what others choose. */
+/** A full signed 64-bit integer, for values that a peer chooses. */
 export const int64: ProtoType<bigint> = bigintOf(true);
 /** All 64 bits, unsigned. */
 export const uint64: ProtoType<bigint> = bigintOf(false);
@@ -36,7 +36,7 @@ export const uint64: ProtoType<bigint> = bigintOf(false);
 function bigintOf(signed: boolean): ProtoType<bigint> {
   const low = (value: bigint): number => Number(BigInt.asUintN(32, value));
   const high = (value: bigint): number => Number(BigInt.asUintN(32, value >> 32n));
-  // Most are small, and a number is several times as fast.
+  // Most values are small, and numbers are several times faster than bigints.
   const isSmall = (value: bigint): boolean => value >= 0n && value < 0x8000_0000n;
   return {
     kind: "bigint",
@@ -67,7 +67,7 @@ export function enumeration<Name extends string>(
   };
 }
 
-/** What is read is a view into the message: copy what is kept for long. */
+/** A decoded value is a view into the message. Copy it before keeping it. */
 export const bytes: ProtoType<Uint8Array> = {
   kind: "bytes",
   wireType: lengthDelimited,
@@ -105,7 +105,7 @@ export function repeated<T>(number: number, type: ProtoType<T>): ProtoField<read
   return { number, presence: "repeated", type } as unknown as ProtoField<readonly T[]>;
 }
 
-/** A field of any type, by its name. */
+/** A field of any type, with its name. */
 export interface NamedField extends ProtoField<unknown> {
   readonly name: string;
   readonly tag: number;
@@ -115,16 +115,19 @@ type Values = Record<string, unknown>;
 
 export interface MessageType<T> extends ProtoType<T> {
   readonly kind: "message";
-  /** In the order of their numbers, in which they are written. */
+  /** Sorted by field number, which is the order in which they are written. */
   readonly fields: readonly NamedField[];
-  /** Bytes of the fields alone, without the length that a message within another one has. */
+  /** Size of the fields, without the length prefix of a nested message. */
   sizeOfFields(value: T): number;
   putFields(to: ProtoWriter, value: T): void;
-  /** Reads fields up to the end into `value`. @throws LogError malformed-frame, also for a required field that is missing. */
+  /**
+   * Reads all remaining fields into `value`. @throws LogError malformed-frame, also if a required field is
+   * missing.
+   */
   getFields(from: ProtoReader, value: Partial<T>): T;
 }
 
-/** @param described the fields by the names that the original gives them: the text format writes these. */
+/** @param described the fields, under BookKeeper's names, because the text format writes them. */
 export function message<T extends object>(
   described: { readonly [K in keyof T]-?: ProtoField<NonNullable<T[K]>> },
 ): MessageType<T> {
@@ -187,7 +190,7 @@ function getAll(fields: readonly NamedField[], from: ProtoReader, values: Values
   }
   for (const field of fields) {
     if (field.presence === "required" && values[field.name] === undefined)
-      throw new LogError("malformed-frame", `a message without its ${field.name}`);
+      throw new LogError("malformed-frame", `a message lacks the required field ${field.name}`);
   }
   return values;
 }

@@ -2,8 +2,8 @@ import type { MessageType } from "./protobuf.ts";
 import { bytes, enumeration, int64, integer, message, optional, required, text } from "./protobuf.ts";
 
 /**
- * What clients ask a bookie. Each request names its connection's transaction, which the answer repeats: answers come in
- * any order. Byte fields of a request that was read are views into its frame.
+ * Requests from clients to a bookie. Responses arrive in any order, and echo the request's transaction id.
+ * The byte fields of a decoded request are views into its frame.
  */
 export type BookieRequest =
   | ReadRequest
@@ -22,14 +22,14 @@ interface Request {
   readonly txnId: bigint;
   /** `highPriority` for recovery; absent is 0. */
   readonly priority?: number | undefined;
-  /** Of the protocol; a bookie serves 3 alone. Absent is 3. */
+  /** The protocol version. A bookie serves only 3, which is the default. */
   readonly version?: number | undefined;
 }
 
-/** Recovery asks with this priority: a read-only bookie takes its entries too. */
+/** The priority of recovery requests. A read-only bookie still accepts adds with it. */
 export const highPriority = 100;
 
-/** The entry id that asks for the last entry of a ledger. */
+/** The entry id that denotes the last entry of a ledger. */
 export const lastEntry = -1;
 
 export interface ReadRequest extends Request {
@@ -43,13 +43,14 @@ export interface ReadRequest extends Request {
   readonly previousLac?: number | undefined;
   readonly timeoutMs?: number | undefined;
   /**
-   * - `FENCE_LEDGER`: from the answer on the bookie takes no entry of this ledger but those of a recovery.
-   * - `ENTRY_PIGGYBACK`: answer with the entry behind `previousLac`; the entry id is `lastEntry` then.
+   * - `FENCE_LEDGER`: once it has responded, the bookie accepts only recovery adds to this ledger.
+   * - `ENTRY_PIGGYBACK`: include the entry after `previousLac` in the response. `entryId` must be
+   *   `lastEntry`.
    */
   readonly flag?: "FENCE_LEDGER" | "ENTRY_PIGGYBACK" | undefined;
 }
 
-/** The bit of `AddRequest.writeFlags` that allows an answer before the entry is synced. */
+/** The bit of `AddRequest.writeFlags` that allows a response before the entry is synced. */
 export const deferredSync = 1;
 
 export interface AddRequest extends Request {
@@ -57,7 +58,7 @@ export interface AddRequest extends Request {
   readonly ledgerId: bigint;
   readonly entryId: number;
   readonly masterKey: Uint8Array;
-  /** The whole entry: header, digest, payload. */
+  /** The encoded entry: header, digest, payload. */
   readonly body: Uint8Array;
   readonly writeFlags?: number | undefined;
   readonly flag?: "RECOVERY_ADD" | undefined;
@@ -109,13 +110,16 @@ export interface ListEntriesRequest extends Request {
   readonly ledgerId: bigint;
 }
 
-/** An operation that the protocol names and that no bookie serves over this version. The answer is a bare EBADREQ. */
+/**
+ * An operation that the protocol defines but no bookie serves in this version. The response is a bare
+ * EBADREQ.
+ */
 export interface UnservedRequest extends Request {
   readonly type: "unserved";
   readonly operation: number;
 }
 
-/** The fields of a request's own part. */
+/** The fields of a request's body. */
 type Part<T> = Omit<T, "type" | keyof Request>;
 
 const ledgerId = required(1, int64);

@@ -4,7 +4,7 @@ import type { AuthMessage } from "./request.ts";
 import type { Status } from "./status.ts";
 import { status } from "./status.ts";
 
-/** What bookies answer. Byte fields of an answer that was read are views into its frame. */
+/** Responses from a bookie. The byte fields of a decoded response are views into its frame. */
 export type BookieResponse =
   | ReadResponse
   | AddResponse
@@ -18,7 +18,7 @@ export type BookieResponse =
   | BareResponse;
 
 interface Response {
-  /** That of the request. */
+  /** The transaction id of the request. */
   readonly txnId: bigint;
   readonly status: Status;
 }
@@ -26,13 +26,13 @@ interface Response {
 export interface ReadResponse extends Response {
   readonly type: "read";
   readonly ledgerId: bigint;
-  /** As it was asked for; of a long poll that found its entry, that entry's. */
+  /** The requested id, or the id of the piggybacked entry for a long poll. */
   readonly entryId: number;
-  /** The whole entry, as it was added. */
+  /** The encoded entry, as it was added. */
   readonly body?: Uint8Array | undefined;
-  /** The last add confirmed that the bookie knows of. */
+  /** The highest last add confirmed that the bookie knows. */
   readonly maxLac?: number | undefined;
-  /** When that came, in milliseconds since the Unix epoch, where a long poll waited for it. */
+  /** When the LAC advanced, in milliseconds since the Unix epoch. Set only if a long poll waited for it. */
   readonly lacUpdateTimestamp?: number | undefined;
 }
 
@@ -54,9 +54,9 @@ export interface WriteLacResponse extends Response {
 export interface ReadLacResponse extends Response {
   readonly type: "read-lac";
   readonly ledgerId: bigint;
-  /** What the writer's last WRITE_LAC carried. */
+  /** The body of the writer's last WRITE_LAC. */
   readonly lacBody?: Uint8Array | undefined;
-  /** The whole last entry. */
+  /** The encoded last entry. */
   readonly lastEntryBody?: Uint8Array | undefined;
 }
 
@@ -83,14 +83,17 @@ export interface ListEntriesResponse extends Response {
   readonly availability?: Uint8Array | undefined;
 }
 
-/** A refusal without a part of its own: of an unserved operation, and of any before the connection is authenticated. */
+/**
+ * A refusal without a body: for an unserved operation, or for any request before the connection is
+ * authenticated.
+ */
 export interface BareResponse extends Response {
   readonly type: "bare";
   /** The number of the request's operation. */
   readonly operation: number;
 }
 
-/** The fields of an answer's own part. It repeats the status. */
+/** The fields of a response's body, which repeats the status. */
 type Part<T> = Omit<T, "type" | "txnId">;
 
 const ownStatus = required(1, status);
@@ -111,7 +114,7 @@ export const addResponse: MessageType<Part<AddResponse>> = message<Part<AddRespo
   entryId: required(3, integer),
 });
 
-/** Of WRITE_LAC and FORCE_LEDGER. */
+/** For WRITE_LAC and FORCE_LEDGER. */
 export const ledgerResponse: MessageType<Part<ForceResponse>> = message<Part<ForceResponse>>({
   status: ownStatus,
   ledgerId,

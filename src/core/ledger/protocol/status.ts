@@ -1,20 +1,23 @@
 import type { EnumType } from "./protobuf.ts";
 import { enumeration } from "./protobuf.ts";
 
-/** What a bookie says came of a request, under the protocol's own names. */
+/** The status codes of a response, under the protocol's own names. */
 const statusCodes = {
   EOK: 0,
   ENOLEDGER: 402,
   ENOENTRY: 403,
   EBADREQ: 404,
   EIO: 501,
-  /** The master key is not the ledger's, or the connection has not proved who it is. */
+  /** The master key does not match the ledger's, or the connection is not authenticated. */
   EUA: 502,
   EBADVERSION: 503,
   EFENCED: 504,
   EREADONLY: 505,
   ETOOMANYREQUESTS: 506,
-  /** The bookie may have lost entries of this ledger and does not know which: neither "here" nor "never seen". */
+  /**
+   * The bookie may have lost entries of this ledger, so it can neither return the entry nor deny that it
+   * existed.
+   */
   EUNKNOWNLEDGERSTATE: 507,
 } as const;
 

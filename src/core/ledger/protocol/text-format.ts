@@ -2,7 +2,8 @@ import { LogError } from "../../base/errors.ts";
 import type { EnumType, MessageType, NamedField, ProtoType } from "./protobuf.ts";
 
 /**
- * Protobuf's text format, in which BookKeeper keeps cookies, marks of under-replicated ledgers and older ledger metadata:
+ * Protobuf's text format, which BookKeeper uses for cookies, under-replication markers and older ledger
+ * metadata:
  *
  * ```
  * state: OPEN
@@ -66,7 +67,7 @@ function quoted(bytes: Uint8Array): string {
   return `"${inside}"`;
 }
 
-/** A value as it stands in the text: a word, a string, or the fields of a message. */
+/** A parsed value: a bare word, a string, or the fields of a message. */
 type Parsed = string | Uint8Array | ParsedFields;
 type ParsedFields = readonly (readonly [name: string, value: Parsed])[];
 
@@ -80,7 +81,7 @@ export function parseText<T extends object>(type: MessageType<T>, printed: strin
   tokens.lastIndex = 0;
   while (tokens.lastIndex < printed.length) {
     const found = tokens.exec(printed);
-    if (found === null) throw malformed("a text that is not in protobuf's text format");
+    if (found === null) throw malformed("the text is not in protobuf text format");
     const [, word, double, single, sign] = found;
     const string = double ?? single;
     if (string !== undefined) words.push(unquoted(string));
@@ -89,7 +90,7 @@ export function parseText<T extends object>(type: MessageType<T>, printed: strin
   const end = words.length;
   const at = { next: 0 };
   const fields = parseFields(words, at, 0);
-  if (at.next !== end) throw malformed("a bracket that closes nothing");
+  if (at.next !== end) throw malformed("unmatched closing bracket");
   return valuesOf(type.fields, fields) as T;
 }
 
@@ -102,12 +103,12 @@ function parseFields(
   at: { next: number },
   nesting: number,
 ): ParsedFields {
-  if (nesting > nestingMax) throw malformed("messages that are nested too deeply");
+  if (nesting > nestingMax) throw malformed("messages are nested too deeply");
   const fields: (readonly [string, Parsed])[] = [];
   while (at.next < words.length && words[at.next] !== "}" && words[at.next] !== ">") {
     const name = words[at.next++];
     if (name === ";" || name === ",") continue;
-    if (typeof name !== "string") throw malformed("a string where a field's name should be");
+    if (typeof name !== "string") throw malformed("expected a field name, found a string");
     if (words[at.next] === ":") at.next += 1;
     const first = words[at.next++];
     if (first === undefined) throw malformed(`no value for ${name}`);
@@ -130,7 +131,7 @@ function unquoted(inside: string): Uint8Array {
     else if (letter === undefined) bytes.push(...new TextEncoder().encode(whole));
     else {
       const byte = escapes.get(letter);
-      if (byte === undefined) throw malformed(`the unknown escape \\${letter}`);
+      if (byte === undefined) throw malformed(`unknown escape \\${letter}`);
       bytes.push(byte);
     }
   }
@@ -149,7 +150,7 @@ function valuesOf(fields: readonly NamedField[], parsed: ParsedFields): object {
   }
   for (const { name, presence } of fields) {
     if (presence === "required" && values[name] === undefined)
-      throw malformed(`a message without its ${name}`);
+      throw malformed(`a message lacks the required field ${name}`);
   }
   return values;
 }
@@ -176,5 +177,5 @@ function fieldValue({ name, type }: NamedField, given: Parsed): unknown {
       if (isWord && /^-?\d{1,20}$/.test(given)) return BigInt.asIntN(64, BigInt(given));
       break;
   }
-  throw malformed(`a value of ${name} that cannot be`);
+  throw malformed(`invalid value for ${name}`);
 }

@@ -14,24 +14,24 @@ import { decodeEntry } from "../protocol/entry.ts";
 import { freeDiskSpace, highPriority, lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
-/** Entries that are copied at the same time: few, for clients come first. */
+/** Maximum number of concurrent entry copies. It is low because client traffic has priority. */
 const copiesMax = 16;
 const copyBytesMax: number = 4 * mebibyte;
-/** A share is abandoned for this round once so many of its entries have no copy left. */
+/** A share is abandoned for this round once this many of its entries have no copy left. */
 const lostEntriesMax = 1_000;
 const checksPerTurnMax = 16_384;
 const busyDelay: Micros = 100 * millisecond;
 const attemptsMax = 50;
 
-/** Entries of a ledger that one place of an ensemble stores. */
+/** The entries of a ledger that one position of an ensemble stores. */
 export interface Share {
   readonly first: number;
   readonly last: number;
-  /** The place. */
+  /** The position in the ensemble. */
   readonly index: number;
 }
 
-/** A ledger whose entries up to some are known to stay as they are. */
+/** A ledger whose entries up to some id are known to be final. */
 export interface Settled {
   readonly keys: LedgerKeys;
   readonly metadata: LedgerMetadata;
@@ -50,7 +50,7 @@ export function shareOf(
 
 type Has = (entryId: number) => boolean;
 
-/** @returns undefined when the bookie has the whole share. */
+/** @returns undefined if the bookie has the entire share. */
 export function* firstMissing(
   clock: Clock,
   metadata: LedgerMetadata,
@@ -66,8 +66,9 @@ export function* firstMissing(
 }
 
 /**
- * Gives a bookie entries that others have, byte for byte. @returns how many.
- * @throws LedgerFault unless the bookie has the whole share afterwards. An entry without any copy does not stop the others.
+ * Copies a share's missing entries to a bookie, byte for byte. @returns how many were copied.
+ * @throws LedgerFault unless the bookie has the entire share afterwards. An entry without any copy does not
+ * stop the others.
  */
 export function copyShare(
   context: ClientContext,
@@ -130,7 +131,7 @@ function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to
     if (answer?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)
       throw new LedgerFault(
         "bookies-unavailable",
-        `${to} has not taken entry ${entryId} of ledger ${keys.ledgerId}: ${answer?.status ?? "no answer"}`,
+        `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${answer?.status ?? "no response"}`,
       );
     const { clock } = context;
     yield* wait<void>(
@@ -139,7 +140,7 @@ function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to
   }
 }
 
-/** A whole copy from another bookie than `without`. */
+/** Reads an intact copy from any bookie except `excluded`. */
 function* bodyOf(
   context: ClientContext,
   { keys, metadata }: Settled,
@@ -160,11 +161,11 @@ function* bodyOf(
       } catch {
         refusals.push(`${bookie}: damaged`);
       }
-    } else refusals.push(`${bookie}: ${answer?.status ?? "no answer"}`);
+    } else refusals.push(`${bookie}: ${answer?.status ?? "no response"}`);
   }
   const text = `no copy of entry ${entryId} of ledger ${ledgerId} can be read (${refusals.join("; ")})`;
   if (!isLost) throw new LedgerFault("bookies-unavailable", text);
-  const remedy = `if it is lost for good, \`bkshell deleteledger -l ${ledgerId}\` gives up the ledger`;
+  const remedy = `if it is permanently lost, delete the ledger with \`bkshell deleteledger -l ${ledgerId}\``;
   throw new LedgerFault("no-such-entry", `${text}; ${remedy}`);
 }
 
@@ -182,7 +183,7 @@ export function* answersRequests(context: ClientContext, bookie: BookieId): Task
   return (yield* asked(context, bookie, { type: "bookie-info", requested: freeDiskSpace })) !== undefined;
 }
 
-/** Shuts writers of former times out at a bookie that may have forgotten that. */
+/** Fences a ledger on a bookie that may have lost its fence, so that an old writer cannot add to it. */
 export function* fenceAt(
   context: ClientContext,
   { ledgerId, masterKey }: LedgerKeys,
@@ -198,7 +199,7 @@ export function* fenceAt(
   if (answer?.status !== "EOK" && answer?.status !== "ENOENTRY")
     throw new LedgerFault(
       "bookies-unavailable",
-      `${bookie} has not fenced ledger ${ledgerId}: ${answer?.status ?? "no answer"}`,
+      `${bookie} did not fence ledger ${ledgerId}: ${answer?.status ?? "no response"}`,
     );
 }
 
@@ -213,7 +214,7 @@ export function* entriesAt(
   if (answer?.type !== "list-entries" || answer.availability === undefined)
     throw new LedgerFault(
       "bookies-unavailable",
-      `${bookie} does not say what it has of ledger ${ledgerId}: ${answer?.status ?? "no answer"}`,
+      `${bookie} did not list its entries of ledger ${ledgerId}: ${answer?.status ?? "no response"}`,
     );
   return decodeAvailability(answer.availability);
 }

@@ -14,42 +14,42 @@ import { copyShare, entriesAt, fenceAt, shareOf } from "./copies.ts";
 import type { OpenLedgers } from "./open-ledgers.ts";
 import { findForRepair } from "./unreadable.ts";
 
-/** What is known of the bookies of a cluster. */
+/** What is known about the bookies of a cluster. */
 export interface BookieFates {
-  /** It is not there, and nobody waits for it any more. */
+  /** The bookie has been unregistered for so long that it is no longer expected back. */
   isLost(bookie: BookieId): boolean;
-  /** It is not there, and may come back. */
+  /** The bookie is not registered, but may return. */
   isAway(bookie: BookieId): boolean;
-  /** It began with an empty disk after the transaction that made the ledger. */
+  /** The bookie started with an empty disk after the zxid that created the ledger. */
   isYounger(bookie: BookieId, createdIn: bigint): boolean;
 }
 
 export interface Repaired {
   readonly copied: number;
-  /** Why there is more to do; undefined when every entry has all its copies. */
+  /** Why the ledger is still under-replicated; undefined if every entry has all of its copies. */
   readonly lacks: string | undefined;
   /** Nothing can be done until an absent bookie returns or is lost. */
   readonly isPostponed?: boolean;
 }
 
 export const whole: Repaired = { copied: 0, lacks: undefined };
-/** Others may change a ledger's metadata at the same time. */
+/** Other clients may change a ledger's metadata concurrently. */
 const attemptsMax = 10;
 
-/** @returns undefined of a ledger whose metadata does not tell its password. */
+/** @returns undefined if the ledger's metadata does not contain its password. */
 export function keysOf(ledgerId: bigint, { digestType, password }: LedgerMetadata): LedgerKeys | undefined {
   if (password === undefined) return undefined;
   return { ledgerId, digest: digestOf(digestType ?? "CRC32", password), masterKey: masterKeyOf(password) };
 }
 
 /**
- * Gives each entry of a ledger as many copies again as it was written with.
+ * Restores every entry of a ledger to the number of copies that it was written with.
  *
- * - A bookie that is lost is replaced by another one, which gets its entries first. Then the metadata names it, on condition that
- *   nobody has changed them: whoever reads meanwhile finds the other copies.
- * - A bookie that came back with an empty disk gets what it lacks.
- * - The current ensemble of an open ledger belongs to its writer, which replaces a lost bookie with its next entry. The ledger is
- *   fenced and closed only when `OpenLedgers` allows it.
+ * - A lost bookie is replaced. The replacement receives the entries first, and then a compare-and-set records
+ *   it in the metadata. Until then, readers use the other copies.
+ * - A bookie that rejoined with an empty disk receives the entries that it lacks.
+ * - The current ensemble of an open ledger belongs to its writer, which replaces a lost bookie with its next
+ *   entry. The ledger is fenced and closed only when `OpenLedgers` allows it.
  */
 export function* repairLedger(
   context: ClientContext,
@@ -60,17 +60,18 @@ export function* repairLedger(
   let copied = 0;
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
     const held = yield* findForRepair(context.store, ledgerId);
-    // Deleted meanwhile.
+    // The ledger was deleted.
     if (held === undefined) return whole;
     const repair = new LedgerRepair(context, fates, open, held);
     if (!repair.isDue) return repair.result(copied);
     const keys = keysOf(ledgerId, held.metadata);
-    if (keys === undefined) return { copied, lacks: `the metadata of ledger ${ledgerId} keep no password` };
+    if (keys === undefined)
+      return { copied, lacks: `the metadata of ledger ${ledgerId} contains no password` };
     const isDone = yield* repair.run(keys);
     copied += repair.copied;
     if (isDone) return repair.result(copied);
   }
-  return { copied, lacks: `others change ledger ${ledgerId} all the time` };
+  return { copied, lacks: `the metadata of ledger ${ledgerId} keeps changing` };
 }
 
 class LedgerRepair {
@@ -111,7 +112,7 @@ class LedgerRepair {
     return { copied, lacks: `bookie ${away[0]} is not registered`, isPostponed: true };
   }
 
-  /** @returns false when somebody has changed the metadata, and all has to be looked at again. */
+  /** @returns false if the metadata has changed, and the repair must start over. */
   *run(keys: LedgerKeys): Task<boolean> {
     const { metadata } = this.held;
     if (metadata.state !== "IN_RECOVERY") this.lastEntryId = yield* this.settledUpTo(keys);
@@ -137,7 +138,7 @@ class LedgerRepair {
     const lost = lastFragment(metadata).bookies.find((bookie) => this.fates.isLost(bookie));
     if (isClosed(metadata) || lost === undefined) return false;
     const reason = yield* this.open.reasonToWait(ledgerId, metadata, this.lastEntryId);
-    // The bookie may have returned meanwhile.
+    // The bookie may have returned in the meantime.
     if (reason === undefined && this.fates.isLost(lost)) return true;
     this.lacks = `bookie ${lost} is lost: ${reason ?? "it may have returned"}`;
     return false;
@@ -150,7 +151,7 @@ class LedgerRepair {
     return yield* new LedgerReader(this.context, keys, this.held).readLastConfirmed();
   }
 
-  /** One place of one fragment. @returns false when somebody has changed the metadata. */
+  /** Repairs one position of one fragment. @returns false if the metadata has changed. */
   private *mend(keys: LedgerKeys, at: number, index: number): Task<boolean> {
     const { metadata } = this.held;
     const share = shareOf(metadata, at, index, this.lastEntryId);
@@ -182,7 +183,8 @@ class LedgerRepair {
     const { metadata, version } = this.held;
     const ensemble = (metadata.fragments[at] as Fragment).bookies;
     const [heir] = yield* bookies.pick(1, new Set(ensemble), ensemble);
-    if (heir === undefined) throw new LedgerFault("not-enough-bookies", "no bookie can take the entries");
+    if (heir === undefined)
+      throw new LedgerFault("not-enough-bookies", "no bookie is available to store the entries");
     if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, heir);
     const heirHas = yield* this.copiedBefore(ledgerId, heir);
     this.copied += yield* copyShare(this.context, ledger, share, heir, heirHas);

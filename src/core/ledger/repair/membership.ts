@@ -16,7 +16,7 @@ const directories = ["cookies", "available", "available/readonly"] as const;
 const gapIntervalsMax = 3;
 
 export interface MembershipOptions {
-  /** Between two polls. Watches trigger additional ones. */
+  /** Interval between polls. Watches trigger additional ones. */
   readonly interval: Micros;
   /** A bookie that is not registered for this long is lost. */
   readonly lostAfter: Micros;
@@ -25,7 +25,7 @@ export interface MembershipOptions {
 interface View {
   readonly epoch: string;
   readonly registered: ReadonlySet<BookieId>;
-  /** The transaction that created each bookie's cookie, when it started from an empty disk. */
+  /** The zxid that created each bookie's cookie, when the bookie started from an empty disk. */
   readonly born: ReadonlyMap<BookieId, bigint>;
 }
 
@@ -65,7 +65,7 @@ export class Membership {
     this.poll();
   }
 
-  /** Whether a metadata server has answered recently enough for this bookie's registration to be valid. */
+  /** Whether a metadata server has responded recently enough for this bookie's registration to be valid. */
   get isReachable(): boolean {
     return this.isConnected && this.clock.monotonic() < this.metadata.leaseUntil();
   }
@@ -130,7 +130,7 @@ export class Membership {
       const stat = yield* this.stat(directory);
       parts.push(stat === undefined ? "-" : `${stat.createdIn}.${stat.childrenVersion}`);
     }
-    // The epoch is read before the bookies, so a concurrent change leaves it outdated and never the view.
+    // Read the epoch before the bookies, so that a concurrent change makes the epoch stale, never the view.
     const epoch = parts.join("/");
     if (epoch !== this.view.epoch) this.adopt(yield* this.readView(epoch));
     this.polledAt = this.clock.monotonic();

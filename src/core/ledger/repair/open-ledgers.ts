@@ -42,7 +42,10 @@ export class OpenLedgers {
     return now - since < this.grace ? "waiting for its writer to replace the lost bookie" : undefined;
   }
 
-  /** Whether a whole ensemble of writable bookies responds. The lost bookie is not registered, so one of them is a spare. */
+  /**
+   * Whether a full ensemble of writable bookies responds. The lost bookie is not registered, so one of them
+   * is a spare.
+   */
   private *hasSpare({ ensembleSize }: LedgerMetadata): Task<boolean> {
     const tried = new Set<string>();
     for (let responding = 0; responding < ensembleSize; ) {

@@ -18,7 +18,10 @@ import { RepairRound, restAfter } from "./repair-round.ts";
 import { repairerPath } from "./report.ts";
 import { findForRepair } from "./unreadable.ts";
 
-/** In the ledger directory once the refill is complete. It holds the transaction that created the cookie, so it is void for any other. */
+/**
+ * Created in the ledger directory once the refill is complete. It holds the zxid that created the cookie, so
+ * it is invalid for any other cookie.
+ */
 const markerName = ledgerFiles.refilled;
 
 export interface RefillOptions {
@@ -26,13 +29,14 @@ export interface RefillOptions {
   readonly disk: Disk;
   readonly ledgerDirectory: string;
   readonly interval: Micros;
-  /** Whether this bookie takes part in the election of the repairer. */
+  /** Whether this bookie takes part in the auditor election. */
   readonly isCandidate: boolean;
 }
 
 /**
- * Verifies that a bookie stores its share of every ledger that is older than its disk. Until that is proven the bookie is not ready.
- * The proof depends on no other process and on nothing in memory, so it survives restarts of this bookie and of the repairer.
+ * Verifies that a bookie stores its share of every ledger that is older than its disk. Until that is proven
+ * the bookie is not ready. The proof depends on no other process and on nothing in memory, so it survives
+ * restarts of this bookie and of the auditor.
  */
 export class Refill {
   /** Ledgers of which this bookie lacks entries, and why. Undefined until all ledgers have been checked. */
@@ -81,7 +85,7 @@ export class Refill {
     this.round = round;
     if (former === undefined) yield* this.context.store.list((ids) => round.repairAll(ids));
     else yield* round.repairAll(former.keys());
-    // If the metadata was replaced meanwhile, ledgers that exist appeared to be deleted.
+    // If the metadata was replaced during the pass, existing ledgers may have appeared to be deleted.
     if ((yield* this.stat(`cookies/${id}`))?.createdIn !== born || this.isStopped) return;
     this.lacking = round.lacking;
     if (round.lacking.size > 0) return;
@@ -90,7 +94,10 @@ export class Refill {
     yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(born)));
   }
 
-  /** The elected repairer makes the copies. This bookie fetches what is still missing after its round, or when there is no repairer. */
+  /**
+   * The elected auditor makes the copies. This bookie fetches what is still missing after the auditor's
+   * round, or when there is no auditor.
+   */
   private *isRepairerIdle(): Task<boolean> {
     if (this.membership.reportedLacking !== undefined) return true;
     return !this.options.isCandidate && (yield* this.stat(repairerPath)) === undefined;

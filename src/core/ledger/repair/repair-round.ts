@@ -4,7 +4,10 @@ import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Repaired } from "./ledger-repair.ts";
 
-/** Ledgers that are repaired at the same time: one that waits for a bookie that does not answer holds up no other. */
+/**
+ * Number of ledgers repaired concurrently, so that one that waits for an unresponsive bookie does not block
+ * the others.
+ */
 const ledgersMax = 4;
 const restIntervalsMax = 10;
 
@@ -13,13 +16,13 @@ export function restAfter(duration: Micros, interval: Micros): Micros {
   return Math.max(interval, Math.min(duration, restIntervalsMax * interval));
 }
 
-/** One look at many ledgers. */
+/** One repair pass over many ledgers. */
 export class RepairRound {
-  /** Entries that got copies. */
+  /** Number of entries copied. */
   copied = 0;
-  /** Ledgers that lack some still, and why. */
+  /** Ledgers that are still under-replicated, and why. */
   readonly lacking: Map<bigint, string> = new Map();
-  /** The lacking ledgers for which nothing can be done until an absent bookie returns or is lost. */
+  /** The under-replicated ledgers for which nothing can be done until an absent bookie returns or is lost. */
   readonly postponed: Set<bigint> = new Set();
   private readonly clock: Clock;
   private readonly repairOne: (ledgerId: bigint) => Task<Repaired>;
@@ -57,7 +60,7 @@ export class RepairRound {
     }
   }
 
-  /** Begins no further ledger. */
+  /** Starts no further ledger. */
   stop(): void {
     this.isOver = true;
   }

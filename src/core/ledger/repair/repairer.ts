@@ -28,9 +28,9 @@ export interface RepairerOptions {
 }
 
 export interface RepairerEvents {
-  /** This bookie is lost, and ledgers count on it: others are to take its place. */
+  /** The bookie is lost while ledgers still refer to it, so it will be replaced. */
   lost(bookie: BookieId): void;
-  /** A round is over: so many entries got copies again, and these ledgers lack some still. */
+  /** A round has finished. It copied this many entries, and these ledgers are still under-replicated. */
   repaired(entries: number, lacking: ReadonlyMap<bigint, string>): void;
 }
 
@@ -38,15 +38,16 @@ export interface RepairerEvents {
 interface Survey {
   readonly epoch: string;
   readonly lacking: Map<bigint, string>;
-  /** The lacking ledgers that are tried again in every round. */
+  /** The under-replicated ledgers that are retried in every round. */
   retried: readonly bigint[];
   /** Absent bookies that postponed ledgers wait for. */
   readonly awaited: Set<BookieId>;
 }
 
 /**
- * Finds ledgers that have lost copies, and makes new ones. Every bookie has one, and one of them works: that two do for a while costs
- * time and harms nothing, since each change of a ledger's metadata names the version that it changes.
+ * The auditor: finds under-replicated ledgers and re-replicates them. Every bookie has one, but only the
+ * elected one works. Two that are briefly active waste time but are safe, because every update of a ledger's
+ * metadata is a compare-and-set.
  */
 export class Repairer {
   private readonly context: ClientContext;
@@ -59,7 +60,7 @@ export class Repairer {
   private isOver = false;
   private readonly toldLost = new Set<BookieId>();
   private survey: Survey | undefined;
-  /** Entries that were copied since the last `repaired` event, and whether that event named ledgers. */
+  /** Entries copied since the last `repaired` event, and whether that event listed any ledgers. */
   private copied = 0;
   private hadLacking = false;
 
@@ -82,7 +83,7 @@ export class Repairer {
     this.timer = clock.at(clock.monotonic() + after, () => {
       const begun = clock.monotonic();
       runTask(this.round(), () => {
-        // What a lost connection left undone comes in the next round.
+        // The next round finishes any work that a lost connection interrupted.
         if (!this.isOver) this.plan(restAfter(clock.monotonic() - begun, this.options.interval));
       });
     });
@@ -129,7 +130,10 @@ export class Repairer {
     return survey;
   }
 
-  /** A hint, for the sake of less work. Who has the place is asked each time: the answer to whoever took it may have been lost. */
+  /**
+   * The election only avoids duplicate work. Read the znode every time, because the response to our own
+   * create may have been lost.
+   */
   private *elected(): Task<boolean> {
     const { port, root } = this.context.store;
     const id = new TextEncoder().encode(this.options.id);
@@ -167,7 +171,7 @@ export class Repairer {
   }
 }
 
-/** Lets another bookie become the repairer, if this one is it. */
+/** Gives up the auditor role, if this bookie holds it. */
 export function* resign({ port, root }: ClientContext["store"], id: BookieId): Task<void> {
   const path = `${root}/${repairerPath}`;
   const { data, stat } = yield* wait<Znode>((done) => port.get(path, done));

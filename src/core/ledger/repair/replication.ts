@@ -18,7 +18,7 @@ export interface ReplicationOptions {
   readonly id: BookieId;
   readonly disk: Disk;
   readonly ledgerDirectory: string;
-  /** Undefined: this bookie copies nothing for others. */
+  /** If undefined, this bookie does not re-replicate the ledgers of other bookies. */
   readonly repair?: RepairOptions | undefined;
 }
 
@@ -42,7 +42,7 @@ export class Replication {
     this.repairer = repair && new Repairer(context, this.membership, { id, ...repair }, events);
   }
 
-  /** Under-replicated ledgers in the cluster. Undefined while that is unknown; 0 only on proof. */
+  /** Under-replicated ledgers in the cluster. Undefined while that is unknown; 0 only when proven. */
   get lackingLedgers(): number | undefined {
     const own = this.refill.lacking?.size;
     const reported = this.membership.reportedLacking;
@@ -50,7 +50,7 @@ export class Replication {
     return own || reported || undefined;
   }
 
-  /** Why this bookie must not be counted on; empty when it may. */
+  /** Reasons why this bookie is not ready; empty if it is. */
   get notReady(): readonly string[] {
     const reasons = this.membership.isReachable ? [] : ["no metadata server answers"];
     const { lacking } = this.refill;

@@ -5,14 +5,14 @@ import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 
-/** The ephemeral znode of the elected repairer. It holds the bookie's id. */
+/** The ephemeral znode of the elected auditor. It holds the bookie's id. */
 export const repairerPath = "underreplication/repairer";
 /** One line: `formatVersion epoch lacking`. */
 const reportPath = "underreplication/report";
 
-/** The result of a repair round, which the elected repairer publishes for all bookies. */
+/** The result of a repair round, which the elected auditor publishes for all bookies. */
 export interface RepairReport {
-  /** The membership epoch in which the round began. The report is void in any other. */
+  /** The membership epoch in which the round began. The report is invalid in any other epoch. */
   readonly epoch: string;
   /** Under-replicated ledgers. */
   readonly lacking: number;

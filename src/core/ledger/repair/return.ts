@@ -12,11 +12,12 @@ import { keysOf } from "./ledger-repair.ts";
 import { findForRepair } from "./unreadable.ts";
 
 /**
- * Prepares the return of a bookie that has lost its disk, before it serves again. It must not answer "never seen" for an entry that it
- * had acknowledged, nor take another one of a writer that it had shut out. So every open ledger that counts on it is closed, by those
- * that have not lost anything, and all of them are fenced anew.
- * @param fence shuts writers out at this bookie; durable once it serves.
- * @returns how many ledgers it is to get copies of.
+ * Prepares a bookie that has lost its disk to serve again. It must not deny an entry that it once
+ * acknowledged, nor accept an entry from a writer that it had fenced. So every open ledger whose current
+ * ensemble contains it is recovered from the other bookies, and those ledgers and its closed ones are fenced
+ * again.
+ * @param fence fences a ledger on this bookie. The fence must be durable before the bookie serves.
+ * @returns the number of ledgers that it will receive copies of.
  */
 export function* prepareReturn(
   context: ClientContext,
@@ -25,7 +26,7 @@ export function* prepareReturn(
 ): Task<number> {
   const { store } = context;
   let count = 0;
-  // Whatever this bookie ever answered for was in the metadata before.
+  // Sync first: every ledger that this bookie ever acknowledged was in the metadata by then.
   yield* wait<void>((done) => store.port.sync(store.root, done));
   // A bookie without a cookie is new to the cluster, so an unreadable ledger that does not name it cannot depend on it.
   const cookie = yield* wait<ZnodeStat | undefined>((done) =>
@@ -43,7 +44,7 @@ export function* prepareReturn(
   return count;
 }
 
-/** @returns undefined when no writer may count on the bookie. */
+/** @returns undefined if the ledger need not be fenced on this bookie. */
 function* closeFor(
   context: ClientContext,
   id: BookieId,
@@ -54,17 +55,17 @@ function* closeFor(
   if (!metadata.fragments.some(({ bookies }) => bookies.includes(id))) return undefined;
   const keys = keysOf(ledgerId, metadata);
   if (keys === undefined)
-    throw new LedgerFault("bad-metadata", `the metadata of ledger ${ledgerId} keep no password`);
+    throw new LedgerFault("bad-metadata", `the metadata of ledger ${ledgerId} contains no password`);
   if (isClosed(metadata)) return keys;
-  // Its writer goes on elsewhere, and may choose this bookie again.
+  // The writer has moved to another ensemble, and may pick this bookie again.
   if (!lastFragment(metadata).bookies.includes(id)) return undefined;
   try {
     yield* recoverLedger(context, keys, held);
   } catch (error) {
     if (!(error instanceof LedgerFault) || error.code !== "bookies-unavailable") throw error;
     const others = lastFragment(metadata).bookies.filter((bookie) => bookie !== id);
-    const todo = `if they have lost their disks too, \`bkshell deleteledger -l ${ledgerId}\` gives up what is left of it`;
-    const text = `too few of the other bookies of ledger ${ledgerId} answer (${others.join(", ")}); ${todo}`;
+    const todo = `if they have lost their disks too, delete the ledger with \`bkshell deleteledger -l ${ledgerId}\``;
+    const text = `too few of the other bookies of ledger ${ledgerId} respond (${others.join(", ")}); ${todo}`;
     throw new LedgerFault(error.code, text, { cause: error });
   }
   return keys;

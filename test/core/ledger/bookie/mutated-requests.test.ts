@@ -200,7 +200,7 @@ describe("a bookie and mutated requests", function () {
     expect(client.ask(Uint8Array.of(2))).to.equal(undefined);
     expect(rig.refusals).to.deep.equal([
       "add EBADREQ ledger 7: the request is for entry 1, but carries entry 1 of ledger 8",
-      "frame EBADREQ client 10.0.0.9: a frame without a header",
+      "frame EBADREQ client 10.0.0.9: the frame has no header",
     ]);
   });
 
