@@ -13,7 +13,7 @@ try {
   const first = await log.append("entry 0", { signal: deadline });
   console.log(`entry 0 is committed at index ${first.index} of term ${first.term}`);
 
-  // Appends in flight together share disk writes; awaiting them all keeps the producer at the log's pace.
+  // Concurrent appends share disk writes. Awaiting them all keeps the producer at the log's pace.
   const others = Array.from({ length: 9 }, (_, i) => log.append(`entry ${i + 1}`, { signal: deadline }));
 
   let seen = 0;
@@ -24,7 +24,7 @@ try {
   }
   await Promise.all(others);
 } catch (error) {
-  // Codes are the interface, texts are for people. `retry` says whether the same call may be made again.
+  // Branch on `code`, not on the message. `retry` says whether the call may be repeated.
   if (!(error instanceof LogError)) throw error;
   console.error(`${error.code} (retry: ${error.retry}): ${error.message}`);
   process.exitCode = 1;

@@ -1,4 +1,5 @@
-// The key-value store with a bug: it counts revisions in a variable of its own, which no snapshot holds. Some seeds find it:
+// The key-value store with a bug: it counts revisions in a private field, which snapshots do not include.
+// Some seeds find it:
 //   npm run sim -- --scenario dist/examples/forgetful-store.js --seeds 1..20
 import type { Scenario } from "quorumlog/sim";
 import { rehearseProgram } from "quorumlog/sim";
@@ -16,5 +17,5 @@ class ForgetfulStore extends KeyValueStore {
 
 export const scenario: Scenario = rehearseProgram(
   { ...plan, application: () => new ForgetfulStore() },
-  { name: "forgetful-store", summary: "revisions are counted where no snapshot sees it" },
+  { name: "forgetful-store", summary: "the revision counter is missing from snapshots" },
 );

@@ -1,4 +1,4 @@
-// The ticket office with a bug: promises are told before the disk has them. Some seeds find it:
+// The ticket office with a bug: nodes send promises before they are durable. Some seeds find it:
 //   npm run sim -- --scenario dist/examples/hasty-office.js --seeds 1..20
 import type { CreateNode, CreateWorkload, Scenario } from "quorumlog/sim";
 import * as office from "./ticket-office.ts";

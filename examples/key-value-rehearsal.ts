@@ -1,4 +1,4 @@
-// The key-value store in the simulator, on nodes that crash, stall and lose each other:
+// The key-value store in the simulator, with crashes, pauses and partitions:
 //   npm run sim -- --scenario dist/examples/key-value-rehearsal.js --seeds 1..20
 import type { ProgramPlan, Scenario } from "quorumlog/sim";
 import { rehearseProgram } from "quorumlog/sim";
@@ -13,11 +13,11 @@ export const plan: ProgramPlan<KeyValueStore> = {
   },
   wrong: ({ values }) => {
     const revisions = [...values.values()].map(({ revision }) => revision);
-    return new Set(revisions).size === revisions.length ? undefined : "two values have one revision";
+    return new Set(revisions).size === revisions.length ? undefined : "two values have the same revision";
   },
 };
 
 export const scenario: Scenario = rehearseProgram(plan, {
   name: "key-value-store",
-  summary: "keys are set and deleted while nodes crash and the network falls apart",
+  summary: "keys are set and deleted during crashes and partitions",
 });

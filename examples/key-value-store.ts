@@ -3,7 +3,7 @@ import type { StateMap } from "quorumlog/server";
 import { Program, Refusal } from "quorumlog/server";
 
 export type Command =
-  /** With `revision` only if the value is of that revision; 0 for a key that is not there. */
+  /** With `revision`, sets the value only if it has that revision. 0 means that the key must not exist. */
   { readonly set: string; readonly value: string; readonly revision?: number } | { readonly delete: string };
 
 export interface Stored {
@@ -11,12 +11,12 @@ export interface Stored {
   readonly revision: number;
 }
 
-/** Every change has a revision, higher than those before it: the outcome of its command. */
+/** Every change gets a higher revision than those before it, which is the outcome of its command. */
 export class KeyValueStore extends Program<Command, number> {
   readonly values: StateMap<Stored> = this.map("values");
   readonly counts: StateMap<number> = this.map("counts");
 
-  /** Whoever reaches a node may send anything: what is no command is refused here. */
+  /** A client may send anything, so invalid commands are rejected here. */
   check(input: unknown): Command {
     const { set, value, revision, delete: key } = input as Record<string, unknown>;
     if (typeof key === "string") return { delete: key };
@@ -31,7 +31,7 @@ export class KeyValueStore extends Program<Command, number> {
     }
     const { set, value, revision } = command;
     const before = this.values.get(set)?.revision ?? 0;
-    if (revision !== undefined && revision !== before) throw new Refusal(`${set} is of revision ${before}`);
+    if (revision !== undefined && revision !== before) throw new Refusal(`${set} has revision ${before}`);
     const next = this.nextRevision();
     this.values.set(set, { value, revision: next });
     return next;

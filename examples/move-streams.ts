@@ -1,21 +1,23 @@
-// Copies streams with their transaction ids to another namespace, and goes on with what is written meanwhile, until Ctrl-C.
+// Copies streams with their transaction ids to another namespace, and keeps copying new records until Ctrl-C.
 //   node dist/examples/move-streams.js FROM TO STREAM...
 import { StreamClient } from "quorumlog";
 
 const [from = "", to = "", ...streams] = process.argv.slice(2);
 const source = new StreamClient({ namespace: from });
 const target = new StreamClient({ namespace: to });
-/** Records under way at one time. */
+/** The most records in flight. */
 const batch = 1_000;
 
-/** A record that fails may be there, and those behind it too: only a new copy is surely whole. */
+/**
+ * A failed record may have been stored, and so may later ones. Only a fresh copy is certain to be correct.
+ */
 function stop(stream: string, error: unknown): never {
-  console.error(`${stream}: ${(error as Error).message}\nDelete it in ${to}, and begin again.`);
+  console.error(`${stream}: ${(error as Error).message}\nDelete it in ${to}, and start again.`);
   process.exit(1);
 }
 
 async function copy(stream: string): Promise<void> {
-  if (!(await target.create(stream))) throw new Error("this stream is there already");
+  if (!(await target.create(stream))) throw new Error("this stream already exists");
   let copied = 0;
   let shown = -1;
   setInterval(() => {

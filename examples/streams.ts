@@ -8,12 +8,12 @@ const client = new StreamClient({ namespace: process.env["QUORUMLOG_NAMESPACE"] 
 
 try {
   await client.create("greetings");
-  // Records land in the order of the calls, without waiting for each other.
+  // Records are stored in call order, so there is no need to await each one.
   const places = await Promise.all(
     Array.from({ length: 10 }, (_, n) => client.append("greetings", `greeting ${n}`)),
   );
   const [first] = places;
-  if (first === undefined) throw new Error("ten were written");
+  if (first === undefined) throw new Error("expected ten positions");
 
   let seen = 0;
   for await (const { dlsn, data } of client.read("greetings", { from: first })) {
@@ -22,7 +22,7 @@ try {
     if (seen === 10) break;
   }
 } catch (error) {
-  // `retry` says whether the same call may be made again: "unknown" where the record may be there already.
+  // `retry` says whether the call may be repeated. It is "unknown" if the record may already be stored.
   if (!(error instanceof StreamFault)) throw error;
   console.error(`${error.code} (retry: ${error.retry}): ${error.message}`);
   process.exitCode = 1;

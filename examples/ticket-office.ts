@@ -1,4 +1,4 @@
-// A service of one's own in the simulator: three nodes give out tickets, each higher than all that were given out before it.
+// A custom service in the simulator: three nodes issue tickets, each higher than all earlier ones.
 //   npm run sim -- --scenario dist/examples/ticket-office.js --seeds 1..20
 import type {
   ClientHost,
@@ -14,7 +14,7 @@ import type {
 } from "quorumlog/sim";
 import { DiskFault, millisecond, nothingAsked, second } from "quorumlog/sim";
 
-/** A promise on the disk. It never lies across two sectors, so a crash leaves all of it or nothing. */
+/** The size of a promise on disk. It never spans two sectors, so a crash leaves all of it or nothing. */
 const lineBytes = 16;
 const fileBytesMax = 1 << 20;
 
@@ -23,10 +23,10 @@ interface Member {
   readonly address: string;
 }
 
-/** What a node has to know of the service. */
+/** What a node needs to know about the service. */
 interface Place extends Member {
   readonly peers: readonly Member[];
-  /** Tells promises before the disk has them: the bug of `hasty-office.ts`. */
+  /** Sends promises before they are durable: the bug of `hasty-office.ts`. */
   readonly hasty?: boolean;
 }
 
@@ -45,32 +45,32 @@ function hearing(events: Partial<ConnectionEvents>): ConnectionEvents {
   return { opened: ignore, frame: ignore, drained: ignore, closed: ignore, ...events };
 }
 
-/** What the last life of the node left: after a crash nothing else is. */
+/** Opens the file of promises, which is the only state that survives a crash. */
 function openPromises(disk: Disk, done: (error: Error | undefined, file: DiskFile) => void): void {
   disk.open("promises", "existing", (error, file) => {
     if (!(error instanceof DiskFault && error.code === "missing")) return done(error, file);
     disk.open("promises", "new", (failed, made) => {
       if (failed !== undefined) return done(failed, made);
-      // Without this a power loss may take the file's name away.
+      // Without this, a power loss may lose the file's directory entry.
       disk.syncDirectory(".", (unsynced) => done(unsynced, made));
     });
   });
 }
 
 /**
- * A ticket is a number that a majority has promised. A node promises only what is higher than all that it promised before, so
- * no number is given out twice, and none after a higher one.
+ * A ticket is a number that a majority has promised. A node promises only numbers higher than all its earlier
+ * promises, so no number is issued twice, and none after a higher one.
  */
 class Office {
   private readonly place: Place;
   private readonly ports: NodePorts;
   private readonly file: DiskFile;
   private readonly peers = new Map<string, Connection>();
-  /** Tickets that clients wait for, and who has promised them. */
+  /** Tickets that clients are waiting for, and the nodes that have promised them. */
   private readonly asked = new Map<number, { readonly client: Connection; readonly by: Set<string> }>();
   private lines: number;
   private promised: number;
-  /** Of those that this node has heard of. */
+  /** The highest number that this node has seen. */
   private highest: number;
 
   constructor(place: Place, ports: NodePorts, disk: { readonly file: DiskFile; readonly bytes: Uint8Array }) {
@@ -135,7 +135,7 @@ class Office {
     if (kept && asked.by.size <= this.place.peers.length / 2) return;
     this.asked.delete(ticket);
     if (kept) asked.client.send(encode(String(ticket)));
-    // Somebody else was faster.
+    // Another node was faster, so try a higher number.
     else this.ask(asked.client);
   }
 }
@@ -154,10 +154,10 @@ export function createNode(place: Place, ports: NodePorts): SimNode {
   };
 }
 
-/** Customers who ask one node or another, and compare their tickets. */
+/** Customers who request tickets from random nodes and check that the numbers increase. */
 class Customers implements WorkloadPort {
   readonly histories = [];
-  /** Tickets given out. */
+  /** Tickets issued. */
   acked = 0;
   private highest = 0;
   private readonly world: WorkloadWorld;
@@ -186,8 +186,8 @@ class Customers implements WorkloadPort {
         this.world.fail({
           checker: "tickets-grow",
           kind: "safety",
-          message: `ticket ${ticket} was given out after ${before}`,
-          explanation: `${host.name} had it from ${address}.`,
+          message: `ticket ${ticket} was issued after ${before}`,
+          explanation: `${host.name} received it from ${address}.`,
         });
       this.highest = Math.max(this.highest, ticket);
       this.acked += 1;
@@ -200,7 +200,7 @@ class Customers implements WorkloadPort {
 
   stop(): void {}
 
-  /** All faults are over: tickets are given out again. */
+  /** All faults have ended, so tickets must be issued again. */
   finish(done: (error: Error | undefined, value: undefined) => void): void {
     const { acked } = this;
     this.world.at(this.world.now() + 5 * second, () => {
@@ -222,10 +222,10 @@ class Customers implements WorkloadPort {
 
 export const scenario: Scenario = {
   name: "ticket-office",
-  summary: "tickets are given out while nodes crash and the network falls apart",
+  summary: "tickets are issued during crashes and partitions",
   nodes: [3, 5],
   duration: 20 * second,
-  // The other budget asks for what only a log of quorumlog can show.
+  // The `recoverable` budget needs checks that apply only to quorumlog's own log.
   budget: "unrestricted",
   workload: nothingAsked,
   faults: {

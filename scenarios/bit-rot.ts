@@ -3,15 +3,15 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * Disks forget and mix up what they had synced, on a minority of the voters at a time: bits flip in running nodes' files and
- * between two lives, whole batches go at once, over a change of term too, writes land elsewhere, reads are stale. It is
- * found by recovery, by reads, by peers that need the records, and mended from the others; nothing that was acknowledged
- * is lost. Leadership moves and nodes crash meanwhile, so that logs differ where they are damaged, and now and then a disk
- * fails outright while it is being mended.
+ * Corrupts synced data on a minority of the voters at a time: bit flips on running and stopped nodes, loss of
+ * whole batches (also across a term change), misdirected writes and stale reads. Recovery, reads and
+ * catching-up peers find the corruption, and it is repaired from other nodes without losing anything
+ * acknowledged. Leadership changes and crashes make the logs diverge where they are corrupt, and sometimes a
+ * disk fails during a repair.
  */
 export const bitRot: Scenario = {
   name: "bit-rot",
-  summary: "disks rot, misplace and misread what they hold; peers mend it",
+  summary: "disks corrupt, misdirect and misread data; peers repair it",
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -3,10 +3,10 @@ import { brokerGroups } from "#sim/broker/brokers";
 import type { Scenario } from "#sim/scenario";
 import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
 
-/** Brokers die, stand still or are cut off while messages are sent, given, acknowledged and read. */
+/** Brokers crash, pause or are partitioned while messages are sent, delivered, acknowledged and read. */
 export const brokerFailover: Scenario = serviceScenario({
   name: "broker-failover",
-  summary: "brokers die or stand still under producers and consumers",
+  summary: "brokers crash or pause under producers and consumers",
   roles: { broker: 3, names: 1 },
   rolesMin: { broker: 1 },
   createService: brokerGroups,

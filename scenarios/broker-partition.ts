@@ -3,10 +3,13 @@ import { brokerGroups } from "#sim/broker/brokers";
 import type { Scenario } from "#sim/scenario";
 import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
 
-/** Leaders are cut off or stand still, and lead again later with all that they had begun: no process ends. */
+/**
+ * Leaders are partitioned or paused, and are re-elected later with their in-memory state intact: no process
+ * exits.
+ */
 export const brokerPartition: Scenario = serviceScenario({
   name: "broker-partition",
-  summary: "brokers are cut off or stand still, and lead again",
+  summary: "brokers are partitioned or paused, then lead again",
   roles: { broker: 3, names: 1 },
   createService: brokerGroups,
   faults: {

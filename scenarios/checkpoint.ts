@@ -3,12 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * Nodes write checkpoints all the time and start from them, so they take part before they have read what is older. That rots meanwhile, on a minority
- * of the voters at a time: readers, peers and the node's own verification find it. Some logs also lose their oldest entries.
+ * Nodes write checkpoints constantly and start from them, so they participate before they have read their
+ * older data. That data is corrupted in the meantime, on a minority of the voters at a time, and readers,
+ * peers or the node's scrubber find it. Some runs also enable retention.
  */
 export const checkpoint: Scenario = {
   name: "checkpoint",
-  summary: "nodes start near the ends of their logs, and the rest rots",
+  summary: "nodes start from checkpoints while older data is corrupted",
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -3,13 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * No two clocks agree: wall clocks are hours apart and jump, monotonic ones run fast and slow, so that one node's election
- * timeout is long over when another's begins; and whole nodes stand still and go on as if no time had passed. Reads stay
- * linearizable, for no lease hangs on a clock.
+ * No two clocks agree. Wall clocks are hours apart and jump. Monotonic clocks run fast or slow, so one node's
+ * election timeout expires long before another's. Whole nodes pause and resume as if no time had passed.
+ * Reads stay linearizable, because no lease depends on a clock.
  */
 export const clock: Scenario = {
   name: "clock",
-  summary: "clocks apart, fast, slow and jumping; nodes that stand still",
+  summary: "clocks are skewed, drift and jump; nodes pause",
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -3,9 +3,10 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * Disks answer EIO: to a sync, a write, a read, now and then in the middle of a campaign, an append or a cut. The node stops
- * acknowledging and says why; what a failed sync was to cover is lost with the next power loss, whatever a later sync
- * says. It comes back when its process is started anew, by an operator or after a crash.
+ * Disks return EIO for syncs, writes and reads, sometimes during a campaign, an append or a truncation. The
+ * node stops acknowledging and reports why. Data covered by a failed sync is lost in the next power loss,
+ * even if a later sync succeeds. The node recovers when its process is restarted, by an operator or after a
+ * crash.
  */
 export const diskError: Scenario = {
   name: "disk-error",

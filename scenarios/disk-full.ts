@@ -3,16 +3,17 @@ import type { Scenario } from "#sim/scenario";
 import { ordinaryLoad, restlessLoad } from "#sim/workload/loads";
 
 /**
- * Disks fill up, one or a majority or all, and are freed again. A full leader hands over; with a majority full appends
- * are refused, while elections and reads go on from the reserve; with room again service resumes by itself.
+ * One disk, a majority or all fill up and are freed again. A full leader transfers leadership. With a
+ * majority full, appends are rejected while elections and reads continue on the reserved space. Service
+ * resumes automatically when space is freed.
  */
 export const diskFull: Scenario = {
   name: "disk-full",
-  summary: "disks fill up, a majority of them too, and are freed again",
+  summary: "disks fill up, even a majority, and are freed again",
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  // Segments roll about once a second, so that a full disk is felt.
+  // Segments roll about once per second, so that a full disk has an effect.
   workload: {
     ...restlessLoad,
     appendsPerSecond: ordinaryLoad.appendsPerSecond,

@@ -3,12 +3,12 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * The leader crashes again and again, now and then in the middle of an election or of its first append, over a network that
- * loses, doubles and delays; others crash, stall or get a slow disk meanwhile.
+ * The leader crashes repeatedly, sometimes during an election or its first append, on a network that loses,
+ * duplicates and delays frames. Other nodes also crash, pause or get a slow disk.
  */
 export const failover: Scenario = {
   name: "failover",
-  summary: "the leader is killed again and again",
+  summary: "the leader is killed repeatedly",
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

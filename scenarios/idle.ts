@@ -3,12 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { ordinaryLoad } from "#sim/workload/loads";
 
 /**
- * Little is asked, and for seconds nothing: the group has to keep its leader, hand leadership over and notice by itself what is
- * missing. Nodes crash while the group is made, and disks give nothing back for a while.
+ * The load is light and stops for seconds at a time. The group must keep its leader, transfer leadership and
+ * detect missing entries without new appends. Nodes crash during bootstrap, and disks temporarily fail all
+ * reads.
  */
 export const idle: Scenario = {
   name: "idle",
-  summary: "hardly anybody asks anything, and the group stays ready",
+  summary: "clients are mostly idle, and the group stays available",
   nodes: [1, 2, 3, 5],
   groups: [1, 2],
   duration: 60 * second,

@@ -31,7 +31,7 @@ import { streamPartition } from "./stream-partition.ts";
 import { swarm } from "./swarm.ts";
 import { wiped } from "./wiped.ts";
 
-/** Every scenario, the smallest first. A new one is added here and in README.md. */
+/** Every scenario, smallest first. Add a new one here and in README.md. */
 export const scenarios: readonly Scenario[] = [
   killLeader,
   failover,

@@ -3,12 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { ordinaryLoad } from "#sim/workload/loads";
 
 /**
- * The smallest rehearsal: clients append and read, the leader's process is killed once and comes back later. The others
- * must elect a new leader that has everything acknowledged, and the clients' retried appends must land once.
+ * The smallest scenario: while clients append and read, the leader is killed once and later restarts. The
+ * others must elect a new leader that has every acknowledged entry, and retried appends must be stored
+ * exactly once.
  */
 export const killLeader: Scenario = {
   name: "kill-leader",
-  summary: "one kill of the leader under load",
+  summary: "the leader is killed once under load",
   nodes: [3],
   duration: 60 * second,
   budget: "recoverable",

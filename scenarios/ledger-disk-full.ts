@@ -2,10 +2,13 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Disks of bookies fill up, all of them too, and are freed again. A full bookie takes no new entries until then, and serves the rest. */
+/**
+ * Bookie disks fill up, sometimes all of them, and are freed again. A full bookie rejects new entries but
+ * serves other requests.
+ */
 export const ledgerDiskFull: Scenario = ledgerScenario({
   name: "ledger-disk-full",
-  summary: "disks of bookies fill up, all of them too, and are freed again",
+  summary: "bookie disks fill up, even all of them, and are freed again",
   faults: {
     "process.powerLoss": [0, 0.6],
     "process.downMax": [100 * millisecond, 3 * second],

@@ -3,10 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 import { machineFails } from "./support/machine-fails.ts";
 
-/** Writers die or stand still, others recover their ledgers, and the former writers come back and go on appending meanwhile. */
+/**
+ * Writers crash or pause and other clients recover their ledgers, while the former writers return and keep
+ * appending.
+ */
 export const ledgerFailover: Scenario = ledgerScenario({
   name: "ledger-failover",
-  summary: "writers come back while others recover their ledgers",
+  summary: "writers resume while other clients recover their ledgers",
   roles: { bookie: [3, 4, 5], writer: 4, reader: 5 },
   faults: {
     "process.powerLoss": [0, 0.5],

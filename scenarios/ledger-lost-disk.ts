@@ -2,10 +2,13 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Bookies lose their disks, one after the other, and the others give them or somebody else copies of what was there. */
+/**
+ * Bookies lose their disks one after another, and the lost entries are re-replicated to them or to other
+ * bookies.
+ */
 export const ledgerLostDisk: Scenario = ledgerScenario({
   name: "ledger-lost-disk",
-  summary: "bookies lose their disks, and get copies from the others",
+  summary: "bookies lose their disks, and entries are re-replicated",
   faults: {
     "process.powerLoss": [0, 0.5],
     "process.downMax": [200 * millisecond, 5 * second],

@@ -5,7 +5,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 /** Bookies stay down until they count as lost. With three there is no spare, and repair must leave open ledgers alone. */
 export const ledgerOutage: Scenario = ledgerScenario({
   name: "ledger-outage",
-  summary: "bookies stay down for long, with and without a spare",
+  summary: "bookies have long outages, with and without a spare",
   roles: { bookie: [3, 4], writer: 4, reader: 1 },
   faults: { "process.downMax": [15 * second, 30 * second] },
   disturbances: {

@@ -2,10 +2,13 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Writers, readers and bookies lose each other, also one way, and each believes that the others are gone. */
+/**
+ * Writers, readers and bookies are partitioned, sometimes in one direction, and each side considers the other
+ * dead.
+ */
 export const ledgerPartition: Scenario = ledgerScenario({
   name: "ledger-partition",
-  summary: "writers, readers and bookies lose each other",
+  summary: "writers, readers and bookies are partitioned",
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
     "network.slow": [0, 0.05],

@@ -3,10 +3,13 @@ import { readOnlyLedgers } from "#sim/ledger/ledgers";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Operators start bookies read-only and writable again. Writers move on to others; reads and recoveries stay. */
+/**
+ * Operators restart bookies as read-only and later as writable. Writers switch to other bookies, while reads
+ * and recovery continue.
+ */
 export const ledgerReadonly: Scenario = ledgerScenario({
   name: "ledger-readonly",
-  summary: "bookies are read-only now and then, and writers go around them",
+  summary: "bookies turn read-only, and writers switch to others",
   roles: { bookie: [5, 6], writer: 4, reader: 4 },
   rolesMin: { bookie: 5, writer: 1, reader: 1 },
   createService: readOnlyLedgers,

@@ -3,10 +3,13 @@ import { ledgersWithWrongMetadata } from "#sim/ledger/ledgers";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Bookies reach metadata that is empty, another cluster's or an old backup. They must delete nothing, also across restarts. */
+/**
+ * Bookies connect to metadata that is empty, belongs to another cluster, or is an old backup. They must
+ * delete nothing, even across restarts.
+ */
 export const ledgerRestore: Scenario = ledgerScenario({
   name: "ledger-restore",
-  summary: "bookies reach empty, foreign or restored metadata for a while",
+  summary: "bookies briefly see empty, foreign or restored metadata",
   roles: { bookie: [3, 4], writer: 3, reader: 1 },
   createService: ledgersWithWrongMetadata,
   faults: { "process.powerLoss": [0, 0.5], "process.downMax": [200 * millisecond, 2 * second] },

@@ -2,10 +2,13 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Bookies come and go while ledgers are written, recovered under their writers, and read. */
+/**
+ * Bookies fail and restart while ledgers are written, read, and recovered while their writers are still
+ * active.
+ */
 export const ledger: Scenario = ledgerScenario({
   name: "ledger",
-  summary: "bookies come and go while ledgers are written and read",
+  summary: "bookies fail and restart while ledgers are written and read",
   faults: {
     "process.powerLoss": [0, 0.8],
     "process.downMax": [200 * millisecond, 5 * second],

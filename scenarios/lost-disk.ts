@@ -5,13 +5,13 @@ import { restlessLoad } from "#sim/workload/loads";
 import { faultsOfChange } from "./support/changing-members.ts";
 
 /**
- * One voter after the other loses its disk for good, the next one as soon as the last one has its vote back, until none of the
- * directories is left that the group began with. Leaders crash between the entry that takes a vote and the one that gives it, and old disks
- * are mounted again when others have taken their place.
+ * Voters permanently lose their disks one after another, each as soon as the previous one has its vote back,
+ * until none of the original directories is left. Leaders crash between the entry that removes a vote and the
+ * entry that grants it, and old disks are remounted after they have been replaced.
  */
 export const lostDisks: Scenario = {
   name: "lost-disk",
-  summary: "every disk is lost in turn, and old ones come back",
+  summary: "every disk is lost in turn, and old ones are remounted",
   nodes: [3, 5],
   duration: 60 * second,
   budget: "recoverable",

@@ -8,12 +8,12 @@ import { faultsOfChange } from "./support/changing-members.ts";
 const first = 3;
 
 /**
- * Three nodes become five, and five three, again and again. Nodes sleep through it while the log's start passes the end of theirs, leaders
- * crash half-way, and leaders are removed.
+ * A group repeatedly grows from three nodes to five and shrinks back. Some nodes are down during the changes
+ * while retention overtakes their logs. Leaders crash in the middle of a change, or are removed.
  */
 export const members: Scenario = {
   name: "members",
-  summary: "a group grows and shrinks while nodes sleep through it",
+  summary: "a group grows and shrinks while some nodes are down",
   nodes: [first],
   joiners: 2,
   duration: 60 * second,

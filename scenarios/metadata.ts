@@ -3,10 +3,12 @@ import { metadataClients } from "#sim/metadata/participants";
 import type { Scenario } from "#sim/scenario";
 import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
 
-/** Metadata servers come and go under clients with sessions, watches, and ephemeral and sequential znodes. */
+/**
+ * Metadata servers fail and restart while clients use sessions, watches, and ephemeral and sequential znodes.
+ */
 export const metadata: Scenario = serviceScenario({
   name: "metadata",
-  summary: "metadata servers come and go under sessions and watches",
+  summary: "metadata servers fail while clients use sessions and watches",
   roles: { server: [1, 3, 3, 3, 5] },
   rolesMin: { server: 1 },
   createService: metadataClients,

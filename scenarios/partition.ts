@@ -3,13 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * The network falls apart and heals: in halves, one way, around the old leader with a minority, in a ring without a middle,
- * around a leader that stands still and then finds its clients' calls before it can hear of its successor.
- * Two groups share the nodes and their connections, so an old leader of one may lead the other.
+ * The network partitions and heals: in halves, in one direction, with the old leader in a minority, in a
+ * ring, and around a paused leader that then receives client calls before it learns of its successor. Two
+ * groups share the nodes and their connections, so a deposed leader of one may lead the other.
  */
 export const partitions: Scenario = {
   name: "partition",
-  summary: "partitions of every kind, the old leader in a minority",
+  summary: "partitions of every kind, with the old leader in a minority",
   nodes: [2, 3, 5, 7],
   groups: 2,
   duration: 60 * second,

@@ -3,13 +3,14 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * All nodes lose their power within a moment, again and again, and with it whatever was not synced: entries, votes, cuts,
- * directory entries. Of an unsynced write any sectors may have reached the disk. Short partitions, and first entries that
- * reach one slow disk only, leave tails to cut; some strike while a segment is made, and again when the log rolls into it; some while a tail is cut.
+ * All nodes repeatedly lose power at almost the same time, and with it everything unsynced: entries, votes,
+ * truncations and directory entries. Any sectors of an unsynced write may survive. Short partitions, and
+ * first entries that reach only one slow disk, leave suffixes to truncate. Some crashes occur while a segment
+ * is created and again when the log rolls into it, and some during a truncation.
  */
 export const powerLoss: Scenario = {
   name: "power-loss",
-  summary: "all nodes lose what was not synced, again and again",
+  summary: "all nodes repeatedly lose power and their unsynced data",
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -4,7 +4,10 @@ import type { Application, Command } from "#core/commitlog/application";
 import { rehearseProgram } from "#sim/program/rehearse-program";
 import type { Scenario } from "#sim/scenario";
 
-/** Answers each command with its place among all, and a checksum over all up to it: what one node does otherwise shows for ever. */
+/**
+ * Responds to each command with its position and a checksum of all commands so far, so any divergence stays
+ * visible.
+ */
 class Chain implements Application {
   private count = 0;
   private checksum = 0;
@@ -32,7 +35,10 @@ class Chain implements Application {
   }
 }
 
-/** Nodes that carry a program crash and lose each other; some start again from a snapshot. Every command has one outcome for ever. */
+/**
+ * Nodes that run a program crash and are partitioned, and some restart from a snapshot. Every command must
+ * always have the same outcome.
+ */
 export const program: Scenario = rehearseProgram(
   {
     application: () => new Chain(),
@@ -40,7 +46,7 @@ export const program: Scenario = rehearseProgram(
   },
   {
     name: "program",
-    summary: "programs carry out each command once, with one outcome",
+    summary: "programs apply each command once, with one outcome",
     duration: 60 * second,
     reaches: ["retry-deduplicated"],
   },

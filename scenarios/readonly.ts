@@ -3,12 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * Nodes are made read-only under load, or started so, and come back; now and then all of them are. A read-only node
- * follows, votes and serves reads, hands leadership over, and leads only when no writable voter's log is as complete.
+ * Nodes are switched to read-only under load, or started that way, and switched back. Sometimes all of them
+ * are. A read-only node follows, votes and serves reads. It transfers leadership away, and leads only if no
+ * writable voter's log is up to date.
  */
 export const readonly: Scenario = {
   name: "readonly",
-  summary: "nodes take no appends for a while, and hand leadership over",
+  summary: "nodes turn read-only for a while and transfer leadership",
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -3,12 +3,12 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * Each log keeps its latest part only, so snapshots are taken and segments go all the time. Nodes crash in the middle of it, and
- * some stay away until the log begins behind all that they hold.
+ * Each log retains only its latest entries, so snapshots are taken and segments deleted constantly. Nodes
+ * crash during those steps, and some stay down until the log begins after everything that they have.
  */
 export const retention: Scenario = {
   name: "retention",
-  summary: "logs lose their oldest entries, and nodes come back",
+  summary: "old entries are deleted while nodes fail and restart",
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",

@@ -3,13 +3,14 @@ import type { Scenario } from "#sim/scenario";
 import { ordinaryLoad } from "#sim/workload/loads";
 
 /**
- * Two leaders by turns append what nobody else gets, so that the first one has a tail of several terms and its rival's terms lie
- * between them; a disk does not give back part of that tail, for a while or at all, while the rival's entries cut it. What the
- * node then guesses, cuts and keeps must be the rival's log in the end, and nothing of its own may come back.
+ * Two leaders take turns appending unreplicated entries, so the first has a suffix of several terms that
+ * interleave with its rival's. Part of that suffix is temporarily or permanently unreadable while the rival's
+ * entries replace it. Whatever the node infers, truncates and keeps, it must end up with the rival's log, and
+ * none of its own entries may reappear.
  */
 export const rivalTails: Scenario = {
   name: "rival-tails",
-  summary: "tails of several terms that cannot be read as they are cut",
+  summary: "divergent log suffixes are unreadable while being truncated",
   nodes: [3],
   duration: 60 * second,
   budget: "recoverable",

@@ -5,12 +5,12 @@ import { machineFails } from "./support/machine-fails.ts";
 import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /**
- * Write proxies die or stand still under load, and others take their streams over; bookies, writers and readers come and go
- * meanwhile.
+ * Write proxies crash or pause under load, and others take over their streams. Bookies, writers and readers
+ * also fail and restart.
  */
 export const streamFailover: Scenario = serviceScenario({
   name: "stream-failover",
-  summary: "write proxies die or stand still, and others take over",
+  summary: "write proxies crash or pause, and others take over",
   roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
   createService: streams,

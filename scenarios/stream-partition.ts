@@ -3,10 +3,13 @@ import type { Scenario } from "#sim/scenario";
 import { streams } from "#sim/stream/streams";
 import { serviceScenario } from "./support/service-scenario.ts";
 
-/** Write proxies, bookies, writers and readers lose each other, also one way, and some of them stand still or crash meanwhile. */
+/**
+ * Write proxies, bookies, writers and readers are partitioned, sometimes in one direction, and some also
+ * pause or crash.
+ */
 export const streamPartition: Scenario = serviceScenario({
   name: "stream-partition",
-  summary: "write proxies, bookies and clients lose each other",
+  summary: "write proxies, bookies and clients are partitioned",
   roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
   createService: streams,

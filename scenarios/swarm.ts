@@ -17,17 +17,17 @@ import { metadata } from "./metadata.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamPartition } from "./stream-partition.ts";
 
-/** After the first second, on average about so many seconds apart in a run that it takes part in. */
+/** If enabled in a run, the fault starts after the first second and recurs about this many seconds apart. */
 const sometimes = (seconds: number): Sometimes => ({ first: 1 * second, about: seconds * second });
 
 /**
- * A random mix of everything: each disturbance takes part in about half of the runs, from half as often to twice as often
- * as its pace, on any number of nodes and one or two groups, over a network and disks that are a little bad at all of it.
- * Every fourth seed strikes one of the services instead.
+ * A random mix of everything. Each fault is enabled in about half of the runs, at between half and twice its
+ * interval. Runs have any number of nodes, one or two groups, and mild network and disk faults of every kind.
+ * Every fourth seed runs one of the services instead.
  */
 export const swarm: Scenario = {
   name: "swarm",
-  summary: "a random mix of everything that can go wrong",
+  summary: "a random mix of all faults",
   nodes: [1, 2, 3, 5, 7],
   groups: [1, 1, 2],
   services: [

@@ -3,13 +3,14 @@ import type { Scenario } from "#sim/scenario";
 import { restlessLoad } from "#sim/workload/loads";
 
 /**
- * A voter's directory is emptied. It comes back with nothing and another incarnation, takes entries again, and neither leads nor
- * counts before two committed entries have given it the vote of the one that is gone. Never more than a minority is out at a time; the
- * majority goes on through crashes and partitions.
+ * A voter's directory is wiped. It restarts empty with a new directory id and receives entries again, but
+ * neither leads nor counts towards a quorum until two committed entries have given it the lost directory's
+ * vote. At most a minority is affected at a time, and the majority keeps working through crashes and
+ * partitions.
  */
 export const wiped: Scenario = {
   name: "wiped",
-  summary: "voters lose their directories, and get their votes back",
+  summary: "voters lose their directories and regain their votes",
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
@@ -19,7 +20,7 @@ export const wiped: Scenario = {
     "network.loss": [0, 0.02],
     "network.slow": [0, 0.02],
     "network.duplicate": [0, 0.02],
-    // Longer than a start: what the directory of before said arrives behind what the new one says.
+    // Longer than a restart, so that messages from the former directory arrive after those from the new one.
     "network.duplicateMax": [0, 3 * second],
     "disk.slow": [0, 0.01],
     "disk.survive": [0, 1],

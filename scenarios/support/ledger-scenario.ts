@@ -4,7 +4,7 @@ import { littleFaults, serviceScenario } from "./service-scenario.ts";
 
 type Own = Pick<Scenario, "name" | "summary" | "faults" | "disturbances"> & Partial<Scenario>;
 
-/** What all rehearsals of ledgers begin with: bookies, writers and readers, over a network and disks that are a little bad. */
+/** The base of all ledger scenarios: bookies, writers and readers, with mild network and disk faults. */
 export function ledgerScenario({ faults, ...own }: Own): Scenario {
   return serviceScenario({
     roles: { bookie: [4, 5], writer: 4, reader: 4 },

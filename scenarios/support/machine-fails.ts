@@ -1,7 +1,10 @@
 import { millisecond, second } from "#core/base/units";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 
-/** Again and again one machine of a kind dies or stands still under load, and comes back when others may have taken over. */
+/**
+ * Repeatedly crashes or pauses one machine of a kind under load. By the time it returns, others may have
+ * taken over.
+ */
 export function machineFails(world: FaultControls, kind: string): void {
   const name = `${kind}-fails`;
   world.repeat(name, { min: 300 * millisecond, max: 3 * second }, (n) => {

@@ -6,12 +6,12 @@ import { nothingAsked } from "#sim/workload/loads";
 type Own = Pick<Scenario, "name" | "summary" | "roles" | "createService" | "faults" | "disturbances"> &
   Partial<Scenario>;
 
-/** What all rehearsals of services without the log have in common. */
+/** The base of all scenarios for services without the log. */
 export function serviceScenario(own: Own): Scenario {
   return { nodes: [], duration: 60 * second, budget: "recoverable", workload: nothingAsked, ...own };
 }
 
-/** A network, disks and clocks that are a little bad. */
+/** Mild network, disk and clock faults. */
 export const littleFaults: FaultRanges = {
   "network.latencyMax": [500, 5 * millisecond],
   "network.slow": [0, 0.02],

@@ -1,8 +1,8 @@
-// What the page of a run does in the browser. It stands in the page itself, so it imports nothing.
+// The browser script of the HTML report. It is inlined in the page, so it imports nothing.
 
 const all = (selector: string): readonly Element[] => [...document.querySelectorAll(selector)];
 
-/** An event is marked wherever it stands: in the lanes and in the list. */
+/** Highlights an event wherever it appears: in the lanes and in the list. */
 function mark(id: string | null, name: string): void {
   for (const one of all(`.${name}`)) one.classList.remove(name);
   if (id !== null) for (const one of all(`[data-e="${id}"]`)) one.classList.add(name);
@@ -15,7 +15,7 @@ document.addEventListener("pointerover", ({ target }) =>
   mark(eventOf(target)?.getAttribute("data-e") ?? null, "hovered"),
 );
 
-/** A click pins an event and shows what changed in its node; another one lets it go. */
+/** A click pins an event and shows what changed on its node. A second click unpins it. */
 function pin(target: EventTarget | null): void {
   const event = target instanceof Element ? target.closest("[data-e], .step") : null;
   if (event === null) return;
@@ -30,7 +30,7 @@ function pin(target: EventTarget | null): void {
   const changed = (line ?? event).getAttribute("data-changed") ?? "";
   const told = document.createElement(line === null ? "p" : "div");
   told.className = "changed";
-  told.textContent = changed === "" ? "Nothing that is shown here changed in the node." : changed;
+  told.textContent = changed === "" ? "None of the node's displayed state changed." : changed;
   if (line === null) event.closest("svg")?.after(told);
   else line.append(told);
   if (line !== null && !line.contains(event)) line.scrollIntoView({ block: "center" });

@@ -13,9 +13,9 @@ import type { FaultSettings } from "./settings.ts";
 import type { World } from "./world/world.ts";
 
 export interface ClusterOptions {
-  /** Those that the groups begin with. */
+  /** The number of initial members of each group. */
   readonly nodes: number;
-  /** Those that wait to be added. */
+  /** The number of nodes that wait to be added. */
   readonly joiners?: number;
   readonly groups: readonly GroupId[];
   readonly createNode: CreateNode;
@@ -26,23 +26,23 @@ export interface ClusterOptions {
 export interface Kind {
   readonly machines: readonly MachineAddress[];
   readonly createNode: CreateNode;
-  /** The last of them wait to be added to the others' groups. */
+  /** How many machines, at the end of the list, wait to be added to the groups. */
   readonly joiners?: number;
-  /** Raft groups whose voters they are, and how much of their logs may be harmed. */
+  /** The Raft groups in which these machines vote, and the budget for corrupting their logs. */
   readonly voters?: { readonly groups: readonly GroupId[]; readonly budget: FaultBudget };
 }
 
-/** The machines of a run, among them the nodes of the log: the voters of its groups. */
+/** The machines of a run, including the log's nodes, which are the voters of its groups. */
 export class Cluster extends Machines {
   readonly groups: readonly GroupId[];
   readonly operator: Operator;
-  /** The nodes of the log and where they listen. */
+  /** The log's nodes and their addresses. */
   readonly addresses: readonly MachineAddress[];
-  /** What checkers have to know. */
+  /** The topology as the checkers need it. */
   readonly topology: Topology;
-  /** Processes that run by the name of a node beside its own. */
+  /** Processes that run under the id of another running node. */
   readonly seconds: SecondProcesses;
-  /** Of each machine that votes. */
+  /** The corruption injector of each voting machine. */
   private readonly decays = new Map<NodeId, Decay>();
 
   constructor(
@@ -112,7 +112,7 @@ export class Cluster extends Machines {
     };
   }
 
-  /** The nodes of the log. */
+  /** The log's nodes. */
   get nodes(): readonly NodeId[] {
     return this.addresses.map(({ node }) => node);
   }
@@ -122,22 +122,25 @@ export class Cluster extends Machines {
     return this.of(node).program.groups;
   }
 
-  /** What does harm to the logs of a machine; undefined where it votes in no group. */
+  /** The corruption injector for a machine's logs. Undefined if the machine votes in no group. */
   decayOf(node: NodeId): Decay | undefined {
     return this.decays.get(node);
   }
 
-  /** Whether all that was harmed in the machine's logs is mended. */
+  /** Whether all corruption in the machine's logs has been repaired. */
   isWhole(node: NodeId): boolean {
     return this.decays.get(node)?.isWhole(node) ?? true;
   }
 
-  /** Whether the machine has started and, where it votes, calls itself a member of all its groups. */
+  /** Whether the machine has started and, if it votes, reports that it is a member of all its groups. */
   isMember(node: NodeId): boolean {
     return this.decays.has(node) ? this.operator.standings.isMember(node) : this.hasStarted(node);
   }
 
-  /** The faults are over: nobody who gave up loses time any more, but for one that is left alone; and all recover. */
+  /**
+   * Ends all faults and recovers all machines. Failed nodes are now restarted without delay, except one that
+   * the operator ignores.
+   */
   heal(): void {
     this.seconds.endAll();
     this.operator.hurry();

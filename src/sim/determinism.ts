@@ -4,7 +4,7 @@ import { eventKinds } from "./world/scheduler.ts";
 import type { HashObserver } from "./world/trace-hash.ts";
 import { hashText } from "./world/trace-hash.ts";
 
-/** Everything that one run's hash was made of, line by line. */
+/** Records every input of one run's hash. */
 class HashLog implements HashObserver {
   length = 0;
   private fields = new Float64Array(4 * 65_536);
@@ -36,7 +36,7 @@ class HashLog implements HashObserver {
   }
 
   describe(n: number, names: readonly string[]): string {
-    if (n >= this.length) return "nothing more";
+    if (n >= this.length) return "the end of the run";
     const i = n * 4;
     return describe(this.fields.subarray(i, i + 4), names);
   }
@@ -90,7 +90,7 @@ function describe(fields: Float64Array, names: readonly string[]): string {
   const [at = 0, node = -1, kind = 0, digest = 0] = fields;
   const scheduled = Object.entries(eventKinds).find(([, number]) => number === kind)?.[0];
   const what = scheduled ?? traceKinds.find((name) => hashText(name) === kind) ?? "event";
-  const who = names[node] ?? "the world";
+  const who = names[node] ?? "the simulator";
   return `${what} of ${who} at ${at} us, digest ${(digest >>> 0).toString(16).padStart(8, "0")}`;
 }
 
@@ -135,14 +135,14 @@ export class DeterminismCheck {
     if (same && second.result().traceHash === result.traceHash) return result;
     const n = comparison.firstDifference < 0 ? comparison.count : comparison.firstDifference;
     const names = second.world.processes.map((process) => process.id);
-    const other = comparison.firstDifference < 0 ? "nothing more" : comparison.describe(names);
+    const other = comparison.firstDifference < 0 ? "the end of the run" : comparison.describe(names);
     return {
       ...result,
       verdict: "nondeterminism",
       violation: {
         checker: "determinism",
-        message: "two runs of one seed do the same",
-        explanation: `They differ first at event ${n + 1}: once ${this.log.describe(n, names)}, once ${other}.`,
+        message: "two runs of the same seed are identical",
+        explanation: `The first difference is at event ${n + 1}: ${this.log.describe(n, names)} in one run, ${other} in the other.`,
         atMicros: second.now,
       },
     };

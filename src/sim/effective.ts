@@ -5,12 +5,12 @@ import type { FaultSettings } from "./settings.ts";
 import { drawSettings } from "./settings.ts";
 import type { SeededRandom } from "./world/random.ts";
 
-/** Of the seeds of a scenario that has `services`, every fourth runs one of them. */
+/** If a scenario has `services`, every fourth seed runs one of them. */
 const serviceEvery = 4;
 
 /**
- * What a seed of `scenario` rehearses: the scenario itself, or one of its `services` under its name. Asked for nodes of the log,
- * it is always itself.
+ * Returns what a seed simulates: the scenario itself, or one of its `services` under the scenario's name. If
+ * the caller specifies a node count, it is always the scenario itself.
  */
 export function scenarioOf(scenario: Scenario, seed: number, nodes = 0): Scenario {
   const { name, services = [] } = scenario;
@@ -19,7 +19,7 @@ export function scenarioOf(scenario: Scenario, seed: number, nodes = 0): Scenari
   return { ...service, name, disturbances: atDrawnPaces(service.disturbances ?? {}) };
 }
 
-/** Each disturbance in about half of the runs, around the pace that it has. */
+/** Enables each fault in about half of the runs, at a random interval around its configured one. */
 function atDrawnPaces(plan: NemesisPlan): NemesisPlan {
   const drawn = Object.entries(plan).map(([name, pace]) => {
     if ("about" in pace) return [name, pace];
@@ -29,7 +29,10 @@ function atDrawnPaces(plan: NemesisPlan): NemesisPlan {
   return Object.fromEntries(drawn);
 }
 
-/** The settings that the seed draws from a scenario: its faults, the paces of its disturbances and of its load's. */
+/**
+ * The settings that a seed picks for a scenario: fault probabilities, nemesis intervals and workload
+ * intervals.
+ */
 export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSettings {
   const { faults, disturbances = {}, workload } = scenario;
   const load = {
@@ -39,10 +42,13 @@ export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSetti
   return drawSettings({ ...faults, ...load, ...drawPaces(disturbances, random) }, random, {});
 }
 
-/** Clients of each group that follow its log where a node may be left alone: several, so that one is likely to sit there. */
+/**
+ * Tailing clients per group when a failed node may be left running. With several, one is likely to be
+ * connected to that node.
+ */
 const watchers = 3;
 
-/** The load of a run whose settings are these. */
+/** The workload of a run with these settings. */
 export function loadOf({ workload }: Scenario, settings: Readonly<FaultSettings>): WorkloadOptions {
   return {
     ...workload,

@@ -2,23 +2,24 @@ import type { NodeId } from "../core/base/brand.ts";
 import { failuresTolerated } from "../core/base/quorum.ts";
 import type { FaultBudgetKind } from "./scenario.ts";
 
-/** Whose disks may be harmed. */
+/** Decides which machines may lose data. */
 export interface DiskBudget {
-  /** Whether this machine's disk may be harmed now. */
+  /** Whether this machine's disk may be corrupted now. */
   allows(node: NodeId): boolean;
-  /** Whether this machine may lose all that its disk holds; if so it counts as harmed from now on. */
+  /** Whether this machine may lose its whole disk. If so, it counts against the budget from now on. */
   mayLose(node: NodeId): boolean;
-  /** Whether the others still do without something that this machine's disk held. */
+  /** Whether data that this machine's disk held is still missing. */
   isHarmed(node: NodeId): boolean;
 }
 
 /**
- * How many voters' disks may be harmed: in a recoverable run never more than a minority at a time. What can be mended
- * frees its share once it is mended; a disk that was emptied does so once a committed entry has given the new directory the
- * vote.
+ * Limits how many voters may lose data: in a recoverable run, at most a minority at a time. A corrupt disk
+ * counts until it is repaired. A wiped disk counts until a committed entry gives the vote to the new
+ * directory.
  *
- * Why this is enough: what is committed is synced on a majority, and at most a minority cannot read what it has synced,
- * so a whole copy of every committed record is left, and a majority of whole voters to elect a leader.
+ * This is enough because committed data is synced on a majority, and at most a minority cannot read what it
+ * synced. An intact copy of every committed record therefore remains, and so does a majority of intact voters
+ * to elect a leader.
  */
 export class FaultBudget implements DiskBudget {
   private readonly kind: FaultBudgetKind;
@@ -29,8 +30,8 @@ export class FaultBudget implements DiskBudget {
   private readonly hasVote: (node: NodeId) => boolean;
 
   /**
-   * @param isWhole tells whether all that was harmed on a node's disk has been mended.
-   * @param hasVote tells whether all groups of a node count on the directory that it has now.
+   * @param isWhole whether all corruption on a node's disk has been repaired.
+   * @param hasVote whether the node's current directory has the vote in all its groups.
    */
   constructor(
     kind: FaultBudgetKind,
@@ -44,12 +45,12 @@ export class FaultBudget implements DiskBudget {
     this.hasVote = hasVote;
   }
 
-  /** Whether harm must leave evidence by which recovery can tell it, and a copy elsewhere. */
+  /** Whether corruption must be detectable by recovery, and must leave a good copy elsewhere. */
   get recoverable(): boolean {
     return this.kind === "recoverable";
   }
 
-  /** Whether this voter's disk may be harmed now. */
+  /** Whether this voter's disk may be corrupted now. */
   allows(node: NodeId): boolean {
     this.forgetMended();
     if (!this.recoverable || this.lost.has(node)) return true;
@@ -58,7 +59,7 @@ export class FaultBudget implements DiskBudget {
     return harmed.size < failuresTolerated(this.voters);
   }
 
-  /** Whether something is missing on this voter's disk. */
+  /** Whether data is missing from this voter's disk. */
   isHarmed(node: NodeId): boolean {
     this.forgetMended();
     return this.damaged.has(node) || this.lost.has(node);
@@ -69,14 +70,14 @@ export class FaultBudget implements DiskBudget {
     for (const node of this.lost) if (this.hasVote(node)) this.lost.delete(node);
   }
 
-  /** Whether it may; if so it counts as damaged until it is whole again. */
+  /** Whether this voter's disk may be corrupted. If so, it counts as corrupt until it is repaired. */
   mayDamage(node: NodeId): boolean {
     const allowed = this.allows(node);
     if (allowed && !this.lost.has(node)) this.damaged.add(node);
     return allowed;
   }
 
-  /** Whether this voter may lose its disk; if so it counts as lost until another directory has its vote. */
+  /** Whether this voter may lose its disk. If so, it counts as lost until a new directory has its vote. */
   mayLose(node: NodeId): boolean {
     if (!this.allows(node)) return false;
     this.damaged.delete(node);

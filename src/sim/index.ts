@@ -1,6 +1,6 @@
 /**
- * The simulator as a library: `runSeed(scenario, seed)` rehearses one scenario and tells what came of it; with `createNode` and
- * `createWorkload` it is one of a service of your own, see docs/REHEARSAL.md.
+ * The simulator as a library. `runSeed(scenario, seed)` simulates one scenario and returns the result. Pass
+ * `createNode` and `createWorkload` to simulate your own service; see docs/SIMULATOR.md.
  */
 export type { NodeId } from "../core/base/brand.ts";
 export type { Micros } from "../core/base/units.ts";

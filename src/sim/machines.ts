@@ -19,15 +19,15 @@ export type CrashKind = "kill" | "power";
 export interface Program {
   /** The Raft groups of which it is a member. */
   readonly groups: readonly GroupId[];
-  /** Makes the process, at each of its starts. */
+  /** Creates the process, at every start. */
   boot(machine: Machine, ports: MachinePorts): SimNode;
-  /** The machine has run before. */
+  /** Called on every start except the first. */
   restarts?(): void;
-  /** The process is gone. */
+  /** Called when the process exits. */
   ended?(node: NodeId): void;
 }
 
-/** What is kept of a machine over all lives of its process. */
+/** The state of a machine that persists across restarts of its process. */
 export interface Machine {
   readonly node: NodeId;
   readonly address: Address;
@@ -37,12 +37,12 @@ export interface Machine {
   instance: SimNode | undefined;
   clock: SimClock | undefined;
   started: boolean;
-  /** What its configuration says; a restart asks it again. */
+  /** The configured value, which is read again on restart. */
   readOnly: boolean;
   full: boolean;
 }
 
-/** All machines of a run and what can be done to them. Faults done here are told to the trace and counted. */
+/** All machines of a run, and the faults that can be injected into them. Each fault is traced and counted. */
 export class Machines {
   protected readonly world: World<FaultSettings>;
   private readonly slots: Machine[] = [];
@@ -60,7 +60,7 @@ export class Machines {
   }
 
   add(node: NodeId, address: Address, program: Program): Machine {
-    assert(!this.byId.has(node), "each machine has a name of its own");
+    assert(!this.byId.has(node), "machine names are unique");
     const process = this.world.process(node);
     this.world.network.place(address, process);
     const machine: Machine = {
@@ -88,7 +88,7 @@ export class Machines {
     return this.of(node).process.paused;
   }
 
-  /** Whether the node's start has completed in its present life. */
+  /** Whether the node's current process has finished starting. */
   hasStarted(node: NodeId): boolean {
     return this.of(node).started;
   }
@@ -101,7 +101,7 @@ export class Machines {
     return this.of(node).disk;
   }
 
-  /** A client process, which lives as long as the run. */
+  /** Creates a client process, which runs until the end of the simulation. */
   client(): ClientHost {
     const client = this.clients++;
     const process = this.world.process(`c${client}`);
@@ -142,7 +142,7 @@ export class Machines {
     const { life } = process;
     this.turn(slot, () =>
       instance.start((error) => {
-        // A process that was stopped meanwhile has exited: how its start ended is told to nobody.
+        // If the process has exited in the meantime, ignore the result of its start.
         if (process.life === life) this.startEnded(slot, error);
       }),
     );
@@ -158,7 +158,7 @@ export class Machines {
     return true;
   }
 
-  /** Crashes the process after that many more of its turns. A second plan takes the place of the first. */
+  /** Crashes the process after the given number of turns. A second plan replaces the first. */
   crashAfter(
     node: NodeId,
     plan: { readonly how: CrashKind; readonly turns: number; readonly crashed: () => void },
@@ -171,7 +171,7 @@ export class Machines {
     };
   }
 
-  /** An orderly end: the node hands over what it can, then its process exits. */
+  /** Graceful shutdown: the node hands over what it can, then its process exits. */
   shutDown(node: NodeId, ended: () => void): void {
     const slot = this.of(node);
     const { process, instance } = slot;
@@ -201,7 +201,7 @@ export class Machines {
     if (!process.paused) return;
     process.paused = false;
     this.world.trace.fault(node, "resume", "");
-    // Input that came meanwhile is delivered before the timers that fell due: the turns of the events see to it.
+    // The events' turn order delivers the input that arrived during the pause before the timers that expired.
     this.world.release(process);
   }
 
@@ -277,23 +277,26 @@ export class Machines {
   /** Empties the disk of a node that is down. */
   wipe(node: NodeId): void {
     const { process, disk } = this.of(node);
-    assert(!process.up, "a disk is wiped under a process that is down");
+    assert(!process.up, "a disk is wiped only while its process is down");
     this.world.count("wipe");
     this.world.trace.fault(node, "wipe", "");
     disk.tree.wipe();
   }
 
-  /** Puts the disk back that was there before it was emptied, under a process that is down. @returns whether there is one. */
+  /**
+   * Remounts the disk that the node had before the last wipe. The process must be down. @returns whether
+   * there is such a disk.
+   */
   mountFormer(node: NodeId): boolean {
     const { process, disk } = this.of(node);
-    assert(!process.up, "a disk is replaced under a process that is down");
+    assert(!process.up, "a disk is replaced only while its process is down");
     if (!disk.tree.mountFormer()) return false;
     this.world.count("old-disk");
     this.world.trace.fault(node, "wipe", "an old disk took its place");
     return true;
   }
 
-  /** Flips a bit of what the disk holds. @returns whether it holds anything. */
+  /** Flips a bit on the disk. @returns whether the disk holds any data. */
   flipBit(node: NodeId, value: number): boolean {
     if (!this.of(node).disk.flipAnywhere(value)) return false;
     this.world.count("flipped-bit");
@@ -301,13 +304,13 @@ export class Machines {
     return true;
   }
 
-  /** Crashes the process, and nobody starts it before all recover. */
+  /** Crashes the process and keeps it down until `recover`. */
   takeDown(node: NodeId): void {
     this.crash(node, "kill");
     this.of(node).process.barred = true;
   }
 
-  /** Ends every fault done here: all machines run; nothing is cut, clogged or slow. */
+  /** Ends every fault injected here: all machines run, with no partition, clog or slow disk. */
   recover(): void {
     for (const cut of [...this.cuts]) this.healCut(cut);
     for (const slot of this.slots) {
@@ -330,7 +333,7 @@ export class Machines {
     return slot;
   }
 
-  /** An operator starts a process anew, unless it has got another life meanwhile. */
+  /** An operator restarts a process, unless it has restarted in the meantime. */
   protected replace(node: NodeId, life: number): void {
     const slot = this.of(node);
     if (slot.process.life !== life || !slot.process.up) return;
@@ -350,9 +353,9 @@ export class Machines {
       slot.started = true;
       return;
     }
-    // It was asked to stop meanwhile, and its end is told there.
+    // A stop was requested during the start. `shutDown` reports the exit.
     if (error instanceof LogError && error.code === "stopping") return;
-    // A process that cannot start exits, and whoever watches it starts it again.
+    // A process that cannot start exits, and its supervisor starts it again.
     this.world.count("failed-start");
     this.world.trace.fault(slot.node, "failed-start", error.message);
     this.world.trace.fault(slot.node, "crash", "its start failed");

@@ -1,7 +1,7 @@
 import type { FaultSettings, KnobPath } from "./settings.ts";
 import { knobPaths, parseKnob } from "./settings.ts";
 
-/** A setting that names no knob or has a value outside what is allowed. */
+/** A setting that is unknown or has an invalid value. */
 export class SettingError extends Error {
   override readonly name = "SettingError";
   readonly path: string;
@@ -17,14 +17,14 @@ export class SettingError extends Error {
 
 /**
  * @param overrides values by dotted path, as text: `{ "network.loss": "0.1" }`.
- * @throws SettingError for the first one that is unknown or not allowed.
+ * @throws SettingError for the first one that is unknown or invalid.
  */
 export function parseOverrides(overrides: Readonly<Record<string, string>>): Partial<FaultSettings> {
   const parsed: Partial<FaultSettings> = {};
   for (const [path, text] of Object.entries(overrides)) {
     if (!isKnobPath(path)) throw new SettingError(path, true, `unknown setting ${path}`);
     const value = parseKnob(path, text);
-    if (typeof value === "string") throw new SettingError(path, false, `${path}=${text}: it takes ${value}`);
+    if (typeof value === "string") throw new SettingError(path, false, `${path}=${text}: expected ${value}`);
     parsed[path] = value;
   }
   return parsed;

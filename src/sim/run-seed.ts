@@ -2,10 +2,10 @@ import { SimRun } from "./run.ts";
 import type { RunOptions, RunResult, Scenario } from "./scenario.ts";
 
 /**
- * Rehearses one scenario with one seed, from its start to its verdict. Pure: the same arguments give the same result,
+ * Simulates one scenario with one seed, from start to verdict. Pure: the same arguments give the same result,
  * whatever ran before.
- * @throws SettingError for an override that is unknown or not allowed.
- * @throws TypeError when a service of one's own works with promises: these go on only when the run is over.
+ * @throws SettingError for an unknown or invalid override.
+ * @throws TypeError if a custom service uses promises, which would resolve only after the run is over.
  */
 export function runSeed(scenario: Scenario, seed: number, options: RunOptions = {}): RunResult {
   const run = new SimRun(scenario, seed, options);
@@ -17,7 +17,7 @@ export function runSeed(scenario: Scenario, seed: number, options: RunOptions = 
   }
   if (promises.made)
     throw new TypeError(
-      `${scenario.name}: the service works with promises, and runSeed does not wait for them. Take new SimRun(scenario, seed, options) and let them go on after each run.advance(1), as docs/REHEARSAL.md shows.`,
+      `${scenario.name}: the service uses promises, and runSeed does not wait for them. Use new SimRun(scenario, seed, options) and let them resolve after each run.advance(1), as docs/SIMULATOR.md shows.`,
     );
   return run.result();
 }
@@ -26,7 +26,7 @@ interface AsyncHooks {
   createHook(callbacks: { init(id: number, type: string): void }): { enable(): void; disable(): void };
 }
 
-/** Whether anybody makes a promise. Elsewhere than in Node.js nobody can tell. */
+/** Detects whether any promise is created. Works only in Node.js. */
 class PromiseWatch {
   made = false;
   private readonly hook: ReturnType<AsyncHooks["createHook"]> | undefined;

@@ -37,16 +37,16 @@ import { workloadWorld } from "./workload/world.ts";
 import { SeededRandom } from "./world/random.ts";
 import { World } from "./world/world.ts";
 
-/** How often the phases after the faults look whether they are over. */
+/** How often the phases after the faults check whether they are complete. */
 const lookEvery: Micros = 20 * millisecond;
-/** Reading everything back, and coming to the same end, may take this long each. */
+/** The time limit for the final read, and again for convergence. */
 const finishWithin: Micros = 10 * second;
-/** Clients that fell silent stay so until all members have come to the same end, which they must without a new append. */
+/** Paused clients stay paused until all members have converged, which must happen without a new append. */
 const quietWithin: Micros = 8 * second;
 
 type Phase = "faults" | "majority" | "quiet" | "progress" | "busy" | "finish" | "watch" | "settle" | "over";
 
-/** One rehearsal under way. `advance` it until it says that it is over; `result` then tells. */
+/** One simulation in progress. Call `advance` until it returns true, then call `result`. */
 export class SimRun {
   readonly scenario: Scenario;
   readonly seed: number;
@@ -65,19 +65,19 @@ export class SimRun {
   private readonly answers: AnsweredCalls;
   private readonly settled: Settled;
   private readonly missing: Missing;
-  /** By then whoever holds a connection, or dials one, that fell silent during the faults has given it up. */
+  /** By this time, every connection or dial that stalled during the faults has timed out. */
   private noticedAt: Micros = Number.POSITIVE_INFINITY;
   private phase: Phase = "faults";
   private quiet = false;
   private deadline: Micros;
-  /** The next look at the phase; slices of the run never move it. */
+  /** When the phase is polled next. It does not depend on how the run is sliced. */
   private lookAt: Micros;
   private finished = false;
   private elections = 0;
   private verdict: Verdict = "pass";
   private violation: RunViolation | undefined;
 
-  /** @throws SettingError for an override that is unknown or not allowed. */
+  /** @throws SettingError for an unknown or invalid override. */
   constructor(asked: Scenario, seed: number, options: RunOptions = {}) {
     const scenario = scenarioOf(asked, seed, options.nodes);
     this.scenario = scenario;
@@ -142,12 +142,12 @@ export class SimRun {
     this.guard(() => this.begin());
   }
 
-  /** Every group's name, for the head of a trace file. */
+  /** The group names, for the header of a trace file. */
   get groupNames(): readonly GroupId[] {
     return this.groups;
   }
 
-  /** What clients asked and were told so far, one history a group. */
+  /** The client operations so far, one history per group. */
   get histories(): readonly History[] {
     return this.workload.histories;
   }
@@ -162,21 +162,22 @@ export class SimRun {
   }
 
   /**
-   * Carries out at most `eventsMax` events. Whoever takes them one by one gets a turn after each call of the workload too,
-   * also where no event led to it. @returns whether the run is over.
+   * Executes at most `eventsMax` events. With `eventsMax` 1, it also returns after each call into the
+   * workload, even if no event caused it.
+   * @returns whether the run is over.
    */
   advance(eventsMax: number = Number.POSITIVE_INFINITY): boolean {
     const { scheduler } = this.world;
     const last = scheduler.events + eventsMax;
     while (!this.over && scheduler.events < last) {
       const stop = this.guard(() => scheduler.run(this.lookAt, last - scheduler.events));
-      // Whoever compares two runs stops the second at the first difference.
+      // The determinism check stops the second run at the first difference.
       if (stop === "stopped") return true;
       if (stop === "stuck") {
         this.end("liveness", {
           checker: "liveness",
-          message: "time stands still: too many events at one instant",
-          explanation: `Some process makes events without end at ${this.now} us.`,
+          message: "time has stopped advancing: too many events at one instant",
+          explanation: `A process keeps scheduling events at ${this.now} us.`,
         });
       } else if (stop !== undefined && stop !== "slice" && !this.over) {
         this.guard(() => this.look());
@@ -187,7 +188,7 @@ export class SimRun {
     return this.over;
   }
 
-  /** What came out; call it when the run is over. */
+  /** The result. Call it when the run is over. */
   result(): RunResult {
     const { violation } = this;
     const base = {
@@ -226,7 +227,7 @@ export class SimRun {
     });
   }
 
-  /** The time of a phase is up, or it is time to look whether what it waits for has come. */
+  /** Checks whether the current phase has completed or timed out. */
   private look(): void {
     const due = this.now >= this.deadline;
     const unanswered = this.answers.overdue(this.now);
@@ -241,7 +242,7 @@ export class SimRun {
       else if (due) this.finish();
     } else if (this.phase === "finish") {
       if (this.finished) this.lookForTails(false);
-      else if (due) this.stalled(`the last reads did not end: ${this.workload.waitingFor()}`);
+      else if (due) this.stalled(`the final reads did not complete: ${this.workload.waitingFor()}`);
     } else if (this.phase === "watch") this.lookForTails(due);
     else if (this.phase === "settle") this.lookForRest(due);
   }
@@ -256,7 +257,7 @@ export class SimRun {
     healSettings(this.world.settings);
     this.cluster.heal();
     failLastReads(this.world, this.cluster);
-    // Who fell silent is to find out what is made good without a new append.
+    // If clients are paused, skip the majority phase: that run tests convergence without new appends.
     if (this.quiet || !this.missing.begin()) return this.allHealed();
     this.workload.patient?.(true);
     this.avoid(this.missing.missing);
@@ -288,12 +289,12 @@ export class SimRun {
     this.lookForQuiet(false);
   }
 
-  /** What a lost message left behind must be made good though nothing new is appended. */
+  /** The effects of lost messages must be repaired even though nothing new is appended. */
   private lookForQuiet(due: boolean): void {
     const settled = this.settled.isSettled();
     if (!settled && !due) return;
     if (!settled && !this.settled.someoneIsOut()) {
-      this.stalled("the members have not come to the same end, and nothing is appended that would help them");
+      this.stalled("the members did not converge while no entries were appended");
       return;
     }
     this.workload.pause?.(false);
@@ -317,12 +318,12 @@ export class SimRun {
     this.service.finish();
     this.workload.finish((error) => {
       if (error === undefined) this.finished = true;
-      else this.stalled(`the last read failed: ${error.message}`);
+      else this.stalled(`the final read failed: ${error.message}`);
     });
     this.enter("finish", finishWithin);
   }
 
-  /** The last read is over: those that follow the log have come as far, or have a while to. */
+  /** After the final read, waits a limited time for the tailing clients to catch up with it. */
   private lookForTails(due: boolean): void {
     const { histories } = this.workload;
     const { tails } = this.checkers;
@@ -332,11 +333,11 @@ export class SimRun {
     else if (due) tails.overdue(this.now, histories);
   }
 
-  /** The members of every group come to the same end, and the service to rest. */
+  /** Waits for every group to converge and for the service to quiesce. */
   private lookForRest(due: boolean): void {
     const waiting = this.service.waitingFor();
     if (due && waiting !== undefined) {
-      const message = "the service has not come to rest since all faults ended";
+      const message = "the service did not quiesce after all faults ended";
       this.end("liveness", { checker: "service-rests", message, explanation: waiting });
     } else if (due || (waiting === undefined && this.settled.isSettled())) this.checkEnd();
   }
@@ -381,7 +382,7 @@ export class SimRun {
     this.world.scheduler.stop();
   }
 
-  /** Runs a part of the run; what it throws is a crash of whoever's turn it was. */
+  /** Runs a part of the simulation. An exception counts as a crash of the process whose turn it was. */
   private guard<T>(part: () => T): T | undefined {
     const before = assertions.enabled;
     assertions.enabled = this.options.assertions ?? true;

@@ -22,12 +22,14 @@ export type NodeCount = 1 | 2 | 3 | 5 | 7;
 export const nodeCounts: readonly NodeCount[] = [1, 2, 3, 5, 7];
 
 /**
- * What faults may do. `recoverable`: never more than a minority of the voters is damaged or wiped at a time, so safety and
- * liveness are checked (crashes of all are fine: what was synced survives). `unrestricted`: safety only.
+ * Limits on faults.
+ * - `recoverable`: at most a minority of the voters is corrupt or wiped at a time. Safety and liveness are
+ *   checked. All nodes may crash together, since synced data survives.
+ * - `unrestricted`: only safety is checked.
  */
 export type FaultBudgetKind = "recoverable" | "unrestricted";
 
-/** The load of a scenario. Rates are per simulated second over all clients. */
+/** The workload of a scenario. Rates are per simulated second, over all clients. */
 export interface WorkloadOptions {
   readonly clients: number;
   readonly appendsPerSecond: number;
@@ -39,71 +41,80 @@ export interface WorkloadOptions {
   readonly payloadBytesMax: number;
   /** Bodies in one append call. */
   readonly batchMax: number;
-  /** A client leaves, calls in flight and all, and comes back with a new session after about this long. Never when left out or 0. */
+  /**
+   * After about this long, a client abandons its calls in flight and reconnects with a new session. Default
+   * 0: never.
+   */
   readonly sessionSpan?: Micros;
-  /** A client asks for far more than usual at once about this often: reads, tails or large appends. Never when left out. */
+  /** About this often, a client issues a burst of reads, tails or large appends. Default: never. */
   readonly burstEvery?: Micros;
-  /** Leadership is asked to move to a drawn node about this often. Never when left out or 0. */
+  /** About this often, a leadership transfer to a random node is requested. Default 0: never. */
   readonly transferEvery?: Micros;
-  /** Clients of each group that do nothing but follow its log from the first index, all along. None when left out. */
+  /** Clients per group that only tail its log, from the first index and for the whole run. Default 0. */
   readonly watchers?: number;
 }
 
-/** What the median of many runs must come to at least: a rehearsal is no stroll. */
+/** Lower bounds for the median of many runs, so that a scenario cannot become trivial unnoticed. */
 export interface Floor {
   readonly simulated: Micros;
   readonly acked: number;
   readonly faults: number;
 }
 
-/** How many machines of each of a service's kinds. */
+/** The number of machines of each of a service's kinds. */
 export type MachineCounts = { readonly [kind: string]: number };
 
-/** One rehearsal: who takes part, what they are asked, and what goes wrong. */
+/** What to simulate: the machines, the workload and the faults. */
 export interface Scenario {
   readonly name: string;
   /** One line for `--list`. */
   readonly summary: string;
-  /** The sizes of the log's group that the seed draws from. With none the log takes no part. */
+  /** The group sizes that the seed picks from. If empty, the log is not simulated. */
   readonly nodes: readonly NodeCount[];
-  /** So many nodes belong to no group at first, and wait until one is told to take them. None when left out. */
+  /** The number of nodes that start outside all groups and wait to be added. Default 0. */
   readonly joiners?: number;
-  /** Groups in one process: so many, or one of these numbers, drawn by the seed; 1 when left out. */
+  /** Groups per process: a number, or a list that the seed picks from. Default 1. */
   readonly groups?: number | readonly number[];
-  /** How many machines of each of the service's kinds take part: so many, or one of these numbers, drawn by the seed. */
+  /** Machines of each of the service's kinds: a number, or a list that the seed picks from. */
   readonly roles?: { readonly [kind: string]: number | readonly number[] };
-  /** With so few of a kind the service still works: a failure is made smaller down to them. As many as drawn when left out. */
+  /**
+   * The fewest machines of each kind that the service works with. Shrinking goes down to these. Default: the
+   * numbers picked.
+   */
   readonly rolesMin?: MachineCounts;
-  /** A service beside the log, or without it; see `service.ts`. */
+  /** A service that runs next to the log, or without it; see `service.ts`. */
   readonly createService?: CreateService;
-  /** Scenarios of services without the log. Every fourth seed runs one of them, with its disturbances at drawn paces. */
+  /**
+   * Scenarios of services without the log. Every fourth seed runs one of them, with its faults at random
+   * intervals.
+   */
   readonly services?: readonly Scenario[];
-  /** How long faults go on; healing and the last checks come after it. */
+  /** How long faults are injected. Healing and the final checks follow. */
   readonly duration: Micros;
   readonly budget: FaultBudgetKind;
   readonly workload: WorkloadOptions;
   readonly faults: FaultRanges;
-  /** Rare situations that many runs together must come through. */
+  /** Rare situations that a batch of runs must cover. */
   readonly reaches?: readonly Situation[];
-  /** What the median of many runs must come to. */
+  /** Lower bounds for the median of many runs. */
   readonly floor?: Floor;
-  /** Which disturbances come, at what pace; each has the knob `nemesis.NAME`. */
+  /** Which faults the nemesis injects, and how often. Each has the knob `nemesis.NAME`. */
   readonly disturbances?: NemesisPlan;
-  /** What no disturbance of the catalogue does: schedules its actions, once, at the start of a run. */
+  /** Schedules custom faults that the catalogue does not have. Called once, at the start of a run. */
   nemesis?(world: FaultControls): void;
 }
 
 /** The former name of `FaultControls`. */
 export type NemesisWorld = FaultControls;
 
-/** What the trace says of the end of a process that was not killed. */
+/** The trace's `detail` for a process that exited without being killed. */
 export const orderlyStop = "stopped in good order";
 
 /** The ports of a simulated process. */
 export interface MachinePorts extends NodePorts {
-  /** For protocols that others defined. */
+  /** For external wire protocols. */
   readonly wire: WireNetwork;
-  /** The process itself, for simulated ports that a service brings, such as `SimMetadata`. */
+  /** The process itself, for simulated ports that a service provides, such as `SimMetadata`. */
   readonly process: SimProcess;
 }
 
@@ -113,7 +124,7 @@ export interface MachineAddress {
   readonly address: Address;
 }
 
-/** A client process: its ports, and a number of its own from 0. */
+/** A client process: its ports, and its number, counted from 0. */
 export interface ClientHost {
   readonly client: number;
   readonly name: string;
@@ -130,42 +141,44 @@ export interface WorkloadWorld {
   readonly groups: readonly GroupId[];
   now(): Micros;
   draw(stream: string, key: number): number;
-  /** Makes one more client process, which no fault ever stops. */
+  /** Creates a client process. Faults never stop it. */
   client(): ClientHost;
-  /** Calls `act` at `at`; the workload's own timer. */
+  /** Calls `act` at time `at`. */
   at(at: Micros, act: () => void): void;
-  /** Ends the run: what clients were told breaks a property. */
+  /** Ends the run because a response to a client violates a property. */
   fail(violation: Violation): void;
 }
 
-/** What clients do all at once, and more of it than nodes let wait. */
+/** The kind of request that all clients send together, in numbers that overflow the nodes' queues. */
 export type Burst = "reads" | "appends";
 
-/** The load on the cluster, as the run drives it. */
+/** The workload, as the run drives it. */
 export interface WorkloadPort {
   start(): void;
-  /** No new calls for a while; those under way go on. */
+  /** Pauses or resumes new calls. Calls in flight continue. */
   pause?(paused: boolean): void;
-  /** Nothing is asked of these nodes by name, and of no others any more: nobody comes to them. */
+  /** Stops addressing requests to these nodes. Replaces the previous list. */
   avoid?(nodes: readonly NodeId[]): void;
-  /** Every call is given the time that it takes. */
+  /** If true, calls do not time out. */
   patient?(patient: boolean): void;
-  /** Every client asks for many reads, or makes large appends, at once. */
+  /** Every client issues a burst of reads or large appends. */
   burst?(what: Burst): void;
-  /** New clients come to a group, all at once, and go again. */
+  /** Many new clients connect to a group at the same time, and then leave. */
   crowd?(group: GroupId): void;
-  /** No new calls; those under way go on. */
+  /** Stops making new calls. Calls in flight continue. */
   stop(): void;
   /** Entries whose append was acknowledged so far. */
   readonly acked: number;
   /**
-   * Reads the whole log back, linearizably, after `stop`; `done` tells an error when it cannot. In an unrestricted run neither
-   * that error nor a call that never comes breaks anything.
+   * Reads the whole log back, linearizably, after `stop`. `done` receives an error if that fails. In an
+   * unrestricted run, neither an error nor a missing callback is a violation.
    */
   finish(done: Done<void>): void;
-  /** A call made since then that has had no answer for so long, for a person; undefined when there is none. */
+  /**
+   * Describes a call made after `since` that has had no response for `within`. Undefined if there is none.
+   */
   overdue?(since: Micros, within: Micros): string | undefined;
-  /** What is being waited for, for a person: the text of a liveness violation. */
+  /** Describes what the workload is waiting for. Used as the text of a liveness violation. */
   waitingFor(): string;
   readonly histories: readonly History[];
 }
@@ -174,22 +187,22 @@ export interface WorkloadPort {
 export interface SimNode {
   start(done: (error?: Error) => void): void;
   stop(done: () => void): void;
-  /** An operator's wish, for all groups of the node. */
+  /** Sets read-only mode for all groups of the node, as an operator would. */
   setReadOnly?(on: boolean): void;
 }
 
 export interface NodeSpec extends MachineAddress {
-  /** The voters of its groups as its configuration names them, itself included. */
+  /** The configured voters of its groups, including itself. */
   readonly peers: readonly MachineAddress[];
-  /** It is added to its groups, if ever, when they are there. */
+  /** Whether it starts outside its groups and waits to be added. */
   readonly joins: boolean;
   readonly groups: readonly GroupId[];
   readonly readOnly: boolean;
-  /** How many sessions more than usual the node's configuration has it keep in this life; below 0 fewer. */
+  /** The offset from the usual session limit, until the next restart. May be negative. */
   readonly sessionsAside: number;
-  /** So many bytes of each log are kept at least; 0 for all. */
+  /** Retain at least this many bytes of each log. 0 retains everything. */
   readonly keepBytes: number;
-  /** The log grows by so much between two checkpoints; 0 for none. */
+  /** Log growth between two checkpoints, in bytes. 0 disables checkpoints. */
   readonly checkpointBytes: number;
 }
 
@@ -201,18 +214,18 @@ export type Verdict = "pass" | "safety" | "liveness" | "crash" | "nondeterminism
 export interface RunOptions {
   readonly duration?: Micros;
   readonly nodes?: number;
-  /** Machines of the service's kinds; those that are left out as drawn. */
+  /** Machine counts for the service's kinds. The seed picks those that are omitted. */
   readonly roles?: MachineCounts;
   /** Settings by dotted path, as `--override` gives them. */
   readonly overrides?: Readonly<Record<string, string>>;
-  /** False turns core's own assertions off for the length of the run. */
+  /** False disables core's assertions during the run. */
   readonly assertions?: boolean;
   readonly listener?: (event: TimedTraceEvent) => void;
-  /** "record" keeps the decisions in the result; a list takes the place of chance. */
+  /** "record" returns the decisions in the result. A list is replayed instead of making random decisions. */
   readonly decisions?: "record" | readonly Decision[];
   /** The effective settings of the run that is replayed, before overrides. */
   readonly settings?: Readonly<FaultSettings>;
-  /** Another node than core's, for tests of the simulator itself. */
+  /** Replaces core's node, for example in tests of the simulator itself. */
   readonly createNode?: CreateNode;
   readonly createWorkload?: CreateWorkload;
 }
@@ -237,10 +250,10 @@ export interface RunResult {
   readonly nodes: number;
   /** The machines of a service. */
   readonly roles: MachineCounts;
-  /** The nodes of the log and the machines of a service. */
+  /** The number of log nodes plus service machines. */
   readonly machines: number;
   readonly situations: Readonly<Partial<Record<Situation, number>>>;
-  /** How often each disturbance struck. */
+  /** How often each nemesis fault was injected. */
   readonly disturbances: Readonly<Partial<Record<Disturbance, number>>>;
   readonly atEnd: readonly NodeAtEnd[];
 }

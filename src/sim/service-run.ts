@@ -14,7 +14,7 @@ import { workloadWorld } from "./workload/world.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { World } from "./world/world.ts";
 
-/** Which machines of one kind have lost something. */
+/** Tracks which machines of one kind have lost data. */
 class RoleBudget implements DiskBudget {
   private readonly role: Role;
   private readonly harmed = new Set<NodeId>();
@@ -39,7 +39,7 @@ class RoleBudget implements DiskBudget {
   }
 }
 
-/** The service of a run, with its machines in the cluster. A scenario without one has none of all this. */
+/** The service of a run, with its machines in the cluster. Does nothing if the scenario has no service. */
 export class ServiceRun {
   /** Raft groups on machines of the service, and their voters. */
   readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
@@ -87,7 +87,7 @@ export class ServiceRun {
   private addKind(cluster: Cluster, role: Role, machines: readonly MachineAddress[]): void {
     const { createNode, groups = [] } = role;
     const nodes = machines.map(({ node }) => node);
-    // As for the log: what is committed is on a majority, so a minority may lose something.
+    // As for the log: committed data is on a majority, so a minority may lose data.
     const voting = new FaultBudget("recoverable", nodes.length, (node) => cluster.isWhole(node));
     const votes = groups.length > 0;
     cluster.addKind({ machines, createNode, ...(votes && { voters: { groups, budget: voting } }) });
@@ -96,7 +96,7 @@ export class ServiceRun {
     for (const group of groups) this.voters.set(group, nodes);
   }
 
-  /** The budget of a machine of the service; undefined for any other. */
+  /** The budget of a service machine. Undefined for other machines. */
   budgetOf(node: NodeId): DiskBudget | undefined {
     return this.budgets.get(node);
   }

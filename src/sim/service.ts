@@ -6,71 +6,78 @@ import type { CreateNode, MachineAddress, WorkloadWorld } from "./scenario.ts";
 import type { World } from "./world/world.ts";
 
 /**
- * A service in the simulator: machines of its own kinds, its clients, and what must hold. It runs beside the log, or without it.
- * A scenario names the service and says how many machines of each kind take part:
+ * A simulated service: its kinds of machine, its clients and its invariants. It runs next to the log, or
+ * without it. A scenario names the service and gives the number of machines of each kind:
  *
  *     nodes: [3],
  *     roles: { bookie: 4, proxy: [1, 2] },
  *     createService: (world) => new Ledgers(world),
  *
- * Disturbances strike all machines of a run alike. Each kind has a budget of its own for what disks may lose.
+ * Faults affect all machines of a run alike. Each kind has its own budget for data loss.
  */
 export interface SimService extends Examination {
   /** The kinds that the scenario names. */
   readonly roles: { readonly [kind: string]: Role };
-  /** Properties that are checked on the trace, beside those of the log. */
+  /** Properties that are checked on the trace, in addition to the log's. */
   readonly checkers?: readonly Checker[];
-  /** So long it may take to come to rest; `restWithin` when left out. */
+  /** The time limit for quiescing. Default: 10 s. */
   readonly restWithin?: Micros;
-  /** What clients asked for and got so far. */
+  /** Client operations acknowledged so far. */
   readonly acked: number;
-  /** The clients begin. All machines have been started. */
+  /** Starts the clients. All machines have been started. */
   start(): void;
-  /** All faults are over. The clients begin nothing new, but may read back what they were told. */
+  /** All faults have ended. Clients start no new operations, but may read back what was acknowledged. */
   finish(): void;
 }
 
-/** One kind of machine. A machine is called by its kind and number: `bookie0`. */
+/** One kind of machine. A machine is named after its kind and number: `bookie0`. */
 export interface Role extends Examination {
-  /** Makes the process of a machine, at each of its starts. Its disk is as the last process left it. */
+  /** Creates a machine's process, at every start. The disk is as the previous process left it. */
   readonly createNode: CreateNode;
   /**
-   * How many machines of this kind may have lost synced data at the same time: a disk was emptied (`wipe`), or a bit of it flipped
-   * (`rot`). None when left out; see `groups` too. Crashes, power losses, partitions and full disks come to all machines, also at once.
+   * How many machines of this kind may have lost synced data at the same time, through a wiped disk (`wipe`)
+   * or a flipped bit (`rot`). Default 0; see also `groups`. Crashes, power losses, partitions and full disks
+   * may affect all machines, even simultaneously.
    */
   readonly harmedMax?: number;
-  /** Whether a machine has got back what it lost, so that another one may be harmed. Never when left out. */
+  /** Whether a machine has recovered its lost data, so that another may lose some. Default: never. */
   isWhole?(node: NodeId): boolean;
   /**
-   * Raft groups whose voters are the machines of this kind, as `coreNode` runs them. The checkers of the log watch them too, and
-   * their logs are harmed as the log's are: always on a minority.
+   * Raft groups whose voters are the machines of this kind, run as by `coreNode`. The log's checkers also
+   * check them, and their logs are corrupted in the same way: only ever on a minority.
    */
   readonly groups?: readonly GroupId[];
 }
 
-/** So long a service may take to come to rest, once its clients and those of the log have ended. */
+/** How long a service may take to quiesce after its clients and the log's have finished. */
 export const restWithin: Micros = 10 * second;
 
-/** What is asked of a kind of machine, and of a whole service, when all faults are over. */
+/** The checks on a kind of machine, or on a whole service, after all faults have ended. */
 export interface Examination {
   /**
-   * What is still waited for, for a person: `bookie2 copies ledger 7`. Undefined once all has come to rest, which must be within
-   * `restWithin`.
+   * Describes the work that is still pending: `bookie2 copies ledger 7`. Undefined once everything has
+   * quiesced, which must happen within `restWithin`.
    */
   waitingFor?(): string | undefined;
-  /** Called once, at rest. Whoever finds something missing says so by `world.fail`. */
+  /** Called once, after quiescing. Reports violations through `world.fail`. */
   checkEnd?(): void;
 }
 
 /** What a service may see of its world. */
 export interface ServiceWorld extends WorkloadWorld {
-  /** The machines of each kind. `nodes` are those of the log. */
+  /** The machines of each kind. `nodes` holds the log's. */
   readonly machines: { readonly [kind: string]: readonly MachineAddress[] };
-  /** So many clients are asked for; 0 for as many as the service usually has. */
+  /** The requested number of clients. 0 means the service's default. */
   readonly clients: number;
-  /** What clocks, wires and chance are made of, for what is simulated without machines, such as a `SimEnsemble`. */
+  /**
+   * The underlying clocks, network and randomness, for components simulated without machines, such as a
+   * `SimEnsemble`.
+   */
   readonly world: World;
 }
 
-/** Makes the service of one run. It may keep what its machines and clients share: nothing outlives the run. */
+/**
+ * Creates the service for one run. It may hold state that its machines and clients share: nothing outlives
+ * the run.
+ */
 export type CreateService = (world: ServiceWorld) => SimService;

@@ -24,14 +24,14 @@ export type KnobPath =
   | "load.clients"
   | NemesisKnob;
 
-/** The mean distance between two of a disturbance; 0 when it takes no part. */
+/** The mean interval between two injections of a fault. 0 disables it. */
 export type NemesisKnob = `nemesis.${Disturbance}`;
 
 export type KnobUnit = "probability" | "time" | "bytes" | "count" | "ppm";
 
 export interface Knob {
   readonly unit: KnobUnit;
-  /** The value of a calm world. */
+  /** The value in a run without faults. */
   readonly calm: number;
   readonly max: number;
   readonly about: string;
@@ -45,20 +45,20 @@ const nemesisKnobs = Object.fromEntries(
   disturbanceNames.map((name) => [`nemesis.${name}`, time(0, disturbances[name])]),
 ) as { readonly [path in NemesisKnob]: Knob };
 
-/** Every fault that the world can make by chance, every disturbance, and how it behaves without. Times are microseconds. */
+/** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */
 export const knobs: { readonly [path in KnobPath]: Knob } = {
-  "network.latencyMin": time(200, "least one-way delay of a frame"),
-  "network.latencyMax": time(1_500, "largest ordinary one-way delay of a frame"),
-  "network.slow": probability("a frame is late"),
-  "network.slowMax": time(50 * millisecond, "largest extra delay of a late frame"),
+  "network.latencyMin": time(200, "minimum one-way delay of a frame"),
+  "network.latencyMax": time(1_500, "maximum normal one-way delay of a frame"),
+  "network.slow": probability("a frame is delayed"),
+  "network.slowMax": time(50 * millisecond, "maximum extra delay of a delayed frame"),
   "network.loss": probability("a frame is lost; on a stream this resets the connection"),
   "network.duplicate": probability("a datagram arrives twice"),
   "network.reset": probability("a frame resets its connection"),
   "network.refuse": probability("a connection is refused"),
   "network.stall": probability("a stream stalls at a frame"),
   "network.stallMax": time(500 * millisecond, "longest stall"),
-  "network.halfOpen": probability("the other end of a broken connection is not told"),
-  "network.timeout": time(3 * second, "silence after which a connection with unanswered frames breaks"),
+  "network.halfOpen": probability("the peer is not notified of a broken connection"),
+  "network.timeout": time(3 * second, "timeout of a connection whose frames go unanswered"),
   "network.bufferBytes": {
     unit: "bytes",
     calm: mebibyte,
@@ -72,93 +72,92 @@ export const knobs: { readonly [path in KnobPath]: Knob } = {
     about: "send buffer of a connection",
   },
   "disk.writeMin": time(20, "shortest write into the page cache"),
-  "disk.writeMax": time(200, "longest ordinary write"),
+  "disk.writeMax": time(200, "longest normal write"),
   "disk.readMin": time(50, "shortest read"),
-  "disk.readMax": time(400, "longest ordinary read"),
+  "disk.readMax": time(400, "longest normal read"),
   "disk.syncMin": time(200, "shortest sync"),
-  "disk.syncMax": time(2 * millisecond, "longest ordinary sync"),
+  "disk.syncMax": time(2 * millisecond, "longest normal sync"),
   "disk.slow": probability("an operation is slow"),
-  "disk.slowMax": time(100 * millisecond, "largest extra time of a slow operation"),
+  "disk.slowMax": time(100 * millisecond, "maximum extra time of a slow operation"),
   "disk.survive": {
     unit: "probability",
     calm: 0,
     max: 1,
-    about: "in a power loss: an un-synced sector, length or directory entry reached the disk after all",
+    about: "an unsynced sector, length or directory entry survives a power loss",
   },
   "disk.ioError": probability("an operation of any kind fails with an I/O error"),
   "disk.readError": probability("a read fails with an I/O error"),
-  "disk.writeError": probability("a write, or a change of names, fails with an I/O error"),
-  "disk.syncError": probability("a sync fails with an I/O error, and what it was to cover is lost"),
-  "disk.stall": probability("an operation, and all behind it on that disk, stands still"),
+  "disk.writeError": probability("a write or a directory change fails with an I/O error"),
+  "disk.syncError": probability("a sync fails with an I/O error, and the data that it covered is lost"),
+  "disk.stall": probability("an operation stalls, and so do all later ones on that disk"),
   "disk.stallMax": time(500 * millisecond, "longest stall of a disk"),
-  "disk.staleRead": probability("a read gives what some of its sectors held before; the next one is right"),
-  "disk.misdirectedWrite": probability("a write lands in another place than its own"),
-  "disk.bitRot": probability("a restart finds part of a file rotted"),
-  "disk.rot": probability("within a quarter of a second, part of a running node's files rots"),
+  "disk.staleRead": probability("a read returns earlier contents of some sectors; the next read is correct"),
+  "disk.misdirectedWrite": probability("a write lands at the wrong position"),
+  "disk.bitRot": probability("part of a file is corrupt after a restart"),
+  "disk.rot": probability("part of a running node's files is corrupted, per quarter of a second"),
   "disk.capacityBytes": { unit: "bytes", calm: 0, max: 2 ** 50, about: "size of each disk; 0 for no limit" },
-  "clock.driftMax": { unit: "ppm", calm: 0, max: 100_000, about: "largest drift, either way" },
-  "clock.skewMax": time(0, "largest difference of a wall clock from true time"),
-  "clock.jumpMax": time(0, "largest jump of a wall clock, either way"),
+  "clock.driftMax": { unit: "ppm", calm: 0, max: 100_000, about: "maximum drift, in either direction" },
+  "clock.skewMax": time(0, "maximum offset of a wall clock from true time"),
+  "clock.jumpMax": time(0, "maximum jump of a wall clock, in either direction"),
   "process.downMin": time(50 * millisecond, "shortest time from crash to restart"),
   "process.downMax": time(3 * second, "longest time from crash to restart"),
   "process.powerLoss": probability(
-    "a crash takes the machine down: un-synced data is lost, connections fall silent",
+    "a crash is a power loss: unsynced data is lost, and peers are not notified",
   ),
   "process.pauseMax": time(2 * second, "longest pause of a process"),
-  // At the end, so that the seeds that were there before it draw what they drew.
-  "network.duplicateMax": time(0, "largest extra delay of a datagram's second copy"),
+  // New knobs go at the end, so that existing seeds keep their random values.
+  "network.duplicateMax": time(0, "maximum extra delay of a duplicate datagram"),
   "disk.misdirectedRead": probability(
-    "a read gives, in some of its sectors, what another place of the file or another file holds; the next one is right",
+    "a read returns sectors from another position or another file; the next read is correct",
   ),
   "load.sessionSpan": time(
     0,
-    "a client leaves about so often, calls in flight and all, and comes back as another",
+    "mean time until a client abandons its calls in flight and reconnects as a new client",
   ),
-  "load.transferEvery": time(0, "leadership is asked to move to a drawn node about so often"),
+  "load.transferEvery": time(0, "mean time between leadership transfers to a random node"),
   "process.sessionsSpread": {
     unit: "count",
     calm: 0,
     max: 4,
-    about:
-      "each start of a node draws a `sessionsMax` of its own, up to so many above or below the usual one",
+    about: "at each start, a node picks a `sessionsMax` up to this far above or below the usual one",
   },
   "operator.away": {
     unit: "count",
     calm: 0,
     max: 1,
-    about: "1: the first node that gives up is left as it is, and tails are watched",
+    about: "1: the first node that fails is not restarted, and tails are checked",
   },
   "operator.majorityFirst": {
     unit: "count",
     calm: 0,
     max: 1,
-    about: "1: when the faults end a majority is healed first, and does without the others for a while",
+    about: "1: when the faults end, a majority is healed first and must make progress without the others",
   },
   "load.entryBytesMax": {
     unit: "bytes",
     calm: 0,
     max: 16 * 1_024,
-    about: "largest ordinary entry of a client; 0 for the scenario's own",
+    about: "largest normal entry of a client; 0 for the scenario's default",
   },
   "log.keepBytes": {
     unit: "bytes",
     calm: 0,
     max: 2 ** 50,
-    about: "so much of each log is kept at least, and older entries go; 0: everything is kept",
+    about: "retain at least this much of each log and delete older entries; 0 retains everything",
   },
   "load.clients": {
     unit: "count",
     calm: 0,
     max: 1_024,
-    about: "clients of the log; 0 for as many as the scenario has",
+    about: "clients of the log; 0 for the scenario's default",
   },
   "log.checkpointBytes": {
     unit: "bytes",
     calm: 0,
     max: 2 ** 50,
-    about: "a node writes a checkpoint each time that its log has grown so much; 0 for none",
+    about: "log growth between two checkpoints; 0 disables checkpoints",
   },
-  // Last of all: their paces are drawn elsewhere.
+  // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
 };
 
@@ -171,14 +170,20 @@ export const knobPaths: readonly KnobPath[] = Object.keys(knobs) as KnobPath[];
 /** The effective value of every knob. Probabilities lie in [0, 1], times are microseconds. */
 export type FaultSettings = { [path in KnobPath]: number };
 
-/** A range over several powers of two, each as likely as the others; one run in `oneIn` draws from it, the others stay calm. */
+/**
+ * A range over several equally likely powers of two. One run in `oneIn` picks from it, and the others use the
+ * fault-free value.
+ */
 export interface ScaleRange {
   readonly oneIn: number;
   readonly low: number;
   readonly high: number;
 }
 
-/** What a scenario asks for: a value, or a range from which the seed draws. What is left out keeps its calm value. */
+/**
+ * A scenario's knobs: a value, or a range that the seed picks from. Omitted knobs keep their fault-free
+ * value.
+ */
 export type FaultRanges = {
   readonly [path in KnobPath]?: number | readonly [low: number, high: number] | ScaleRange;
 };
@@ -189,12 +194,15 @@ export function calmSettings(): FaultSettings {
   return settings;
 }
 
-/** A fault that a range may leave out is left out in a quarter of the runs: a run without it finds other bugs. */
+/**
+ * A probability whose range includes 0 is 0 in a quarter of the runs: a run without that fault finds
+ * different bugs.
+ */
 const leftOutOf = 4;
 
 /**
- * Draws the effective settings of a run (swarm testing: each seed has its own mix of faults).
- * @param overrides win over everything.
+ * Picks the effective settings of a run (swarm testing: each seed has its own mix of faults).
+ * @param overrides take precedence over everything else.
  */
 export function drawSettings(
   ranges: FaultRanges,
@@ -227,13 +235,13 @@ function drawKnob(
 ): number {
   if (unit !== "probability") return low + (draw % (high - low + 1));
   if (low === 0 && which % leftOutOf === 0) return 0;
-  // Parts of ten thousand, so that the printed value is the whole truth.
+  // Use steps of 1/10,000, so that the printed value is exact.
   const steps = 10_000;
   const lowSteps = Math.round(low * steps);
   return (lowSteps + (draw % (Math.round(high * steps) - lowSteps + 1))) / steps;
 }
 
-/** A power of two first, then a value between it and the next one. */
+/** Picks a power of two, then a value between it and the next one. */
 function drawScale({ low, high }: ScaleRange, draw: number): number {
   const powers = [low];
   for (let power = low * 2; power * 2 <= high; power *= 2) powers.push(power);
@@ -245,7 +253,7 @@ function orderPair(settings: FaultSettings, low: KnobPath, high: KnobPath): void
   if (settings[low] > settings[high]) settings[high] = settings[low];
 }
 
-/** Faults off: what makes trouble by chance is calm, latencies stay as they were drawn. */
+/** Turns random faults off. Latencies keep their values. */
 export function healSettings(settings: FaultSettings): void {
   for (const path of knobPaths) {
     if (knobs[path].unit === "probability" && path !== "disk.survive") settings[path] = 0;
@@ -253,7 +261,7 @@ export function healSettings(settings: FaultSettings): void {
   settings["disk.capacityBytes"] = 0;
 }
 
-/** An effective value as people write it, and as `parseKnob` reads it. */
+/** Formats a value for display, in the syntax that `parseKnob` reads. */
 export function formatKnob(path: KnobPath, value: number): string {
   switch (knobs[path].unit) {
     case "time":
@@ -281,7 +289,10 @@ const times: { readonly [suffix: string]: number } = {
   h: hour,
 };
 
-/** `60s`, `250ms`, `2.5s`, `1m`, `800us`. @returns undefined when the text is no time, or finer than a microsecond. */
+/**
+ * Parses `60s`, `250ms`, `2.5s`, `1m` or `800us`, rounded to microseconds. @returns undefined if the text is
+ * not a valid time.
+ */
 export function parseMicros(text: string): Micros | undefined {
   const match = /^(\d+(?:\.\d+)?)(us|ms|s|m|h)$/.exec(text.trim());
   if (match === null) return undefined;
@@ -297,7 +308,7 @@ const sizes: { readonly [suffix: string]: number } = {
   GiB: 1_024 * mebibyte,
 };
 
-/** @returns the value of a knob, or the sentence that says what is allowed. */
+/** @returns the knob's value, or a description of the valid values. */
 export function parseKnob(path: KnobPath, text: string): number | string {
   const { unit, max } = knobs[path];
   let value: number | undefined;

@@ -1,4 +1,4 @@
-/** How often each of several named things came. */
+/** Counts occurrences by name. */
 export class Tally<Name extends string> {
   private readonly counts = new Map<Name, number>();
 
@@ -6,7 +6,7 @@ export class Tally<Name extends string> {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
   }
 
-  /** Those that came. */
+  /** The nonzero counts. */
   get counted(): Readonly<Partial<Record<Name, number>>> {
     return Object.fromEntries(this.counts) as Partial<Record<Name, number>>;
   }

@@ -2,13 +2,13 @@ import { AssertionError } from "../core/base/assert.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { RunViolation } from "./scenario.ts";
 
-/** What a process threw, as a person reads it. @param where whose turn it was. */
+/** Converts an exception into a violation. @param where the process whose turn it was. */
 export function thrown(error: unknown, where: string, at: Micros): Omit<RunViolation, "atMicros"> {
   if (error instanceof AssertionError) {
     return {
       checker: "assertion",
       message: error.invariant,
-      explanation: `${where} asserted it at ${at} us.`,
+      explanation: `The assertion failed on ${where} at ${at} us.`,
     };
   }
   const { name, message, stack = "" } = error instanceof Error ? error : new Error(String(error));

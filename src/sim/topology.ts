@@ -8,7 +8,9 @@ export function drawGroups({ nodes, groups = 1 }: Scenario, random: SeededRandom
   return groups[random.draw("topology", 1) % groups.length] ?? 1;
 }
 
-/** Three nodes show most of what larger clusters do, and sooner: they are drawn the most often. */
+/**
+ * Three nodes show most of the behaviour of larger clusters, and faster, so that size is picked most often.
+ */
 const weights: { readonly [nodes in NodeCount]: number } = { 1: 1, 2: 2, 3: 6, 5: 3, 7: 1 };
 
 /** The size of the log's group: one of those that the scenario declares, 0 when it declares none. */
@@ -18,7 +20,10 @@ export function drawNodes({ nodes }: Scenario, random: SeededRandom): NodeCount 
   return urn[random.draw("topology", 0) % urn.length] ?? 3;
 }
 
-/** How many machines of each of the service's kinds take part, in the scenario's order. @param asked are not drawn. */
+/**
+ * The number of machines of each of the service's kinds, in the scenario's order. @param requested overrides
+ * the random choice.
+ */
 export function drawRoles(
   { roles = {} }: Scenario,
   random: SeededRandom,

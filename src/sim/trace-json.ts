@@ -24,7 +24,10 @@ export function traceHeader(run: {
   });
 }
 
-/** One event on one line, its fields in a fixed order: place in the trace, who, then the event's own by name. */
+/**
+ * One event per line, with fields in a fixed order: position in the trace, source, then the event's own
+ * fields by name.
+ */
 export function traceLine({ at, sequence, event }: TimedTraceEvent): string {
   const line: Record<string, unknown> = { sequence, at, kind: event.kind, node: event.node };
   if (event.kind !== "fault") line["group"] = event.group;
@@ -37,7 +40,7 @@ export function traceLine({ at, sequence, event }: TimedTraceEvent): string {
   return JSON.stringify(line);
 }
 
-/** The last line: how it ended. */
+/** The last line: the result. */
 export function traceEnd(result: RunResult): string {
   return JSON.stringify({
     kind: "end",

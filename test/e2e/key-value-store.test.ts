@@ -58,6 +58,6 @@ describe("the example of a replicated program", function () {
     expect(forgetful.code, forgetful.stderr).to.equal(1);
     const { passed, failed } = JSON.parse(forgetful.stdout.toString());
     expect(passed + failed.length).to.equal(1);
-    expect(failed[0].violation.message).to.match(/^nodes differ in what command \d+ does$/);
+    expect(failed[0].violation.message).to.match(/^nodes disagree on the outcome of command \d+$/);
   });
 });

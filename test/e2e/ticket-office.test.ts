@@ -21,7 +21,7 @@ describe("the example of a service in the simulator", function () {
     const many = await sim(...hasty, "--seeds", "1..20", "--jobs", "2", "--json");
     expect(many.code, many.stderr).to.equal(1);
     const [failed] = JSON.parse(many.stdout.toString()).failed;
-    expect(failed.violation.message).to.match(/^ticket \d+ was given out after \d+$/);
+    expect(failed.violation.message).to.match(/^ticket \d+ was issued after \d+$/);
     const one = await sim(...hasty, "--seed", String(failed.seed), "--check-determinism");
     expect(one.code).to.equal(1);
     const story = one.stdout.toString();

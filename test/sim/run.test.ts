@@ -62,7 +62,7 @@ describe("a run", () => {
     const result = run(1, { createNode: toyNodes({ atFrame: 50, how: "assert" }) });
     expect(result.verdict).to.equal("crash");
     expect(result.violation).to.include({ checker: "assertion", message: "a toy hears only so much" });
-    expect(result.violation?.explanation).to.match(/^n\d /);
+    expect(result.violation?.explanation).to.match(/^The assertion failed on n\d /);
   });
 
   it("ends with verdict crash and the error's name for anything else that is thrown", () => {
@@ -118,7 +118,7 @@ describe("a run", () => {
   it("notices a node that spins at one instant", () => {
     const result = run(1, { createNode: toyNodes({ atFrame: 5, how: "spin" }) });
     expect(result.verdict).to.equal("liveness");
-    expect(result.violation?.message).to.contain("time stands still");
+    expect(result.violation?.message).to.contain("time has stopped advancing");
   });
 
   it("ends with verdict liveness when nothing is acknowledged within ten seconds of healing", () => {
@@ -271,7 +271,9 @@ describe("determinism check", () => {
     }
     const result = check.result();
     expect(result.verdict).to.equal("nondeterminism");
-    expect(result.violation?.explanation).to.match(/differ first at event \d+: once timer of n\d at \d+ us/);
+    expect(result.violation?.explanation).to.match(
+      /first difference is at event \d+: timer of n\d at \d+ us/,
+    );
   });
 });
 

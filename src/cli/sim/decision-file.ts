@@ -5,24 +5,24 @@ import { calmSettings, knobPaths } from "../../sim/settings.ts";
 import type { Decision } from "../../sim/world/decisions.ts";
 
 const decisionFormat = 1;
-/** Of one kind; their addresses share a subnet. */
+/** Per kind, because their addresses share a subnet. */
 const machinesMax = 250;
 
-/** A run as a list: what was set, and every decision that chance made against the default. */
+/** A replayable run: its settings, and every random decision that departed from the default. */
 export interface DecisionFile {
   readonly format: number;
-  /** A name, or the path of a module from this file. */
+  /** A scenario name, or the path of a module relative to this file. */
   readonly scenario: string;
   readonly seed: number;
   readonly nodes: number;
-  /** Machines of a service; a list that is older than this field has as many as the seed draws. */
+  /** Machines of a service. For files that predate this field, the seed picks the counts. */
   readonly roles?: MachineCounts;
   readonly durationMicros: Micros;
   readonly settings: FaultSettings;
   readonly decisions: readonly Decision[];
 }
 
-/** JSON with one decision a line, so that a line taken out is a decision taken out. */
+/** JSON with one decision per line, so that deleting a line removes a decision. */
 export function formatDecisionFile(
   result: RunResult,
   { scenario, durationMicros }: Pick<DecisionFile, "scenario" | "durationMicros">,
@@ -42,7 +42,9 @@ export function formatDecisionFile(
   return `{\n  ${head.join(",\n  ")},\n  "decisions": ${list}\n}\n`;
 }
 
-/** @returns the file, or the sentence that says what is wrong with it. A comma left behind by an edit is forgiven. */
+/**
+ * @returns the file, or a description of what is wrong with it. Tolerates a trailing comma left by an edit.
+ */
 export function parseDecisionFile(text: string): DecisionFile | string {
   let value: unknown;
   try {
@@ -53,7 +55,7 @@ export function parseDecisionFile(text: string): DecisionFile | string {
   if (typeof value !== "object" || value === null) return "it is not a list of decisions";
   const file = value as { readonly [field in keyof DecisionFile]?: unknown };
   if (file.format !== decisionFormat)
-    return `its format is ${String(file.format)}, this program reads ${decisionFormat}`;
+    return `its format is ${String(file.format)}, but this program reads format ${decisionFormat}`;
   if (typeof file.scenario !== "string") return "scenario is missing";
   for (const field of ["seed", "nodes", "durationMicros"] as const) {
     if (!Number.isSafeInteger(file[field])) return `${field} is missing`;
@@ -61,10 +63,11 @@ export function parseDecisionFile(text: string): DecisionFile | string {
   if (!Array.isArray(file.decisions)) return "decisions is missing";
   for (const decision of file.decisions as Partial<Decision>[]) {
     if (typeof decision?.kind !== "string" || typeof decision.key !== "string") {
-      return `a decision has a kind and a key; this one has not: ${JSON.stringify(decision)}`;
+      return `a decision needs a kind and a key: ${JSON.stringify(decision)}`;
     }
   }
-  if (file.roles !== undefined && !isCounts(file.roles)) return "roles are no numbers of machines";
+  if (file.roles !== undefined && !isCounts(file.roles))
+    return `roles must be machine counts from 1 to ${machinesMax}`;
   const settings = settingsOf(file.settings);
   if (typeof settings === "string") return settings;
   return { ...(file as DecisionFile), settings };
@@ -82,9 +85,9 @@ function settingsOf(value: unknown): FaultSettings | string {
   const found = value as Readonly<Record<string, unknown>>;
   const settings = calmSettings();
   for (const path of knobPaths) {
-    // A file that is older than a setting was written by runs without it.
+    // A file that predates a setting was written by a run without it.
     const setting = found[path] ?? settings[path];
-    if (typeof setting !== "number") return `the setting ${path} is no number`;
+    if (typeof setting !== "number") return `the setting ${path} is not a number`;
     settings[path] = setting;
   }
   return settings;

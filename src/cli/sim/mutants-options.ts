@@ -7,13 +7,13 @@ import { UsageError } from "../usage-error.ts";
 export interface MutantsOptions {
   readonly dir: string;
   readonly only: string | undefined;
-  /** The scenarios that are run; none given: all. */
+  /** The scenarios to run. Empty means all. */
   readonly scenarios: readonly string[];
   /** The highest seed that is tried. */
   readonly seeds: number;
   readonly jobs: number;
   readonly keep: boolean;
-  /** Makes each run that found a mutant smaller, and replays what is left. */
+  /** Shrinks each run that found a mutant, and replays the result. */
   readonly shrink: boolean;
   readonly json: boolean;
   readonly help: boolean;
@@ -21,17 +21,17 @@ export interface MutantsOptions {
 
 export const mutantsUsage: string = `Usage: npm run mutants -- [options]
 
-Plants each known bug in a scratch copy of the sources and runs seed 1 of every scenario, then seed 2, and so on
-(its own scenario first, and twelve seeds of it each time), until a checker fires: first with core's own
-assertions off, then, for survivors only, on.
+Injects each known bug into a scratch copy of the sources and runs seed 1 of every scenario, then seed 2, and so on
+until a checker fires. Each round starts with twelve seeds of the mutant's own scenario. Core's assertions
+are off at first; survivors are run again with them on.
 
-  --dir DIR        directory with one mutant a *.json (default: test/mutants)
+  --dir DIR        directory with one *.json file per mutant (default: test/mutants)
   --only NAME      this mutant only
-  --scenario NAME  this scenario only, or these: it may be given more than once
+  --scenario NAME  this scenario only; may be repeated
   --seeds N        the highest seed to try (default: 500)
-  --jobs N         runs at once (default: one a processor)
-  --keep           leave the copy of each mutant that was found, and tell how to run it again there
-  --shrink         make each run that finds a mutant smaller, and say how many faults are left
+  --jobs N         parallel runs (default: one per CPU)
+  --keep           keep the copy of each mutant that was found, and print how to repeat the run there
+  --shrink         shrink each run that finds a mutant, and report how many faults are left
   --json           one JSON object on one line instead of the table
   --help
 
@@ -49,7 +49,7 @@ const optionTypes = {
   help: { type: "boolean", short: "h" },
 } as const;
 
-/** @throws UsageError that names the option and what is allowed. */
+/** @throws UsageError that names the option and its valid values. */
 export function parseMutantsArguments(args: readonly string[]): MutantsOptions {
   checkNames(args);
   let values: ReturnType<typeof parseArgs<{ options: typeof optionTypes }>>["values"];
@@ -89,5 +89,5 @@ function whole(option: string, text: string | undefined, standard: number, max: 
   if (text === undefined) return standard;
   const value = Number(text);
   if (/^\d+$/.test(text) && value >= 1 && value <= max) return value;
-  throw new UsageError(`${option} ${text}: allowed is a whole number from 1 to ${max}`);
+  throw new UsageError(`${option} ${text}: expected a whole number from 1 to ${max}`);
 }

@@ -14,17 +14,17 @@ export interface PoolOptions {
   readonly scenarios: readonly string[];
   readonly seedMax: number;
   readonly jobs: number;
-  /** Leaves the copy of each mutant that was found where it is, to be looked at. */
+  /** Keeps the scratch copy of each mutant that was found, for inspection. */
   readonly keep: boolean;
-  /** Makes the run that found a mutant smaller. */
+  /** Shrinks the run that found a mutant. */
   readonly shrink: boolean;
-  /** Progress, a line each. */
+  /** Prints one line of progress. */
   readonly say: (line: string) => void;
 }
 
 const idleMs = 50;
 
-/** A mutant that is planted and under trial; several workers may run its seeds at once. */
+/** A mutant that has been injected and is being tested. Several workers may run its seeds in parallel. */
 interface Active {
   readonly mutant: Mutant;
   readonly scratch: Scratch;
@@ -33,20 +33,23 @@ interface Active {
   workers: number;
 }
 
-/** Tries many mutants, `jobs` runs at once: each worker begins a new mutant, or helps with one when none is left. */
+/**
+ * Tests many mutants, `jobs` runs at a time. Each worker starts a new mutant, or joins an active one if none
+ * is left.
+ */
 export class MutantPool {
   private readonly options: PoolOptions;
   private readonly results = new Map<string, MutantResult>();
   private readonly active: Active[] = [];
   private readonly runners = new Set<{ stop(): void }>();
   private readonly scratches = new Set<Scratch>();
-  /** What the unmutated program does with the runs that found something. */
+  /** Whether the unmutated program passes each run that detected something. */
   private readonly soundness = new Map<string, Promise<boolean>>();
   private base: Scratch | undefined;
   private baseRunner: Runner | undefined;
   private waiting: Mutant[] = [];
   private stopped = false;
-  /** Mutants that are being planted: a worker that finds nothing to do waits for them. */
+  /** Mutants that are being injected. An idle worker waits for them. */
   private beginning = 0;
 
   constructor(options: PoolOptions) {
@@ -70,7 +73,7 @@ export class MutantPool {
     return this.results;
   }
 
-  /** Ends every run under way; `run` then returns what it has. */
+  /** Stops every run in progress. `run` then returns the results so far. */
   stop(): void {
     this.stopped = true;
     for (const runner of this.runners) runner.stop();
@@ -86,7 +89,7 @@ export class MutantPool {
     }
   }
 
-  /** The trial that still has runs to take, with the fewest workers. */
+  /** Of the trials with unassigned runs, the one with the fewest workers. */
   private mostWanting(): Active | undefined {
     const open = this.active.filter(({ trial }) => trial.canTake);
     return open.sort((a, b) => a.workers - b.workers)[0];
@@ -105,7 +108,7 @@ export class MutantPool {
     const startedAt = performance.now();
     const scratch = await this.scratchOf((this.base as Scratch).root);
     const flaw = await scratch.plant(mutant);
-    // Whoever is interrupted takes the compiler with him: that tells nothing of the mutant.
+    // An interrupt also kills the compiler, so its failure means nothing about the mutant.
     if (this.stopped) {
       await this.discard(scratch);
       return undefined;
@@ -128,7 +131,7 @@ export class MutantPool {
     return task;
   }
 
-  /** One worker's part of a trial: takes runs until there is none left. */
+  /** One worker's share of a trial: executes runs until none is left. */
   private async help(task: Active): Promise<void> {
     const { trial, scratch } = task;
     const runner = this.newRunner(scratch);
@@ -146,7 +149,7 @@ export class MutantPool {
     if (task.workers === 0 && trial.decided) await this.finish(task);
   }
 
-  /** A detection counts only where the unmutated program passes. */
+  /** A detection counts only if the unmutated program passes the same run. */
   private async judged(task: Active, run: TrialRun, outcome: TrialOutcome): Promise<TrialOutcome> {
     if (outcome.kind !== "detected" || (await this.sound(run))) return outcome;
     this.options.say(
@@ -166,7 +169,7 @@ export class MutantPool {
     this.soundness.set(key, answer);
     return answer;
   }
-  /** The base has one process: its runs follow each other. */
+  /** The unmutated program has one process, so its runs are serialized. */
   private lastSound: Promise<boolean> = Promise.resolve(true);
 
   private async finish(task: Active): Promise<void> {
@@ -201,9 +204,7 @@ export class MutantPool {
     this.runners.add(shrinker);
     try {
       const shrunk = (await shrinker.run(run)) ?? null;
-      this.options.say(
-        shrunk === null ? "  it did not get smaller" : `  made smaller: ${shrunkText(shrunk)}`,
-      );
+      this.options.say(shrunk === null ? "  shrinking failed" : `  shrunk: ${shrunkText(shrunk)}`);
       return shrunk;
     } finally {
       this.runners.delete(shrinker);
@@ -230,7 +231,7 @@ export class MutantPool {
   private leave(scratch: Scratch, { scenario, seed, assertions }: TrialRun): void {
     this.scratches.delete(scratch);
     const command = `node dist/cli/quorumlog.js sim --seed ${seed} --scenario ${scenario}${assertions ? "" : " --no-assertions"}`;
-    this.options.say(`  its copy is left in ${scratch.root}; the same run there: ${command}`);
+    this.options.say(`  its copy is kept in ${scratch.root}; to repeat the run there: ${command}`);
   }
 
   private async discard(scratch: Scratch): Promise<void> {

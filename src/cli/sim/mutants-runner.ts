@@ -4,10 +4,13 @@ import * as path from "node:path";
 import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
 import { limitSignal } from "./processor-limit.ts";
 
-/** A mutant that eats more memory than this dies of it, and not the machine. */
+/** The heap limit keeps a mutant from exhausting the machine's memory. */
 const heapMebibytesMax = 1_024;
 
-/** A process that runs seeds of the program in one scratch copy, one after the other. Starts again after it had to be stopped. */
+/**
+ * A process that runs seeds of the program in one scratch copy, one at a time. It is restarted if it had to
+ * be stopped.
+ */
 export class Runner {
   private readonly root: string;
   private child: ChildProcess | undefined;
@@ -44,11 +47,11 @@ export class Runner {
     if (last !== undefined && last.exitCode === null && last.signalCode === null) return last;
     const child = fork(path.join(this.root, "dist/cli/sim/mutants-child.js"), [], {
       cwd: this.root,
-      // None of the parent's loaders: the copy runs what was compiled.
+      // Do not inherit the parent's loaders: the copy runs compiled code.
       execArgv: [`--max-old-space-size=${heapMebibytesMax}`],
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
-    child.on("error", () => {}); // A send to a process that just died: its exit is what counts.
+    child.on("error", () => {}); // A send can fail if the process has just died. The exit handler covers that.
     this.child = child;
     return child;
   }

@@ -5,7 +5,7 @@ import * as path from "node:path";
 import type { Mutant } from "../../sim/mutant/mutant.ts";
 import { applyMutant, matches } from "../../sim/mutant/mutant.ts";
 
-/** What a scratch copy needs to compile and run; whatever else the repository holds stays out of it. */
+/** What a scratch copy needs in order to compile and run. Nothing else is copied. */
 const copied: readonly string[] = [
   "package.json",
   "tsconfig.json",
@@ -18,8 +18,8 @@ const copied: readonly string[] = [
 ];
 
 /**
- * Diagnostics that say "this is never used" or "this is never reached": a planted bug often leaves such a thing behind,
- * and it is no reason to call the edit a program that does not compile.
+ * Diagnostics about unused or unreachable code. An injected bug often causes them, and they do not make the
+ * mutant invalid.
  */
 export const harmlessDiagnostics: ReadonlySet<number> = new Set([
   6133, 6138, 6192, 6196, 6198, 6199, 6205, 7027, 7028, 2872, 2873,
@@ -37,27 +37,27 @@ export class Scratch {
     const root = await fs.mkdtemp(path.join(os.tmpdir(), "quorumlog-mutant-"));
     for (const name of copied) {
       const from = path.join(repository, name);
-      // Times are kept, so that the compiler sees at once what it need not compile again.
+      // Preserve timestamps, so that the compiler can skip unchanged projects.
       await fs.cp(from, path.join(root, name), {
         recursive: true,
         preserveTimestamps: true,
         filter: (source) => !source.endsWith(`${path.sep}lock`),
       });
     }
-    // A copy of a copy may outlive the one between.
+    // Resolve the link, because a copy of a copy may outlive the intermediate one.
     const modules = await fs.realpath(path.join(repository, "node_modules"));
     await fs.symlink(modules, path.join(root, "node_modules"), "junction");
     return new Scratch(root);
   }
 
-  /** @returns why the mutant cannot be planted; undefined when it was, and the program compiles. */
+  /** @returns why the mutant cannot be injected, or undefined if it was injected and the program compiles. */
   async plant(mutant: Mutant): Promise<string | undefined> {
     const file = path.join(this.root, mutant.file);
     let text: string;
     try {
       text = await fs.readFile(file, "utf8");
     } catch {
-      return `there is no ${mutant.file}`;
+      return `${mutant.file} does not exist`;
     }
     const edited = applyMutant(mutant, text);
     if (edited === undefined)

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import type { ShrunkResult } from "../../sim/mutant/result.ts";
 import type { TrialRun } from "../../sim/mutant/trial.ts";
 
-/** What `quorumlog sim --json` says of a run, as far as it matters here. */
+/** The fields of `quorumlog sim --json` that are used here. */
 interface SimOutput {
   readonly violation?: { readonly checker: string };
   readonly shrunk?: {
@@ -14,7 +14,9 @@ interface SimOutput {
   };
 }
 
-/** Makes the run that found a mutant smaller, in the mutant's copy and as a user would, and replays what is left. */
+/**
+ * Shrinks the run that found a mutant and replays the result, through the command line of the mutant's copy.
+ */
 export class MutantShrinker {
   private readonly root: string;
   private readonly stopped = new AbortController();
@@ -27,7 +29,7 @@ export class MutantShrinker {
     this.stopped.abort();
   }
 
-  /** @returns undefined when the run could not be made smaller, or the smaller one does not fail when it is replayed. */
+  /** @returns undefined if the run could not be shrunk, or the shrunk run does not fail on replay. */
   async run({ scenario, seed, assertions }: TrialRun): Promise<ShrunkResult | undefined> {
     const always = ["--json", ...(assertions ? [] : ["--no-assertions"])];
     const found = await this.sim(["--scenario", scenario, "--seed", String(seed), "--shrink", ...always]);

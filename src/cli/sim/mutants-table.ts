@@ -20,6 +20,6 @@ function shrunkLine({ mutants }: MutantsReport): string[] {
   if (median === undefined) return [];
   const { runs, faults, secondsMax } = median;
   return [
-    `${runs} failing runs were made smaller, in at most ${secondsMax.toFixed(1)} s; the median has ${faults} faults left`,
+    `${runs} failing runs were shrunk, in at most ${secondsMax.toFixed(1)} s; the median has ${faults} faults left`,
   ];
 }

@@ -20,14 +20,17 @@ const exitUsage = 2;
 /** Root of the repository: this module is `src/cli/sim/mutants.ts` or `dist/cli/sim/mutants.js` in it. */
 const repository = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../../..");
 
-/** A mutant as it was read: `flaw` tells why it is none. */
+/** A mutant file as it was read. `flaw` explains why it is invalid. */
 interface ReadMutant {
   readonly name: string;
   readonly mutant: Mutant | undefined;
   readonly flaw: string;
 }
 
-/** `quorumlog mutants`: plants each bug in a scratch copy and runs seeds until a checker fires. @returns the exit code. */
+/**
+ * `quorumlog mutants`: injects each bug into a scratch copy and runs seeds until a checker fires. @returns
+ * the exit code.
+ */
 export async function mutantsCommand(args: readonly string[]): Promise<number> {
   try {
     const options = parseMutantsArguments(args);
@@ -54,16 +57,16 @@ async function checkRepository(): Promise<void> {
     const found = await fs.stat(path.join(repository, needed)).catch(() => undefined);
     if (found === undefined)
       throw new UsageError(
-        `${path.join(repository, needed)} is missing: mutants edit the sources, so this runs in the repository only`,
+        `${path.join(repository, needed)} is missing: mutants edit the sources, so this command runs only in the repository`,
       );
   }
 }
 
 async function readMutants(dir: string): Promise<readonly ReadMutant[]> {
   const names = await fs.readdir(dir).catch(() => undefined);
-  if (names === undefined) throw new UsageError(`--dir ${dir}: there is no such directory`);
+  if (names === undefined) throw new UsageError(`--dir ${dir}: no such directory`);
   const files = names.filter((name) => name.endsWith(".json")).sort();
-  if (files.length === 0) throw new UsageError(`--dir ${dir}: it holds no mutant, that is no *.json`);
+  if (files.length === 0) throw new UsageError(`--dir ${dir}: it contains no mutants (*.json)`);
   const read: ReadMutant[] = [];
   for (const file of files) {
     const mutant = parseMutant(await fs.readFile(path.join(dir, file), "utf8"));
@@ -78,7 +81,7 @@ async function readMutants(dir: string): Promise<readonly ReadMutant[]> {
 function scenarioFlaw(mutant: Mutant): string {
   const names = scenarios.map((scenario) => scenario.name);
   if (mutant.scenario === undefined || names.includes(mutant.scenario)) return "";
-  return `no scenario is called "${mutant.scenario}"; there are ${names.join(", ")}`;
+  return `unknown scenario "${mutant.scenario}"; available: ${names.join(", ")}`;
 }
 
 function selected(read: readonly ReadMutant[], only: string | undefined): readonly ReadMutant[] {
@@ -89,17 +92,19 @@ function selected(read: readonly ReadMutant[], only: string | undefined): readon
   throw new UsageError(`--only ${only}: no mutant has this name.${meant(only, names)}`);
 }
 
-/** The scenarios to run, in their own order. */
+/** The scenarios to run, in catalogue order. */
 function scenariosOf(wanted: readonly string[]): readonly string[] {
   const all = scenarios.map((scenario) => scenario.name);
   for (const name of wanted) {
     if (!all.includes(name))
-      throw new UsageError(`--scenario ${name}: there is none of this name.${meant(name, all)}`);
+      throw new UsageError(`--scenario ${name}: no scenario has this name.${meant(name, all)}`);
   }
   return wanted.length === 0 ? all : all.filter((name) => wanted.includes(name));
 }
 
-/** @returns one result a mutant, in their order; the exit code when the user interrupted, and the results until then. */
+/**
+ * @returns one result per mutant, in order. After an interrupt, returns the results so far and the exit code.
+ */
 async function runAll(
   read: readonly ReadMutant[],
   names: readonly string[],

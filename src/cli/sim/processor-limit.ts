@@ -1,13 +1,14 @@
 import { Worker } from "node:worker_threads";
 
-/** What ends a process whose run computed for too long: nothing else sends it. */
+/** The signal that kills a process whose run used too much CPU time. Nothing else sends it. */
 export const limitSignal = "SIGALRM";
 
 /**
- * Ends this process when a run computes for more than `secondsMax`. Only the processor's time counts: on a busy machine a
- * run takes longer, and must not end otherwise. A thread of its own looks, as a run that hangs leaves the main one no turn.
+ * Kills this process if a run uses more than `secondsMax` of CPU time. Wall time does not count, so a busy
+ * machine cannot change the result. A separate thread does the check, because a hung run blocks the main
+ * thread.
  *
- * @returns what to call as each run begins.
+ * @returns a function to call at the start of each run.
  */
 export function limitRuns(secondsMax: number): () => void {
   const watch = new Worker(new URL("./processor-watch.js", import.meta.url), {

@@ -1,7 +1,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { limitSignal } from "./processor-limit.ts";
 
-/** The thread that watches the runs of its process, see `limitRuns`. It is told as each begins. */
+/**
+ * The thread that monitors its process's runs; see `limitRuns`. It receives a message at the start of each.
+ */
 const microsecondsMax = (workerData as number) * 1e6;
 const lookEveryMs = 100;
 let before = process.cpuUsage();

@@ -11,13 +11,13 @@ import { knobPaths } from "../../sim/settings.ts";
 import { quoted, root } from "../called.ts";
 import { UsageError } from "../usage-error.ts";
 
-/** Other nodes than the log's, other clients than the usual ones, or both. */
+/** Custom nodes, custom clients, or both. */
 export type Service = Pick<RunOptions, "createNode" | "createWorkload">;
 
 /** What `--scenario` names. */
 export interface Rehearsal {
   readonly scenario: Scenario;
-  /** Whether it comes from a module, which may do things in promises. */
+  /** Whether it comes from a module, which may use promises. */
   readonly own: boolean;
   readonly service: Service;
 }
@@ -30,17 +30,17 @@ interface Exports {
   readonly default?: unknown;
 }
 
-/** Whether `--scenario` names a module and not a scenario of this package. */
+/** Whether `--scenario` names a module and not a built-in scenario. */
 export function isModule(name: string): boolean {
   return /[\\/]|\.\w+$/.test(name);
 }
 
-/** A scenario of this package by its name, or what a module exports by its path. @throws UsageError */
+/** Finds a built-in scenario by name, or loads a module by path. @throws UsageError */
 export async function findRehearsal(name: string): Promise<Rehearsal> {
   return isModule(name) ? rehearsalOf(name) : { scenario: findScenario(name), own: false, service: {} };
 }
 
-/** @throws UsageError with what was probably meant. */
+/** @throws UsageError with a suggestion. */
 export function findScenario(name: string): Scenario {
   const found = scenarios.find((scenario) => scenario.name === name);
   if (found !== undefined) return found;
@@ -51,8 +51,8 @@ export function findScenario(name: string): Scenario {
 async function rehearsalOf(name: string): Promise<Rehearsal> {
   const file = path.resolve(name);
   const wrong = (why: string): UsageError => new UsageError(`--scenario ${name}: ${why}`);
-  if (!fs.existsSync(file)) throw wrong("there is no such file");
-  if (/\.[cm]?tsx?$/.test(file)) throw wrong("compile it first, and name the .js file that comes of it");
+  if (!fs.existsSync(file)) throw wrong("no such file");
+  if (/\.[cm]?tsx?$/.test(file)) throw wrong("compile it first, and pass the resulting .js file");
   const other = otherCopy(file);
   if (other !== undefined)
     throw wrong(`it imports another copy of this package; run that one: node ${quoted(other)} sim ...`);
@@ -62,7 +62,7 @@ async function rehearsalOf(name: string): Promise<Rehearsal> {
   } catch (error) {
     throw wrong(`it cannot be loaded: ${error instanceof Error ? error.stack : String(error)}`);
   }
-  // What a CommonJS module exports is its default.
+  // A CommonJS module's exports are its default export.
   const exported: Exports = { ...(found.default as object | undefined), ...found };
   const flaw = flawOf(exported.scenario) ?? flawOfService(exported);
   if (flaw !== undefined) throw wrong(flaw);
@@ -74,7 +74,7 @@ async function rehearsalOf(name: string): Promise<Rehearsal> {
   return { scenario: exported.scenario as Scenario, own: true, service };
 }
 
-/** Clients that cannot be made fail as the run begins, and so with its seed. */
+/** Defers an error in creating the clients to the start of the run, so that it is reported with its seed. */
 function guarded(createWorkload: CreateWorkload): CreateWorkload {
   return (world, options) => {
     try {
@@ -88,20 +88,23 @@ function guarded(createWorkload: CreateWorkload): CreateWorkload {
   };
 }
 
-/** The command line of the copy that the file would import, when it is not this one: the two would not know each other's errors. */
+/**
+ * The CLI path of the package copy that the file would import, if it is not this one. Two copies would not
+ * recognize each other's errors.
+ */
 function otherCopy(file: string): string | undefined {
   let library: string;
   try {
     library = createRequire(file).resolve("quorumlog/sim");
   } catch {
-    // It may do without the library: types are all that a scenario needs.
+    // The module may not import the library: a scenario needs only types.
     return undefined;
   }
   const other = path.resolve(fs.realpathSync(library), "../../..");
   return other === fs.realpathSync(root) ? undefined : path.join(other, "dist/cli/quorumlog.js");
 }
 
-/** What is wrong with an exported scenario; the compiler finds more. */
+/** Validates an exported scenario. The compiler catches more. */
 function flawOf(value: unknown): string | undefined {
   if (typeof value !== "object" || value === null) return "it exports no `scenario`";
   const scenario = value as Partial<Scenario>;
@@ -109,13 +112,13 @@ function flawOf(value: unknown): string | undefined {
   if (typeof scenario.name !== "string") return "its scenario has no name";
   const logless = scenario.createService !== undefined && nodes?.length === 0;
   if (!logless && !(Array.isArray(nodes) && nodes.length > 0 && nodes.every((n) => nodeCounts.includes(n))))
-    return `its scenario's \`nodes\` are not a list of ${nodeCounts.join(", ")}`;
+    return `its scenario's \`nodes\` must be a list of sizes from ${nodeCounts.join(", ")}`;
   if (!Number.isSafeInteger(duration) || (duration as number) <= 0)
-    return "its scenario's `duration` is no time in microseconds";
+    return "its scenario's `duration` is not a time in microseconds";
   if (budget !== "recoverable" && budget !== "unrestricted")
     return "its scenario's `budget` is neither recoverable nor unrestricted";
   if (typeof scenario.workload !== "object" || scenario.workload === null)
-    return "its scenario has no `workload`; `nothingAsked` is one";
+    return "its scenario has no `workload`; use `noWorkload` for an empty one";
   return (
     unknownIn("faults", faults, knobPaths) ?? unknownIn("disturbances", disturbances ?? {}, disturbanceNames)
   );
@@ -126,20 +129,20 @@ function unknownIn(field: string, value: unknown, known: readonly string[]): str
   const unknown = Object.keys(value).find((name) => !known.includes(name));
   return unknown === undefined
     ? undefined
-    : `its scenario's \`${field}\` know no ${unknown}.${meant(unknown, known)}`;
+    : `its scenario's \`${field}\` has the unknown key ${unknown}.${meant(unknown, known)}`;
 }
 
 function flawOfService(exported: Exports): string | undefined {
   const parts = ["createNode", "createWorkload"];
   for (const [name, value] of Object.entries(exported)) {
     if (parts.includes(name) && typeof value !== "function")
-      return `what it exports as \`${name}\` is no function`;
-    // Without it the log would be rehearsed, and pass.
+      return `its export \`${name}\` is not a function`;
+    // Otherwise a misspelled export would silently simulate the log instead, and pass.
     if (!parts.includes(name) && /^create_?(node|workload)/i.test(name))
-      return `it exports \`${name}\`, which is nothing here.${meant(name, parts)}`;
+      return `its export \`${name}\` is not recognized.${meant(name, parts)}`;
   }
   const { budget } = exported.scenario as Scenario;
   return exported.createNode !== undefined && budget === "recoverable"
-    ? "its scenario's `budget` asks for what only a log of quorumlog can show: with nodes of your own make it unrestricted"
+    ? "its scenario's `budget` needs checks that apply only to quorumlog's own log: with custom nodes, set it to unrestricted"
     : undefined;
 }

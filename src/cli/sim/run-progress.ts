@@ -1,16 +1,16 @@
 import { performance } from "node:perf_hooks";
 import type { SimRun } from "../../sim/run.ts";
 
-/** What is quick needs none, and a line that changes more often than this is not read. */
+/** Quick work needs no progress line, and faster updates are unreadable. */
 const everyMs = 500;
 const eraseLine = "\r\u001b[K";
 
-/** One line that says how far something has come, on a terminal's stderr only: stdout is data. */
+/** A progress line. It is written only to stderr and only on a terminal, because stdout carries data. */
 export class ProgressLine {
   private shownAt = performance.now();
   private shown = false;
 
-  /** @param text is asked for only when it is time to show it; undefined shows nothing. */
+  /** @param text called only when an update is due. Undefined shows nothing. */
   show(text: () => string | undefined): void {
     const now = performance.now();
     if (!process.stderr.isTTY || now - this.shownAt < everyMs) return;
@@ -27,7 +27,7 @@ export class ProgressLine {
   }
 }
 
-/** How far a run has come. */
+/** Describes a run's progress. */
 export function progressOf(run: SimRun | undefined): string | undefined {
   if (run === undefined) return undefined;
   const [simulated, faults] = [run.now, run.duration].map((micros) => (micros / 1e6).toFixed(0));

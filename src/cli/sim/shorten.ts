@@ -15,14 +15,17 @@ import { rehearse } from "./sim-seed.ts";
 import { count, wrapped } from "./story/lines.ts";
 import { Story } from "./story/story.ts";
 
-/** What a failed run came to when it was made smaller: for a person, and for `--json`. */
+/** The result of shrinking a failed run, as text and for `--json`. */
 export interface Shortened {
   readonly lines: readonly string[];
   readonly json: object;
   readonly run: ShortRun;
 }
 
-/** Makes a failed run smaller and tells how it fails then. Undefined for one that did not fail, or not the same way again. */
+/**
+ * Shrinks a failed run and describes the smaller failure. Undefined if the run did not fail, or does not fail
+ * reproducibly.
+ */
 export async function shorten(
   args: SimArguments,
   {
@@ -69,6 +72,7 @@ export async function shorten(
       moments: story.remembered,
       messages: messages?.all ?? [],
       needed,
+      minimal,
       faults: smallest.decisions.length,
     },
     json: {
@@ -90,21 +94,21 @@ function optionsOf({ nodes, roles, duration, settings, decisions }: Candidate): 
   return { nodes, roles, duration, settings, decisions };
 }
 
-/** `1 fault of 269 is left, with 3 nodes; 48 runs were tried.` */
+/** `1 fault of 269 is left, with 3 nodes; 48 runs tried.` */
 function sizeText({ decisions, nodes, runs, minimal }: Smallest, before: number): string {
   const left =
     decisions.length === 0
       ? `None of ${count(before, "fault")} is needed`
       : `${count(decisions.length, "fault")} of ${before} ${decisions.length === 1 ? "is" : "are"} left`;
   const size = nodes === 0 ? "" : `, with ${count(nodes, "node")}`;
-  return `${left}${size}; ${count(runs, "run")} tried${minimal ? "" : ", and there was no time for more"}.`;
+  return `${left}${size}; ${count(runs, "run")} tried${minimal ? "" : ", but shrinking was stopped early"}.`;
 }
 
 function commands({ plan }: SimArguments, { decisions, test }: ShrunkFiles): string[] {
   const assertions = plan.assertions ? "" : " --no-assertions";
   return [
     "",
-    "Run this short form again, or as a test:",
+    "Replay the shrunk run, or run it as a test:",
     `  ${simulatorFrom(process.cwd())} --replay ${quoted(decisions)}${assertions}`,
     `  npx mocha ${quoted(test)}`,
   ];

@@ -11,24 +11,24 @@ import type { SimArguments } from "./sim-args.ts";
 import { rehearse } from "./sim-seed.ts";
 import { propertyOf } from "./story/properties.ts";
 
-/** Whoever waits for the report wants it soon; what was found by then is small enough. */
+/** The user is waiting for the report, and the smallest run found by then is small enough. */
 const timeMaxMs = 60_000;
-/** With fewer faults a bug may show so much later. */
+/** With fewer faults, a bug may appear this much later. */
 const laterMax = 3 * second;
-/** Between two looks at the time; less than a simulated second. */
+/** Events between two checks of the time limit. Less than a simulated second. */
 const sliceEvents = 500;
 const otherSeeds = 12;
 
-/** The smallest run that was found to break the same property. */
+/** The smallest run found that violates the same property. */
 export interface Smallest extends Candidate {
-  /** Whether it is known that it passes without any one of its faults. */
+  /** Whether removing any single fault is known to make it pass. */
   readonly minimal: boolean;
   readonly runs: number;
-  /** Of the processor's time. */
+  /** CPU time. */
   readonly seconds: number;
 }
 
-/** Shrinks a failed run until nothing more can go, time is up or the user stops it. */
+/** Shrinks a failed run until it is minimal, the time limit expires or the user interrupts. */
 export async function shrinkRun(
   { rehearsal, plan }: SimArguments,
   failed: RunResult & { readonly violation: RunViolation },
@@ -38,7 +38,7 @@ export async function shrinkRun(
   const waited = performance.now();
   const begun = process.cpuUsage();
   const seconds = (): number => processorSeconds(begun);
-  // What broke before the faults were over need not be looked for long behind them.
+  // If the failure occurred during the faults, candidates need not run long after they end.
   const isEarly = failed.violation.atMicros <= found.duration;
   let smallest = found;
   let runs = 0;
@@ -87,7 +87,7 @@ function processorSeconds(since: NodeJS.CpuUsage): number {
   return (user + system) / second;
 }
 
-/** What was broken, in words that do not change from run to run. */
+/** A name for the violated property that is stable across runs. */
 function nameOf(violation: RunViolation): string {
   const { sentence } = propertyOf(violation);
   return violation.checker === "exception"
@@ -95,7 +95,10 @@ function nameOf(violation: RunViolation): string {
     : sentence;
 }
 
-/** The first seeds that rehearse the same as the one that failed: a scenario may have services in turn. */
+/**
+ * The first seeds that simulate the same thing as the failed one, since a scenario may alternate between
+ * services.
+ */
 function seedsLike({ scenario }: Rehearsal, { seed, nodes }: Candidate): number[] {
   const { summary } = scenarioOf(scenario, seed, nodes);
   const seeds: number[] = [];
@@ -106,5 +109,5 @@ function seedsLike({ scenario }: Rehearsal, { seed, nodes }: Candidate): number[
 
 function progressText({ decisions, nodes }: Candidate, runs: number): string {
   const size = nodes === 0 ? "" : `, ${nodes} nodes`;
-  return `making the failure smaller: ${decisions.length} faults${size} after ${runs} runs`;
+  return `shrinking the failure: ${decisions.length} faults${size} after ${runs} runs`;
 }

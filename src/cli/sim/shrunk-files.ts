@@ -7,7 +7,7 @@ import { isModule } from "./rehearsal.ts";
 import type { SimPlan } from "./sim-args.ts";
 import { propertyOf } from "./story/properties.ts";
 
-/** Where runs that fail are kept, as seen from the directory that the user is in. */
+/** Where failing runs are saved, relative to the working directory. */
 const directory = "failures";
 
 export interface ShrunkFiles {
@@ -17,7 +17,9 @@ export interface ShrunkFiles {
   readonly test: string;
 }
 
-/** Writes what runs the failure again: its list of decisions, and a test that fails until the bug is mended. */
+/**
+ * Writes the files that reproduce a failure: its decision list, and a test that fails until the bug is fixed.
+ */
 export function writeShrunk(
   result: RunResult,
   { plan, durationMicros }: { readonly plan: SimPlan; readonly durationMicros: number },

@@ -13,7 +13,7 @@ import { parseDecisionFile } from "./decision-file.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import { findRehearsal, isModule } from "./rehearsal.ts";
 
-/** The options of `quorumlog sim` as commander hands them over. */
+/** The options of `quorumlog sim` as commander parses them. */
 export interface RawSimOptions {
   readonly scenario?: string;
   readonly seed?: string;
@@ -34,7 +34,7 @@ export interface RawSimOptions {
   readonly report?: string;
 }
 
-/** What shapes a run; plain data, so that it travels to worker threads. */
+/** The parameters of a run. Plain data, so that it can be sent to worker threads. */
 export interface SimPlan {
   /** A name, or the path of a module. */
   readonly scenario: string;
@@ -51,7 +51,7 @@ export interface SimArguments {
   readonly rehearsal: Rehearsal;
   readonly firstSeed: number;
   readonly lastSeed: number;
-  /** One seed and its story, or many and a summary. */
+  /** Whether to run many seeds and print a summary, instead of one seed and its report. */
   readonly many: boolean;
   readonly jobs: number;
   readonly json: boolean;
@@ -60,11 +60,11 @@ export interface SimArguments {
   readonly trace: string | undefined;
   readonly decisions: string | undefined;
   readonly replay: DecisionFile | undefined;
-  /** Where `replay` was read. */
+  /** The file that `replay` was read from. */
   readonly replayFile: string | undefined;
-  /** Whether a run that fails is made smaller. */
+  /** Whether to shrink a failing run. */
   readonly shrink: boolean;
-  /** Where the page of the run is written. */
+  /** Where to write the HTML report. */
   readonly page: string | undefined;
 }
 
@@ -72,18 +72,18 @@ export const defaultScenario = "failover";
 const jobsMax = 256;
 const durationMax: Micros = 24 * 3_600 * 1_000_000;
 
-/** @throws UsageError for the first thing that is wrong. */
+/** @throws UsageError for the first invalid option. */
 export async function parseSimArguments(raw: RawSimOptions): Promise<SimArguments> {
   const replay = raw.replay === undefined ? undefined : readDecisions(raw.replay);
   const many = raw.seeds !== undefined;
-  if (many && raw.seed !== undefined) throw new UsageError("--seed and --seeds exclude each other");
+  if (many && raw.seed !== undefined) throw new UsageError("--seed and --seeds cannot be used together");
   for (const name of ["trace", "decisions", "replay"] as const) {
     if (many && raw[name] !== undefined)
-      throw new UsageError(`--${name} goes with one --seed, not with --seeds`);
+      throw new UsageError(`--${name} requires a single --seed, not --seeds`);
   }
   if (raw.report !== undefined && !fs.existsSync(path.dirname(raw.report)))
-    throw new UsageError(`--report ${raw.report}: there is no such directory`);
-  if (many && raw.shrink === true) throw new UsageError("--shrink goes with one --seed, not with --seeds");
+    throw new UsageError(`--report ${raw.report}: no such directory`);
+  if (many && raw.shrink === true) throw new UsageError("--shrink requires a single --seed, not --seeds");
   if (replay !== undefined) checkReplay(raw, replay);
   const scenario = raw.scenario ?? replay?.scenario ?? defaultScenario;
   const seed = raw.seed === undefined ? (replay?.seed ?? 1) : parseSeed(raw.seed);
@@ -113,12 +113,15 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
   };
 }
 
-/** A person at a terminal wants to understand a failure; what was replayed has been made smaller already. */
+/**
+ * Shrink by default on a terminal, where a user wants to understand the failure. A replayed run has been
+ * shrunk already.
+ */
 function shrinksUnasked({ seeds, json, replay }: RawSimOptions): boolean {
   return seeds === undefined && json !== true && replay === undefined && process.stdout.isTTY === true;
 }
 
-/** The options of a run in the words of the simulator. */
+/** Converts the plan into the simulator's options. */
 export function runOptionsOf(plan: SimPlan): RunOptions {
   const options: { -readonly [key in keyof RunOptions]: RunOptions[key] } = {
     overrides: plan.overrides,
@@ -142,10 +145,10 @@ function parseSeedRange(text: string): [number, number] {
   const range: [number, number] =
     match === null ? [Number.NaN, Number.NaN] : [Number(match[1]), Number(match[2])];
   if (!range.every(Number.isSafeInteger))
-    throw new UsageError(`--seeds ${text}: it takes a range such as 1..1000`);
+    throw new UsageError(`--seeds ${text}: expected a range such as 1..1000`);
   if (range[0] > range[1]) {
     throw new UsageError(
-      `--seeds ${text}: the first seed is above the last. Did you mean ${range[1]}..${range[0]}?`,
+      `--seeds ${text}: the first seed is greater than the last. Did you mean ${range[1]}..${range[0]}?`,
     );
   }
   return range;
@@ -155,7 +158,7 @@ function parseJobs(text: string): number {
   const jobs = /^\d+$/.test(text) ? Number(text) : 0;
   if (jobs < 1 || jobs > jobsMax) {
     throw new UsageError(
-      `--jobs ${text}: it takes a whole number from 1 to ${jobsMax}; this machine has ${os.availableParallelism()} cores`,
+      `--jobs ${text}: expected a whole number from 1 to ${jobsMax}; this machine has ${os.availableParallelism()} cores`,
     );
   }
   return jobs;
@@ -163,7 +166,7 @@ function parseJobs(text: string): number {
 
 function parseNodes(text: string): number {
   const nodes = nodeCounts.find((count) => String(count) === text);
-  if (nodes === undefined) throw new UsageError(`--nodes ${text}: it takes one of ${nodeCounts.join(", ")}`);
+  if (nodes === undefined) throw new UsageError(`--nodes ${text}: expected one of ${nodeCounts.join(", ")}`);
   return nodes;
 }
 
@@ -171,7 +174,7 @@ function parseDuration(text: string): Micros {
   const duration = parseMicros(text);
   if (duration === undefined || duration < 1 || duration > durationMax) {
     const hint = /^\d+$/.test(text) ? ` Did you mean ${text}s?` : "";
-    throw new UsageError(`--duration ${text}: it takes a time such as 60s, 500ms or 2m.${hint}`);
+    throw new UsageError(`--duration ${text}: expected a time such as 60s, 500ms or 2m.${hint}`);
   }
   return duration;
 }
@@ -181,7 +184,7 @@ function overridesOf(list: readonly string[]): Readonly<Record<string, string>> 
   for (const item of list) {
     const match = /^([^=]+)=(.*)$/.exec(item);
     if (match === null)
-      throw new UsageError(`--override ${item}: it takes a setting and a value, as network.loss=0.1`);
+      throw new UsageError(`--override ${item}: expected a setting and a value, such as network.loss=0.1`);
     overrides[(match[1] as string).trim()] = match[2] as string;
   }
   try {
@@ -207,7 +210,7 @@ function readDecisions(name: string): DecisionFile {
   return isModule(scenario) ? { ...file, scenario: path.join(path.dirname(name), scenario) } : file;
 }
 
-/** A list of decisions belongs to one run; asking for another one with it is a mistake. */
+/** A decision list belongs to one run, so reject options that select a different one. */
 function checkReplay(raw: RawSimOptions, replay: DecisionFile): void {
   // A module may have moved.
   const moved = raw.scenario !== undefined && isModule(raw.scenario) && isModule(replay.scenario);

@@ -10,7 +10,11 @@ import { rehearse } from "./sim-seed.ts";
 import { Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";
 
-/** `quorumlog sim --seeds A..B`: many runs and a summary, when interrupted of those that ran. @returns the exit code; undefined then. */
+/**
+ * `quorumlog sim --seeds A..B`: runs many seeds and prints a summary, which after an interrupt covers the
+ * completed ones.
+ * @returns the exit code, or undefined if interrupted.
+ */
 export async function simulateMany(args: SimArguments, interrupt: Interrupt): Promise<number | undefined> {
   const summary = new Summary(args.rehearsal.scenario);
   const started = performance.now();
@@ -39,7 +43,7 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
   return summary.exitCode;
 }
 
-/** The page shows the seed that fails soonest, or the first one when all passed. */
+/** The page shows the seed that fails earliest, or the first seed if all passed. */
 async function pageOfOne(args: SimArguments, summary: Summary, interrupt: Interrupt): Promise<void> {
   const { simulateOne } = await import("./sim-single.ts");
   const { failed, seeds } = summary;
@@ -65,7 +69,7 @@ async function inThisThread(
   }
 }
 
-/** Each worker has one seed at a time, so that a slow seed holds up nobody. */
+/** Each worker takes one seed at a time, so that a slow seed does not delay others. */
 async function inWorkers(
   args: SimArguments,
   interrupt: Interrupt,
@@ -85,12 +89,12 @@ async function inWorkers(
         else worker.postMessage(next++);
       };
       worker.on("error", reject);
-      // One that was terminated answers nothing more; one that went by itself takes a seed with it.
+      // An exit after an interrupt is expected. Any other exit loses the seed that was running.
       worker.on("exit", () => {
         if (interrupt.requested) resolve();
         else
           reject(
-            new UsageError(`--scenario ${args.plan.scenario}: the process was ended in the middle of a seed`),
+            new UsageError(`--scenario ${args.plan.scenario}: the process exited in the middle of a seed`),
           );
       });
       worker.on("message", (result: RunResult) => {
@@ -111,7 +115,7 @@ async function inWorkers(
   }
 }
 
-/** On a terminal only, and on stderr: stdout is data. */
+/** Shown only on a terminal, and on stderr, because stdout carries data. */
 async function progressBar(total: number): Promise<SingleBar | undefined> {
   if (!process.stderr.isTTY) return undefined;
   const { default: cliProgress } = await import("cli-progress");

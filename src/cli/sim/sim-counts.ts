@@ -1,4 +1,4 @@
-/** How often many runs came through each of several named things, and in what share of them. */
+/** Counts named occurrences over many runs: the total, and the share of the runs that had any. */
 export class Counts<Name extends string> {
   private readonly title: string;
   private readonly about: { readonly [name in Name]: string };
@@ -13,7 +13,7 @@ export class Counts<Name extends string> {
     this.about = about;
   }
 
-  /** @param expected what this run was there for; other things may come too. */
+  /** @param expected what this run was meant to cover. Other names may occur too. */
   add(counts: Readonly<Partial<Record<Name, number>>>, expected: readonly Name[]): void {
     this.seeds += 1;
     for (const name of expected) this.expected.set(name, (this.expected.get(name) ?? 0) + 1);
@@ -23,7 +23,7 @@ export class Counts<Name extends string> {
     }
   }
 
-  /** What was expected and never came. */
+  /** The names that were expected but never occurred. */
   get missing(): readonly Name[] {
     return this.listed.filter((name) => !this.total.has(name));
   }
@@ -37,7 +37,7 @@ export class Counts<Name extends string> {
     return Object.fromEntries(this.listed.map((name) => [name, this.total.get(name) ?? 0]));
   }
 
-  /** The table, for a person, behind an empty line; nothing when it would be empty. */
+  /** The table as text, after an empty line. Empty if it has no rows. */
   lines(): string[] {
     const rows = this.listed.map((name) => {
       const total = String(this.total.get(name) ?? 0);

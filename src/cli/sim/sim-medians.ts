@@ -1,6 +1,6 @@
 import type { Floor, RunResult } from "../../sim/scenario.ts";
 
-/** What every network and disk does now and then is no disturbance: it would hide that nothing else came. */
+/** Routine network and disk faults are not counted: they would mask a run in which nothing else happened. */
 const everyday: ReadonlySet<string> = new Set([
   "duplicate",
   "half-open",
@@ -10,7 +10,7 @@ const everyday: ReadonlySet<string> = new Set([
   "unsynced-survives",
 ]);
 
-/** What the median of many runs came to: half of them came to as much or more. */
+/** Medians over many runs. */
 export class Medians {
   private readonly simulated: number[] = [];
   private readonly acked: number[] = [];
@@ -31,7 +31,7 @@ export class Medians {
     };
   }
 
-  /** What of it is below the floor, each as a phrase. */
+  /** Describes each median that is below the floor. */
   below(floor: Floor): string[] {
     const { simulatedMs, acked, faults } = this.json;
     const short: string[] = [];
@@ -43,7 +43,7 @@ export class Medians {
   }
 }
 
-/** The lower of the two middle ones, when there are two. */
+/** For an even count, the lower of the two middle values. */
 function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;

@@ -9,7 +9,7 @@ import { settingsLines } from "./sim-settings.ts";
 import { count, wrapped } from "./story/lines.ts";
 import type { Story } from "./story/story.ts";
 
-/** Exit codes, and of many verdicts the most serious wins. */
+/** The exit code of each verdict. With many runs, the most serious verdict wins. */
 export const verdictExitCodes: { readonly [verdict in Verdict]: number } = {
   pass: 0,
   safety: 1,
@@ -46,7 +46,7 @@ export function rate(events: number, wallMs: number): number {
   return wallMs <= 0 ? 0 : Math.round((events * 1_000) / wallMs);
 }
 
-/** The shell command that runs this seed again, with everything that shaped it. */
+/** The shell command that repeats this seed, with every option that affected it. */
 export function replayCommand(plan: SimPlan, seed: number, replayed?: string): string {
   const parts = [`${simulatorFrom(process.cwd())} --seed ${seed} --scenario ${quoted(plan.scenario)}`];
   if (plan.nodes !== undefined) parts.push(`--nodes ${plan.nodes}`);
@@ -58,14 +58,14 @@ export function replayCommand(plan: SimPlan, seed: number, replayed?: string): s
   return parts.join(" ");
 }
 
-/** The report of one run, for a person: one screen. */
+/** The text report of one run. It fits one screen. */
 export function report(options: {
   readonly result: RunResult;
   readonly wallMs: number;
   readonly args: SimArguments;
   readonly story: Story;
   readonly histories: readonly History[];
-  /** What a failure came to when it was made smaller. */
+  /** The report of the shrunk failure. */
   readonly short?: readonly string[] | undefined;
 }): string {
   const { result, wallMs, args, story, histories, short } = options;
@@ -89,17 +89,17 @@ export function report(options: {
 }
 
 function passedText({ acked, nodes }: RunResult, { budget }: Scenario): string {
-  if (budget === "unrestricted") return "Everything held that must hold.";
-  if (nodes === 0) return `${count(acked, "call")} of clients acknowledged, and what they were told holds.`;
+  if (budget === "unrestricted") return "No invariant was violated.";
+  if (nodes === 0) return `${count(acked, "client operation")} acknowledged; no invariant was violated.`;
   return `${count(acked, "append")} acknowledged, and each is in the log exactly once.`;
 }
 
 function checkedText({ verdict, events }: RunResult): string {
   if (verdict === "nondeterminism") return "Ran twice: the two runs differ.";
-  return `Ran twice: both runs did the same, in all ${count(events, "event")}.`;
+  return `Ran twice: both runs were identical in all ${count(events, "event")}.`;
 }
 
-/** What to type next. */
+/** Suggested next commands. */
 function nextLines({ plan, firstSeed }: SimArguments): string[] {
   const sim = simulatorFrom(process.cwd());
   const scenario = quoted(plan.scenario);

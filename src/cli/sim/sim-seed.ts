@@ -5,27 +5,27 @@ import type { RunOptions, RunResult } from "../../sim/scenario.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import { verdictExitCodes } from "./sim-report.ts";
 
-/** Events between two looks at Ctrl-C; a few hundredths of a second. */
+/** Events between two checks for Ctrl-C: a few hundredths of a second. */
 const usualSlice = 20_000;
 
 export interface SeedOptions {
   readonly run: RunOptions;
   readonly checkDeterminism: boolean;
-  /** Whether somebody wants it to end now. */
+  /** Whether the run should stop now. */
   readonly stopped?: () => boolean;
   /** Events between two calls of `stopped`. */
   readonly sliceEvents?: number;
-  /** Told of the run before its first event. */
+  /** Called with the run before its first event. */
   readonly begun?: (run: SimRun) => void;
 }
 
-/** Runs one seed, giving way now and then. @returns undefined when it was stopped. */
+/** Runs one seed, yielding to the event loop periodically. @returns undefined if it was stopped. */
 export async function rehearse(
   { scenario, own, service }: Rehearsal,
   seed: number,
   options: SeedOptions,
 ): Promise<RunResult | undefined> {
-  // The comparison keeps a first run's listeners out of the second.
+  // In a determinism check, only the first run gets the listener.
   let made = 0;
   const make = (): SimRun => {
     const { listener, ...rest } = options.run;
@@ -45,7 +45,8 @@ export async function rehearse(
   }
   const strays = new Strays(seed, () => options.stopped?.() === true);
   try {
-    // Others may have written in promises, and those go on between turns only: each event gets one, and so does the last.
+    // Custom code may use promises, which resolve only between turns of the event loop. Yield after every
+    // event, including the last.
     for (let over = false; !over; ) {
       over = run.advance(1);
       await nextTurn();
@@ -58,9 +59,12 @@ export async function rehearse(
   }
 }
 
-/** What code of others may do to the process in the middle of a seed: it is to be blamed on that seed. */
+/**
+ * Catches unhandled rejections and process exits caused by custom code, and attributes them to the current
+ * seed.
+ */
 class Strays {
-  /** A promise that was rejected and that nobody caught, which would end the process. */
+  /** An unhandled rejection, which would otherwise terminate the process. */
   rejected: { readonly reason: unknown } | undefined;
   private readonly onRejection = (reason: unknown): void => {
     this.rejected ??= { reason };
@@ -71,7 +75,7 @@ class Strays {
     this.onExit = () => {
       if (stopped()) return;
       process.exitCode = verdictExitCodes.crash;
-      process.stderr.write(`quorumlog sim: the process was ended in the middle of seed ${seed}\n`);
+      process.stderr.write(`quorumlog sim: the process exited in the middle of seed ${seed}\n`);
     };
     process.on("unhandledRejection", this.onRejection);
     process.on("exit", this.onExit);
@@ -83,14 +87,14 @@ class Strays {
   }
 }
 
-/** What was broken before counts for more. */
+/** An earlier violation takes precedence. */
 function broken(result: RunResult, { reason }: { readonly reason: unknown }): RunResult {
   if (result.violation !== undefined) return result;
   const [message, explanation] =
     reason instanceof Error ? [reason.message, reason.stack ?? ""] : [String(reason), ""];
   const violation = {
     checker: "exception",
-    message: `nobody caught a rejected promise: ${message}`,
+    message: `unhandled promise rejection: ${message}`,
     explanation,
     atMicros: result.simulatedMicros,
   };

@@ -4,16 +4,19 @@ import type { RunResult } from "../../sim/scenario.ts";
 import { formatKnob, isDisturbance, knobPaths, knobs } from "../../sim/settings.ts";
 import { colours } from "./colours.ts";
 
-/** The disturbances that took part in a run. */
+/** The nemesis faults that were enabled in a run. */
 export function disturbancesOf({ settings, nodes, machines }: RunResult): readonly Disturbance[] {
   return disturbanceNames.filter(
     (name) => settings[`nemesis.${name}`] > 0 && hasPartFor(name, nodes, machines),
   );
 }
 
-/** What `--settings` adds to the report of a run: every setting in effect, and how often each fault struck. */
+/**
+ * What `--settings` adds to the report of a run: every effective setting, and how often each fault was
+ * injected.
+ */
 export function settingsLines(result: RunResult): string[] {
-  // Which disturbances take part, and not those that do not.
+  // List only the nemesis faults that are enabled.
   const inEffect = knobPaths.filter((path) => !isDisturbance(path) || result.settings[path] !== 0);
   const width = Math.max(...inEffect.map((path) => path.length));
   const lines = inEffect.map((path) => {
@@ -26,13 +29,13 @@ export function settingsLines(result: RunResult): string[] {
     "Settings in effect:",
     ...lines,
     "",
-    `Faults that struck: ${faultsText(result.faults)}`,
-    // Some wait for a moment that does not come in every run.
-    ...(idle.length === 0 ? [] : [`Never struck: ${idle.join(", ")}`]),
+    `Faults injected: ${faultsText(result.faults)}`,
+    // Some faults wait for a trigger that does not occur in every run.
+    ...(idle.length === 0 ? [] : [`Never injected: ${idle.join(", ")}`]),
   ];
 }
 
-/** `crash 8, cut 9`: by their names in the output of `--json`. */
+/** `crash 8, cut 9`, with the names that `--json` uses. */
 export function faultsText(faults: Readonly<Record<string, number>>): string {
   const parts = Object.entries(faults).map(([kind, count]) => `${kind} ${count}`);
   return parts.length === 0 ? "none" : parts.join(", ");

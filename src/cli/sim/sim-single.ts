@@ -76,7 +76,7 @@ function writePage(
   fs.closeSync(file);
 }
 
-/** How a decision file names the scenario, so that both can move. */
+/** A decision file names a module by relative path, so that the two can be moved together. */
 function seenFrom(file = "", scenario: string): string {
   return isModule(scenario) ? path.relative(path.dirname(file), scenario) : scenario;
 }
@@ -92,7 +92,7 @@ function headerOf(run: SimRun, scenario: string): string {
   });
 }
 
-/** A run that has ended, and what a person is told of it. */
+/** A finished run, and the data for its report. */
 interface Ended {
   readonly result: RunResult;
   readonly run: SimRun;
@@ -101,9 +101,10 @@ interface Ended {
 }
 
 /**
- * `quorumlog sim --seed N`: one run and its story.
- * @param seeds when this is one of several that ran: their report is printed already, and only the page is written.
- * @returns the exit code; undefined when interrupted.
+ * `quorumlog sim --seed N`: runs one seed and prints its report.
+ * @param seeds set if this is one seed of a batch. The summary has been printed already, so only the page is
+ * written.
+ * @returns the exit code, or undefined if interrupted.
  */
 export async function simulateOne(
   args: SimArguments,
@@ -132,7 +133,7 @@ export async function simulateOne(
   return verdictExitCodes[result.verdict];
 }
 
-/** Runs the seed, and writes its trace meanwhile. @returns undefined when it was interrupted. */
+/** Runs the seed and writes its trace. @returns undefined if interrupted. */
 async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended | undefined> {
   const { plan, rehearsal, firstSeed: seed } = args;
   const trace = args.trace === undefined ? undefined : new TraceFile(args.trace);
@@ -142,7 +143,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
   let current: SimRun | undefined;
   const progress = new ProgressLine();
   const options = recorded(args);
-  // The head needs the run, which emits its first events while it is made.
+  // The header needs the run, which already emits events while it is being constructed.
   if (trace !== undefined || told)
     options.listener = (event) => {
       header();
@@ -175,7 +176,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
   return undefined;
 }
 
-/** The options of the run, with the decisions that it replays or is to keep. */
+/** The options of the run, with the decisions to replay or record. */
 function recorded({ plan, replay, decisions, shrink }: SimArguments): {
   -readonly [key in keyof RunOptions]: RunOptions[key];
 } {

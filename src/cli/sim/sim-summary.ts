@@ -8,9 +8,12 @@ import { Medians } from "./sim-medians.ts";
 import { mostSerious, rate, verdictExitCodes } from "./sim-report.ts";
 import { disturbancesOf } from "./sim-settings.ts";
 
-/** Every run passed, and yet the rehearsal is not what it claims to be: a rare situation was never reached, or it is a stroll. */
+/**
+ * Every run passed, but coverage is too low: a rare situation was never reached, or the median run is below
+ * the floor.
+ */
 const exitTooTame = 6;
-/** It must be what it claims to be with so many seeds; fewer may miss something by chance. */
+/** Coverage is enforced from this many seeds on. Fewer may miss something by chance. */
 export const seedsToJudge = 500;
 
 export interface Failed {
@@ -19,7 +22,7 @@ export interface Failed {
   readonly violation: RunViolation | null;
 }
 
-/** What many seeds came to. */
+/** The aggregated results of many seeds. */
 export class Summary {
   seeds = 0;
   passed = 0;
@@ -31,11 +34,11 @@ export class Summary {
   readonly failed: Failed[] = [];
   readonly medians: Medians = new Medians();
   readonly situations: Counts<Situation> = new Counts(
-    "Rare situations (times, share of the runs)",
+    "Rare situations (count, share of the runs)",
     situations,
   );
   readonly disturbances: Counts<Disturbance> = new Counts(
-    "Strikes of the disturbances (times, share of the runs in which they took part)",
+    "Nemesis faults (injections, share of the runs in which they were enabled)",
     disturbances,
   );
   private readonly scenario: Scenario;
@@ -68,12 +71,12 @@ export class Summary {
     return mostSerious(this.failed.map(({ verdict }) => verdict));
   }
 
-  /** Rare situations that were never reached, and disturbances that never struck, though the seeds were many enough. */
+  /** Rare situations that were never reached and faults that were never injected, given enough seeds. */
   get missed(): readonly string[] {
     return this.seeds < seedsToJudge ? [] : [...this.situations.missing, ...this.disturbances.missing];
   }
 
-  /** In what the median seed falls short though the seeds were many enough. */
+  /** The medians that are below the floor, given enough seeds. */
   get belowFloor(): readonly string[] {
     const { floor } = this.scenario;
     return this.seeds < seedsToJudge || floor === undefined ? [] : this.medians.below(floor);

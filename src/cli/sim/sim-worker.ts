@@ -4,7 +4,7 @@ import type { SimPlan } from "./sim-args.ts";
 import { runOptionsOf } from "./sim-args.ts";
 import { rehearse } from "./sim-seed.ts";
 
-/** Runs the seeds that it is sent, one a message, and answers each with its result. Its owner terminates it. */
+/** Runs one seed per message and responds with its result. The parent terminates this worker. */
 const plan = workerData as SimPlan;
 const rehearsal = await findRehearsal(plan.scenario);
 

@@ -18,7 +18,7 @@ export async function simCommand(args: readonly string[]): Promise<number> {
     await command.parseAsync(args, { from: "user" });
     return exitCode;
   } catch (error) {
-    // Commander has printed its message, or the help that was asked for.
+    // Commander has already printed its error or the help text.
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitUsage;
     if (!(error instanceof UsageError)) throw error;
     process.stderr.write(`quorumlog sim: ${error.message}\n`);
@@ -29,36 +29,36 @@ export async function simCommand(args: readonly string[]): Promise<number> {
 function program(): Command {
   return new Command("quorumlog sim")
     .description(
-      "Runs the log on simulated machines and breaks them. Every run can be had again from its seed.",
+      "Runs the log on simulated machines and injects faults. Every run is reproducible from its seed.",
     )
     .exitOverride()
     .showSuggestionAfterError()
-    .option("--scenario <name>", `what goes wrong; --list shows all (default: ${defaultScenario})`)
-    .option("--seed <n>", "one run, and what happened in it (default: 1)")
-    .option("--seeds <a..b>", "many runs, and a summary")
+    .option("--scenario <name>", `scenario to run; --list shows all (default: ${defaultScenario})`)
+    .option("--seed <n>", "run one seed and report on it (default: 1)")
+    .option("--seeds <a..b>", "run a range of seeds and print a summary")
     .option("--jobs <n>", "threads for --seeds (default: 1)")
     .option("--nodes <n>", `number of nodes: ${nodeCounts.join(", ")}`)
-    .option("--duration <time>", "how long the faults go on, such as 60s")
+    .option("--duration <time>", "how long to inject faults, such as 60s")
     .option("--override <name=value>", "change a setting, such as network.loss=0.1", collect)
     .option("--settings", "show the settings of the run")
     .option("--check-determinism", "run each seed twice and compare")
     .option("--no-assertions", "turn off the nodes' own assertions")
-    .option("--trace <file>", "write all events, one JSON object a line")
-    .option("--decisions <file>", "write what chance decided")
-    .option("--replay <file>", "decide as such a file says")
-    .option("--shrink", "make a run that fails smaller, up to a minute (default on a terminal)")
-    .option("--no-shrink", "leave it as it is")
-    .option("--report <file.html>", "write a page that shows the run")
+    .option("--trace <file>", "write all events, one JSON object per line")
+    .option("--decisions <file>", "write the run's random decisions")
+    .option("--replay <file>", "replay the decisions from such a file")
+    .option("--shrink", "shrink a failing run, for up to a minute (default on a terminal)")
+    .option("--no-shrink", "do not shrink a failing run")
+    .option("--report <file.html>", "write an HTML report of the run")
     .option("--json", "print one JSON object")
     .option("--list", "show the scenarios")
     .helpOption("-h, --help", "show this help")
     .addHelpText(
       "after",
       `
-Exit codes: 0 all well, 1 a safety property broke, 2 wrong usage, 3 no progress,
+Exit codes: 0 passed, 1 safety violation, 2 usage error, 3 liveness violation,
 4 not deterministic, 5 crash, 6 too few rare situations in 500 seeds or more,
 74 output failed, 130 interrupted, 143 terminated.
-Your own scenario: --scenario FILE.js, see docs/REHEARSAL.md.`,
+Your own scenario: --scenario FILE.js, see docs/SIMULATOR.md.`,
     );
 }
 

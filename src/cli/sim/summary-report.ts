@@ -8,17 +8,17 @@ import { focusOf } from "./story/focus.ts";
 import { count, wrapped } from "./story/lines.ts";
 import { propertyOf } from "./story/properties.ts";
 
-/** So many other seeds that break the same property are named. */
+/** The most additional seeds that are listed for the same property. */
 const otherSeedsMax = 12;
 
-/** What many seeds came to, for a person. */
+/** The text summary of many seeds. */
 export function summaryReport(summary: Summary, args: SimArguments, wallMs: number): string {
   const { seeds, passed, failed } = summary;
   const seconds = wallMs / 1e3;
   const judged = seeds >= seedsToJudge;
   const left = args.lastSeed - args.firstSeed + 1 - seeds;
   const head = `${args.plan.scenario}, seeds ${args.firstSeed} to ${args.lastSeed}`;
-  if (seeds === 0) return `${head}: none has ended yet\n`;
+  if (seeds === 0) return `${head}: none has finished yet\n`;
   const { simulatedMs, acked, faults } = summary.medians.json;
   const lines = [
     `${head}: ${passed} of ${seeds} passed${left === 0 ? "" : `, ${left} did not run`}`,
@@ -42,11 +42,14 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
 function checkedText({ failed, seeds }: Summary): string {
   const differ = failed.filter(({ verdict }) => verdict === "nondeterminism").length;
   return differ === 0
-    ? "      Every seed ran twice, and both runs did the same, event by event"
-    : `      Every seed ran twice, and ${differ} of ${seeds} did not do the same again`;
+    ? "      Every seed ran twice, and both runs were identical, event by event"
+    : `      Every seed ran twice, and for ${differ} of ${seeds} the two runs differed`;
 }
 
-/** One paragraph a broken property. The seed that breaks it soonest comes first: it is the quickest to understand. */
+/**
+ * One paragraph per violated property. The seed that fails earliest comes first, because it is the quickest
+ * to understand.
+ */
 function failureGroups(failed: readonly Failed[], { plan }: SimArguments): string[] {
   const groups = new Map<string, Failed[]>();
   for (const one of failed) {
@@ -60,7 +63,7 @@ function failureGroups(failed: readonly Failed[], { plan }: SimArguments): strin
     const named = others.slice(0, otherSeedsMax).map((one) => one.seed);
     const more = others.length > named.length ? ` and ${others.length - named.length} more` : "";
     return [
-      ...wrapped("Broken: ", `${property} (${count(list.length, "seed")})`),
+      ...wrapped("Violated: ", `${property} (${count(list.length, "seed")})`),
       ...(violation === null
         ? []
         : wrapped(

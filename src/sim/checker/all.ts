@@ -50,20 +50,23 @@ import { UndisturbedLeader } from "./undisturbed-leader.ts";
 import { VoteDurability } from "./vote-durability.ts";
 import { WipedIsSilent } from "./wiped-is-silent.ts";
 
-/** All checkers of one run, in the order in which they must be handed each event: what judges nothing comes first. */
+/**
+ * All checkers of one run, in the order in which they must receive each event: models first, then property
+ * checkers.
+ */
 export interface Checkers {
   readonly all: readonly Checker[];
   readonly model: ClusterModel;
   readonly applied: AppliedLog;
-  /** The runner tells this one when the faults are over. */
+  /** The runner notifies this checker when the faults end. */
   readonly liveness: Liveness;
-  /** And asks this one, once the last read is over. */
+  /** The runner queries this checker after the final read. */
   readonly tails: TailsGoOn;
-  /** And this one, while a majority has to do without the others. */
+  /** The runner queries this checker while only a majority is healed. */
   readonly majority: MajorityGoesOn;
 }
 
-/** @param disks what is really on them; without it nobody asks. */
+/** @param disks the actual disk contents. Without it, the checks that need them are skipped. */
 export function allCheckers(report: Report, topology: Topology, disks?: SyncedRecords): Checkers {
   const model = new ClusterModel(topology);
   const applied = new AppliedLog(topology);

@@ -4,8 +4,9 @@ import { payloadName } from "../history/payload.ts";
 import type { Flaw } from "./checker.ts";
 
 /**
- * Every acknowledged append stands in the final log exactly once, at the index that its client was told; what certainly
- * failed is absent; of what is unknown at most one copy is there; and nothing is there that no client sent.
+ * Every acknowledged append is in the final log exactly once, at the index that was returned to its client. A
+ * rejected append is absent, an append with an unknown outcome appears at most once, and every entry was sent
+ * by a client.
  */
 export function appendOnceFlaw(history: History, log: KeyedLog): Flaw | undefined {
   const places = new Map<number, number>();
@@ -14,7 +15,7 @@ export function appendOnceFlaw(history: History, log: KeyedLog): Flaw | undefine
     const before = places.get(key);
     if (key !== foreignKey && before !== undefined) {
       return {
-        message: `the payload ${payloadName(key)} stands in ${history.group} twice`,
+        message: `the payload ${payloadName(key)} appears in ${history.group} twice`,
         explanation: `At index ${before} and at index ${index}, though its client sent it once.`,
       };
     }
@@ -38,7 +39,7 @@ function operationFlaw(
   if (operation.outcome === "ok" && operation.indexes.length !== operation.keys.length) {
     return {
       message: `an append of ${operation.keys.length} entries to ${history.group} was acknowledged with ${operation.indexes.length} indexes`,
-      explanation: `Client ${operation.client} was told so at ${operation.returnedAt} us.`,
+      explanation: `Client ${operation.client} received the response at ${operation.returnedAt} us.`,
     };
   }
   for (const [i, key] of operation.keys.entries()) {
@@ -48,15 +49,13 @@ function operationFlaw(
     const name = payloadName(key);
     if (operation.outcome === "failed") {
       return {
-        message: `the append of ${name} was refused, and stands in ${history.group} at index ${stands}`,
-        explanation: `Client ${operation.client} was told at ${operation.returnedAt} us that it had certainly failed.`,
+        message: `the append of ${name} was rejected, but is in ${history.group} at index ${stands}`,
+        explanation: `Client ${operation.client} received a definite failure at ${operation.returnedAt} us.`,
       };
     }
     return {
       message: `the acknowledged append of ${name} is not at its index ${told} of ${history.group}`,
-      explanation: `Client ${operation.client} was told so at ${operation.returnedAt} us; the final log has it ${
-        stands === undefined ? "nowhere" : `at index ${stands}`
-      }.`,
+      explanation: `Client ${operation.client} received the acknowledgement at ${operation.returnedAt} us; the final log ${stands === undefined ? "does not contain it" : `has it at index ${stands}`}.`,
     };
   }
   return undefined;
@@ -65,7 +64,7 @@ function operationFlaw(
 function phantomFlaw(history: History, left: ReadonlyMap<number, number>): Flaw | undefined {
   for (const [key, index] of left) {
     return {
-      message: `index ${index} of ${history.group} holds what no client appended`,
+      message: `index ${index} of ${history.group} holds an entry that no client appended`,
       explanation: `It holds ${payloadName(key)}, and the history has no append of it.`,
     };
   }

@@ -7,7 +7,7 @@ import { decodePayload } from "../history/payload.ts";
 import type { Checker, Topology } from "./checker.ts";
 import { groupsOf } from "./checker.ts";
 
-/** What the state machines of one group applied: each index as the first node that applied it had it. */
+/** What the state machines of one group applied. The first node to apply an index defines it. */
 export interface Applied {
   readonly chainCrcs: number[];
   readonly keys: number[];
@@ -15,7 +15,7 @@ export interface Applied {
   readonly firstNodes: string[];
 }
 
-/** The truth about the clients' log: what was applied. Judges nothing, except that state-machine-safety reads it. */
+/** The reference copy of the applied log. It checks nothing itself; state-machine-safety reads it. */
 export class AppliedLog implements Checker {
   readonly name = "applied-log";
   readonly kinds: readonly TraceKind[] = ["apply"];

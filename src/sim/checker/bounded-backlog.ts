@@ -5,7 +5,7 @@ import type { ClusterModel } from "./cluster-model.ts";
 
 const limits = simulatedLimits;
 
-/** What may wait at most, of each kind. */
+/** The bound of each kind of backlog. */
 const bounds: { readonly [what in Backlog]: number } = {
   tails: limits.tailsMax,
   reads: limits.pendingReadsMax,
@@ -19,8 +19,9 @@ const bounds: { readonly [what in Backlog]: number } = {
 };
 
 /**
- * Nothing that waits at a node grows beyond its bound, whoever is slow, absent or greedy: neither what a leader takes of
- * clients and has not committed, or not synced itself, nor reads and tails, nor what is on its way to a follower, nor what a client does not read.
+ * No backlog on a node exceeds its bound, however slow, absent or demanding its peers and clients are. This
+ * covers a leader's uncommitted and unsynced entries, pending reads and tails, data in flight to a follower,
+ * and responses that a client has not read.
  */
 export class BoundedBacklog implements Checker {
   readonly name = "bounded-backlog";
@@ -43,7 +44,7 @@ export class BoundedBacklog implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `the leader ${event.node} of ${event.group} took an entry on top of ${uncommittedEntriesMax} that are not committed`,
+      message: `the leader ${event.node} of ${event.group} accepted an entry with ${uncommittedEntriesMax} already uncommitted`,
       explanation: `Its log ends at ${lastIndex}; it has committed up to ${commitIndex}.`,
     });
   }
@@ -51,13 +52,13 @@ export class BoundedBacklog implements Checker {
   private onBacklog({ node, group, what, size, last }: BacklogEvent): void {
     const bound = bounds[what];
     if (size <= bound) return;
-    // How large an entry is that a follower needs is not known before it was read from the disk: it goes out alone.
+    // An entry's size is unknown until it has been read from disk, so an oversized entry is sent alone.
     if (what === "in-flight-bytes" && last > limits.messageBytesMax) return;
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${size} ${what} wait at ${node} for ${group}; its bound is ${bound}`,
-      explanation: `What was added last is ${last}.`,
+      message: `the backlog of ${what} on ${node} for ${group} is ${size}; its bound is ${bound}`,
+      explanation: `The last addition was ${last}.`,
     });
   }
 }

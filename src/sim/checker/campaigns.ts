@@ -6,31 +6,32 @@ import { secondProcess } from "../log/second-processes.ts";
 import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** The shortest election timeout by the fastest clock of any scenario, which gains a tenth. */
+/** The minimum election timeout on the fastest clock of any scenario, which runs 10 % fast. */
 const patience: Micros = Math.floor((simulatedLimits.electionTimeoutMin * 10) / 11);
 
-/** What one group has seen of campaigns. */
+/** The campaigns observed in one group. */
 interface Campaigns {
-  /** The highest term that somebody campaigned in. */
+  /** The highest term in which any node campaigned. */
   begun: number;
-  /** Whom a leader told to campaign, with the terms of those leaders. */
+  /** The nodes that a leader asked to campaign, with the terms of those leaders. */
   readonly told: Map<NodeId, Set<number>>;
 }
 
-/** What one life of a member has done. */
+/** What a member has done since its last restart. */
 interface Seen {
   role: string;
   term: number;
-  /** When it came to this term. */
+  /** When it entered this term. */
   termAt: Micros;
-  /** When it last answered its leader; -Infinity for never. */
+  /** When it last responded to its leader, or -Infinity if never. */
   heardAt: Micros;
   syncedAt: Micros;
 }
 
 /**
- * A term begins with somebody's campaign in it; a campaign follows a pre-campaign, or the order of the leader of the term
- * before; and whoever hears a leader, or has just voted for somebody, does not campaign for lack of a leader.
+ * Every term begins with a campaign. Every campaign follows a pre-vote, or a transfer request from the leader
+ * of the previous term. A node that hears from a leader, or has just granted a vote, does not start an
+ * election.
  * Source: Raft §5.2; dissertation §3.10, §4.2.3 and §9.6.
  */
 export class LawfulCampaign implements Checker {
@@ -40,7 +41,7 @@ export class LawfulCampaign implements Checker {
   private readonly model: ClusterModel;
   private readonly groups = new Map<GroupId, Campaigns>();
   private readonly seen = new Map<Member, Seen>();
-  /** Some node has had a second process, which tells nobody when it campaigns, or orders another to. */
+  /** Some node has had a duplicate process, whose campaigns and transfer requests are not traced. */
   private doubled = false;
 
   constructor(report: Report, model: ClusterModel) {
@@ -64,11 +65,11 @@ export class LawfulCampaign implements Checker {
         seen.syncedAt = at;
         return;
       case "match":
-        // What its disk has just synced is told without a word of the leader.
+        // An acknowledgement that follows a sync does not mean that the leader was heard.
         if (seen.syncedAt !== at) seen.heardAt = at;
         return;
       case "vote":
-        // Its timer began anew when it gave the vote, which it did in this term.
+        // Granting the vote reset its election timer, at some point in this term.
         if (event.candidate !== event.node && event.term === seen.term)
           seen.heardAt = Math.max(seen.heardAt, seen.termAt);
         return;
@@ -97,8 +98,8 @@ export class LawfulCampaign implements Checker {
     if (event.role === "pre-candidate" && event.reason === "timeout" && at - seen.heardAt < patience) {
       this.fail(
         event,
-        `began to campaign ${at - seen.heardAt} us after it had answered a leader or voted for another`,
-        `Its election timer runs for ${simulatedLimits.electionTimeoutMin} us at least.`,
+        `began to campaign ${at - seen.heardAt} us after responding to a leader or granting a vote`,
+        `Its election timeout is at least ${simulatedLimits.electionTimeoutMin} us.`,
       );
       return;
     }
@@ -112,14 +113,14 @@ export class LawfulCampaign implements Checker {
     if (ordered && !this.doubled && campaigns.told.get(event.node)?.has(event.term - 1) !== true) {
       this.fail(
         event,
-        `campaigns in term ${event.term} by an order that the leader of term ${event.term - 1} never gave`,
-        "An order to campaign counts only in the term of the leader that gave it.",
+        `campaigns in term ${event.term} on a transfer request that the leader of term ${event.term - 1} never sent`,
+        "A transfer request is valid only in the term of the leader that sent it.",
       );
     } else if (!ordered && before !== "pre-candidate") {
       this.fail(
         event,
-        `campaigns in term ${event.term} without having asked whether it could win`,
-        `It was ${before} before.`,
+        `campaigns in term ${event.term} without a pre-vote`,
+        `Its previous role was ${before}.`,
       );
     }
   }
@@ -129,8 +130,8 @@ export class LawfulCampaign implements Checker {
     if (event.term <= begun || this.doubled) return;
     this.fail(
       event,
-      `is in term ${event.term}, in which nobody campaigned`,
-      `The highest term of a campaign is ${begun}: a term must not rise for a question.`,
+      `is in term ${event.term}, in which no node campaigned`,
+      `The highest term of any campaign is ${begun}: a pre-vote must not raise the term.`,
     );
   }
 

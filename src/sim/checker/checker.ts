@@ -3,7 +3,7 @@ import type { Micros } from "../../core/base/units.ts";
 import type { Standing, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { History } from "../history/history.ts";
 
-/** A broken property: `message` is the sentence that does not hold, `explanation` shows where, for a person. */
+/** A violated property. `message` states the violation, and `explanation` gives the details. */
 export interface Violation {
   /** The checker's name, as in `allCheckers`. */
   readonly checker: string;
@@ -13,16 +13,16 @@ export interface Violation {
   readonly explanation: string;
 }
 
-/** Where checkers tell a broken property. The first one stops the run; the later ones are ignored. */
+/** Receives violations from checkers. The first one stops the run, and later ones are ignored. */
 export interface Report {
   fail(violation: Violation): void;
 }
 
-/** What a checker must know of the cluster before the first event. */
+/** What a checker must know about the cluster before the first event. */
 export interface Topology {
-  /** The nodes of the log: all that ever belong to its groups. */
+  /** The log's nodes: all that are ever members of its groups. */
   readonly nodes: readonly NodeId[];
-  /** Those of them that the groups begin with; all when it is left out. */
+  /** The initial members. Default: all nodes. */
   readonly voters?: readonly NodeId[];
   /** The groups of the log, to which clients append. */
   readonly groups: readonly GroupId[];
@@ -39,7 +39,7 @@ export function groupsOf({ groups, others }: Topology): readonly GroupId[] {
 export interface NodeAtEnd {
   readonly node: NodeId;
   readonly group: GroupId;
-  /** Running, not paused, and able to reach a quorum; not one that has given up and is left alone. */
+  /** Running, not paused and able to reach a quorum. False for a failed node that is not restarted. */
   readonly live: boolean;
   readonly standing: Standing;
   readonly commitIndex: number;
@@ -48,23 +48,23 @@ export interface NodeAtEnd {
 /** The end of a run, for whole-state scans. */
 export interface EndOfRun {
   readonly nodes: readonly NodeAtEnd[];
-  /** The clients' history, one for each group that was worked on. */
+  /** The client histories, one for each group with a workload. */
   readonly histories: readonly History[];
 }
 
 /**
- * One property, checked incrementally on the trace. Events come in the order in which they happened, `at` in virtual
- * time; whole-state scans wait for `atEnd`.
+ * One property, checked incrementally on the trace. Events arrive in the order in which they happened, with
+ * `at` in virtual time. Whole-state scans wait for `atEnd`.
  */
 export interface Checker {
   readonly name: string;
-  /** Events of other kinds are never handed in, so that a checker costs nothing for what it does not read. */
+  /** The checker receives only events of these kinds, so the others cost it nothing. */
   readonly kinds: readonly TraceKind[];
   onEvent(event: TraceEvent, at: Micros): void;
   atEnd?(end: EndOfRun): void;
 }
 
-/** What is wrong, and how that is seen. */
+/** A violation's message and evidence. */
 export interface Flaw {
   readonly message: string;
   readonly explanation: string;

@@ -17,7 +17,7 @@ import { Directories } from "./directories.ts";
 import { EntryTable } from "./entry-table.ts";
 import { VoterLists } from "./voter-lists.ts";
 
-/** Drops what was noted of the members of one node: its life is over. */
+/** Deletes the records of one node's members, because its process has exited. */
 export function forgetNode(
   noted: { keys(): Iterable<Member>; delete(member: Member): boolean },
   node: NodeId | "",
@@ -25,37 +25,40 @@ export function forgetNode(
   for (const member of noted.keys()) if (member.node === node) noted.delete(member);
 }
 
-/** What the trace tells of one node in one group. Indexes are -1 before the first entry. */
+/** The state of one node in one group, according to the trace. Indexes are -1 before the first entry. */
 export class Member {
   readonly node: NodeId;
   readonly group: GroupModel;
   standing: Standing = "wiped";
   role: Role = "follower";
-  /** Whom it follows, as its last role event told; "" for nobody. */
+  /** Its leader according to its last role event, or "" for none. */
   leader: NodeId | "" = "";
-  /** When its last role event came. */
+  /** The time of its last role event. */
   roleSince: Micros = 0;
-  /** When it last vouched for its log, as every heartbeat of its leader makes it do. */
+  /** When it last acknowledged its log, which every heartbeat triggers. */
   matchedAt: Micros = Number.NEGATIVE_INFINITY;
   /** The term of the node's last role event or recovery. */
   term = 0;
   /** The log, by index, as the node last described it. */
   readonly terms: number[] = [];
   readonly chainCrcs: number[] = [];
-  /** Everything up to here is durable, as far as the node's disk said. */
+  /** Everything up to here is durable, according to the node's sync events. */
   syncedIndex = -1;
-  /** What the node told anyone that it holds durably, less what was cut since: the entry's index and term. */
+  /** Index and term of the last entry that the node reported as durable and has not truncated since. */
   assertedIndex = -1;
   assertedTerm = 0;
-  /** Within this life of the process, as is `appliedIndex`. */
+  /** Reset on restart, like `appliedIndex`. */
   commitIndex = -1;
   appliedIndex = -1;
-  /** Whether the last append event began right behind the log and had no gap. */
+  /** Whether the last append event continued the log without a gap or an overlap. */
   appendFits = true;
-  /** What was asserted before the last recovery, and so must have come back from the disk. */
+  /** What was acknowledged before the last recovery, and therefore had to be recovered. */
   owedIndex = -1;
   owedTerm = 0;
-  /** Whether the world took from the disk what nothing can tell to be missing, so that nothing was owed at the last recovery. */
+  /**
+   * Whether the simulator removed data undetectably, so that the last recovery was not required to return
+   * anything.
+   */
   excused = false;
   readonly directories: Directories = new Directories();
   private diskHurt = false;
@@ -66,12 +69,15 @@ export class Member {
     this.group = group;
   }
 
-  /** The incarnation of its directory. */
+  /** The id of its directory. */
   get directory(): string {
     return this.directories.now;
   }
 
-  /** Whether the directory was emptied in this run, and has got no vote since: what the node holds and says counts for nobody. */
+  /**
+   * Whether the directory was wiped in this run and has not regained its vote. Its log and messages count
+   * towards no quorum.
+   */
   get wiped(): boolean {
     return !this.group.lists.hasVote(this);
   }
@@ -93,7 +99,7 @@ export class Member {
     return index < 0 || this.terms[index] === term;
   }
 
-  /** The node vouches for its log up to `index`. */
+  /** The node acknowledges its log up to `claimed`. */
   assertUpTo(claimed: number): void {
     const index = Math.min(claimed, this.lastIndex);
     if (index <= this.assertedIndex) return;
@@ -103,7 +109,7 @@ export class Member {
 
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      // A gap or an overlap is for the log-matching checker to tell; the model keeps its arrays dense.
+      // The log-matching checker reports gaps and overlaps. The model keeps its arrays dense.
       this.appendFits = entry.index === this.terms.length;
       if (!this.appendFits) return;
       if (!this.damaged.isEmpty) this.settleDamaged(entry);
@@ -122,11 +128,15 @@ export class Member {
     this.forgetBehind(from - 1);
   }
 
-  /** What the node found damaged, or mended: from its front up to there. What is cut goes with the records. */
+  /**
+   * Records a range that the node found corrupt, or repaired from its start. Truncation removes ranges with
+   * their records.
+   */
   noteDamage({ change, from, to }: DamageEvent): void {
     if (change === "found") this.damaged.found(from, to);
     else if (change === "mended") {
-      // Copies are synced where they are put: what a leader put in place of damaged records is on the disk from now on.
+      // Repairs are synced as they are written, so the leader's copies of the corrupt records are now
+      // durable.
       if (from <= this.syncedIndex + 1)
         this.syncedIndex = Math.max(this.syncedIndex, Math.min(to, this.lastIndex));
       this.damaged.mended(from, to);
@@ -134,9 +144,9 @@ export class Member {
   }
 
   /**
-   * The node cut its log within damage and goes on with what its leader sent: the damaged records before that may have been other
-   * ones than the leader's, which the cut went through, and the leader's take their place. What the node had vouched for there
-   * is cut like what it cut by its name.
+   * The node truncated its log inside a corrupt range and continues with the leader's entries. The corrupt
+   * records before that point may have differed from the leader's, and the leader's replace them.
+   * Acknowledgements of replaced records are withdrawn, as for an explicit truncation.
    */
   private settleDamaged({ index, term }: Entry): void {
     const { entries } = this.group;
@@ -151,7 +161,7 @@ export class Member {
     this.forgetBehind(at);
   }
 
-  /** The node need not hold any more what it synced and vouched for behind `last`. */
+  /** The node no longer has to keep what it synced and acknowledged after `last`. */
   private forgetBehind(last: number): void {
     this.syncedIndex = Math.min(this.syncedIndex, last);
     if (this.assertedIndex <= last) return;
@@ -163,18 +173,23 @@ export class Member {
     this.diskHurt = true;
   }
 
-  /** Another directory takes the place of this one. */
+  /** Replaces the directory with a new one. */
   wipe(): void {
     this.directories.replace(this.terms.slice(0, this.assertedIndex + 1));
   }
 
-  /** Whether one of the node's directories may count as a holder of the entry: it has synced it, or had vouched for it before it was gone. */
+  /**
+   * Whether one of the node's directories counts as holding the entry: it has synced it, or acknowledged it
+   * before being replaced.
+   */
   countsFor(index: number, term: number, directory: string): boolean {
     if (directory !== this.directory) return this.directories.hadVouched(directory, index, term);
     return this.syncedIndex >= index && this.terms[index] === term;
   }
 
-  /** A new life: the log is what the disk gave back, which may be an older one whose cut was not durable. */
+  /**
+   * A restart. The log is what was recovered, which may be an older version if a truncation was not durable.
+   */
   recover(event: RecoveredEvent): void {
     this.standing = event.standing;
     if (event.directory !== undefined) this.directories.named(event.directory);
@@ -190,16 +205,16 @@ export class Member {
     this.syncedIndex = event.lastIndex;
   }
 
-  /** A snapshot holds everything up to an entry, and stands for it. */
+  /** A snapshot replaces everything up to an entry. */
   restore({ index, term, replaced }: RestoredEvent): void {
     this.appliedIndex = index;
     if (!replaced) return;
     this.damaged.clear();
-    // What it goes on from is durable once the disk says so.
+    // The new start of the log is durable only after the next sync event.
     this.forgetBehind(this.become(index, term));
   }
 
-  /** The log is the one that ends with this entry. @returns up to where it is as it was. */
+  /** Makes the log the one that ends with this entry. @returns the last index that is unchanged. */
   private become(lastIndex: number, lastTerm: number): number {
     const { entries } = this.group;
     const found: number[] = [];
@@ -233,16 +248,16 @@ export class Member {
   }
 }
 
-/** What the trace tells of one group. */
+/** The state of one group, according to the trace. */
 export class GroupModel {
   readonly group: GroupId;
   readonly entries: EntryTable = new EntryTable();
   readonly members: readonly Member[];
-  /** Who votes. */
+  /** The voter lists. */
   readonly lists: VoterLists;
   private readonly byNode = new Map<NodeId, Member>();
 
-  /** @param voters those of the configuration, among the nodes. */
+  /** @param voters the initially configured voters, a subset of `nodes`. */
   constructor(group: GroupId, nodes: readonly NodeId[], voters: readonly NodeId[] = nodes) {
     this.group = group;
     this.members = nodes.map((node) => new Member(node, this));
@@ -256,7 +271,7 @@ export class GroupModel {
   member(node: NodeId): Member {
     const member = this.byNode.get(node);
     if (member === undefined)
-      throw new RangeError(`the trace names ${node}, which is no voter of ${this.group}`);
+      throw new RangeError(`the trace names ${node}, which is not a voter of ${this.group}`);
     return member;
   }
 }
@@ -264,14 +279,14 @@ export class GroupModel {
 type MemberEvent = Exclude<TraceEvent, { readonly kind: "fault" }>;
 
 /**
- * Faults after which a node may truthfully have forgotten what it held. Damage is none: a later batch proves what is
- * missing, so where the log ends, in which term, and what was voted come back all the same.
+ * Faults after which a node may legitimately have lost data. Corruption is not one: a later batch proves what
+ * is missing, so the last index, the last term and the vote are still recovered.
  */
 const losses: ReadonlySet<string> = new Set(["wipe", "data-loss"]);
 
 /**
- * The cluster as its trace describes it. It stands first among the checkers and judges nothing: when a property
- * checker is handed an event, the model already holds what the event changed.
+ * The cluster as its trace describes it. It checks nothing and comes first among the checkers, so it already
+ * reflects an event when a property checker receives it.
  */
 export class ClusterModel implements Checker {
   readonly name = "model";
@@ -308,7 +323,7 @@ export class ClusterModel implements Checker {
     return group;
   }
 
-  /** Whether all groups of the log have come to count on the directory that the node has now. */
+  /** Whether the node's current directory has the vote in all groups of the log. */
   countsOn(node: NodeId): boolean {
     return this.groups.every(({ members, lists }) => {
       const member = members.find((one) => one.node === node);
@@ -316,7 +331,9 @@ export class ClusterModel implements Checker {
     });
   }
 
-  /** The member that an event is about. Neighbouring events are mostly about one member. */
+  /**
+   * The member that an event is about. Cached, because consecutive events usually concern the same member.
+   */
   of(event: MemberEvent): Member {
     const last = this.last;
     if (last !== undefined && last.node === event.node && last.group.group === event.group) return last;

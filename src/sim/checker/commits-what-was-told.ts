@@ -3,21 +3,25 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Vote } from "./voter-lists.ts";
 
-/** What one directory said in a term. */
+/** The key for one directory's acknowledgements in one term. */
 function keyOf(term: number, directory: string): string {
   return `${term} ${directory}`;
 }
 
 /**
- * A leader commits only what a majority has vouched for to it, in its own term. What lies on their disks is not the same: a follower may
- * have taken entries that it cannot vouch for, and cut them later. Source: Raft §5.3, §5.4.2.
+ * A leader commits only entries that a majority has acknowledged to it in its own term. Being on their disks
+ * is not enough: a follower may hold entries that it cannot acknowledge, and truncate them later. Source:
+ * Raft §5.3, §5.4.2.
  */
 export class CommitsWhatWasTold implements Checker {
   readonly name = "commits-what-was-told";
   readonly kinds: readonly TraceKind[] = ["match", "commit"];
   private readonly report: Report;
   private readonly model: ClusterModel;
-  /** How far each member holds the log of a term's leader, by its own words. They may arrive when it has left that term. */
+  /**
+   * The highest index that each member acknowledged in each term. An acknowledgement may arrive after the
+   * member has left that term.
+   */
   private readonly told = new Map<Member, Map<string, number>>();
 
   constructor(report: Report, model: ClusterModel) {
@@ -47,12 +51,12 @@ export class CommitsWhatWasTold implements Checker {
       .find(({ by, majority }) => by.length < majority);
     if (lacking === undefined) return;
     const { votes, majority, by } = lacking;
-    const names = by.map(({ member }) => member.node).join(" and ") || "nobody";
+    const names = by.map(({ member }) => member.node).join(" and ") || "no node";
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${event.node} committed index ${event.index} of ${event.group}, which ${by.length} of ${votes.length} voters had vouched for`,
-      explanation: `In term ${event.term} that was ${names}; a majority is ${majority}.`,
+      message: `${event.node} committed index ${event.index} of ${event.group}, which ${by.length} of ${votes.length} voters had acknowledged`,
+      explanation: `In term ${event.term} it was acknowledged by ${names}; a majority is ${majority}.`,
     });
   }
 }

@@ -3,11 +3,12 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
 /**
- * What is committed is synced on a quorum, and what a node vouched for comes back from its disk.
- * - A leader that commits an entry of its own term: a majority holds exactly that entry, synced. Entries of earlier terms
- *   ride on it (Raft §5.4.2).
- * - A node tells its leader of no entry that it has not synced.
- * - A node that restarts still has everything it ever asserted and did not cut since, or knows what of it cannot be read.
+ * Committed entries are synced on a quorum, and acknowledged entries survive a restart.
+ * - When a leader commits an entry of its own term, a majority has synced exactly that entry. Entries of
+ *   earlier terms commit with it (Raft §5.4.2).
+ * - A node acknowledges only entries that it has synced.
+ * - After a restart, a node still has everything that it acknowledged and did not truncate, or knows which
+ *   part is unreadable.
  */
 export class CommittedDurable implements Checker {
   readonly name = "committed-durable-on-quorum";
@@ -33,11 +34,11 @@ export class CommittedDurable implements Checker {
     if (term !== event.term) {
       this.fail(
         `the leader ${event.node} of term ${event.term} committed by counting an entry of term ${term}`,
-        `Index ${event.index} of ${event.group} is not of the leader's own term; such entries commit only together with a later one that is.`,
+        `Index ${event.index} of ${event.group} is not from the leader's own term; such entries commit only together with a later one that is.`,
       );
       return;
     }
-    // What a node was given after its directory was emptied is not what that once promised: nobody may count it.
+    // Entries that a node received after a wipe do not count for its former directory.
     const lacking = group.lists
       .inForce(this.model.of(event))
       .map(({ votes, majority }) => {
@@ -64,8 +65,8 @@ export class CommittedDurable implements Checker {
     const member = this.model.of(event);
     if (event.index <= member.syncedIndex) return;
     this.fail(
-      `${event.node} told its leader that it holds index ${event.index} of ${event.group} before that was synced`,
-      `Its disk has synced up to ${member.syncedIndex}, its log ends at ${member.lastIndex}.`,
+      `${event.node} acknowledged index ${event.index} of ${event.group} before syncing it`,
+      `Its disk has synced up to ${member.syncedIndex}; its log ends at ${member.lastIndex}.`,
     );
   }
 
@@ -73,20 +74,19 @@ export class CommittedDurable implements Checker {
     const member = this.model.of(event);
     if (member.owedIndex < 0) return;
     if (member.holds(member.owedIndex, member.owedTerm)) return;
-    // What was committed up to there is in the snapshot, and the rest of what it had vouched for counts for nobody.
+    // The snapshot holds the committed entries up to that index, and its other acknowledgements no longer
+    // count.
     if (member.owedIndex <= (event.restoredIndex ?? -1) || this.isContradicted(event, member)) return;
     const has = member.termAt(member.owedIndex);
     this.fail(
       `${event.node} lost entries of ${event.group} that it had reported as durable`,
-      `It had vouched for everything up to index ${member.owedIndex} (term ${member.owedTerm}); after the restart its log ${
-        has === -1 ? `ends at ${event.lastIndex}` : `has term ${has} there`
-      }${event.standing === "wiped" ? ", and it takes its directory for empty" : ""}.`,
+      `It had acknowledged everything up to index ${member.owedIndex} (term ${member.owedTerm}); after the restart its log ${has === -1 ? `ends at ${event.lastIndex}` : `has term ${has} there`}${event.standing === "wiped" ? ", and it considers its directory empty" : ""}.`,
     );
   }
 
   /**
-   * Whether the node goes on from a snapshot that its log contradicted: it had fetched that before it was stopped. What it holds was committed, so
-   * what stood behind another entry in that place was not.
+   * Whether the node recovered from a snapshot that conflicts with its log, having fetched it before it
+   * stopped. The snapshot is committed, so the entries after the conflict were not.
    */
   private isContradicted({ restoredIndex, lastIndex, lastTerm }: RecoveredEvent, member: Member): boolean {
     if (restoredIndex === undefined || restoredIndex !== lastIndex) return false;

@@ -5,8 +5,9 @@ import { groupsOf } from "./checker.ts";
 import type { ClusterModel } from "./cluster-model.ts";
 
 /**
- * Once an index is committed it never holds another entry: not on another node, not after a restart, and no node cuts
- * what it knows to be committed. chainCrc covers the whole prefix, so one comparison a commit is enough.
+ * A committed index never holds a different entry, on any node or after a restart, and no node truncates
+ * entries that it knows are committed. chainCrc covers the whole prefix, so one comparison per commit is
+ * enough.
  */
 export class CommittedImmutable implements Checker {
   readonly name = "committed-immutable";
@@ -40,7 +41,7 @@ export class CommittedImmutable implements Checker {
     const known = Math.min(event.index, committed.length - 1);
     if (known >= 0 && committed[known] !== member.chainCrcs[known]) {
       this.fail(
-        `${event.node} committed another entry than was committed before at or below index ${known} of ${event.group}`,
+        `${event.node} committed a different entry than was committed earlier at or below index ${known} of ${event.group}`,
         `Its log has term ${member.terms[known]} at index ${known}; the first difference is at index ${this.firstDifference(committed, member.chainCrcs)}.`,
       );
       return;
@@ -53,8 +54,8 @@ export class CommittedImmutable implements Checker {
     const { commitIndex } = this.model.of(event);
     if (event.from > commitIndex) return;
     this.fail(
-      `${event.node} cut committed entries of ${event.group}`,
-      `It cut its log from index ${event.from}, and knew everything up to ${commitIndex} to be committed.`,
+      `${event.node} truncated committed entries of ${event.group}`,
+      `It truncated its log from index ${event.from}, although its commit index was ${commitIndex}.`,
     );
   }
 

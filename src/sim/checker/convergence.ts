@@ -3,8 +3,8 @@ import type { Checker, EndOfRun, NodeAtEnd, Report } from "./checker.ts";
 import type { ClusterModel } from "./cluster-model.ts";
 
 /**
- * Once the faults are healed and the load has stopped, all live members of a group have committed equally far and applied it,
- * and their logs are equal up to there.
+ * After the faults are healed and the workload has stopped, all live members of a group have the same commit
+ * index, have applied up to it, and have identical logs up to it.
  */
 export class Convergence implements Checker {
   readonly name = "convergence";
@@ -22,7 +22,7 @@ export class Convergence implements Checker {
   atEnd(end: EndOfRun): void {
     const firsts = new Map<string, NodeAtEnd>();
     for (const node of end.nodes) {
-      // A voter whose directory was emptied has no vote, and takes the entries all the same.
+      // A wiped voter has no vote, but still receives entries.
       if (!node.live || (node.standing !== "member" && node.standing !== "wiped")) continue;
       const { appliedIndex } = this.model.group(node.group).member(node.node);
       if (appliedIndex < node.commitIndex) this.behind(node, appliedIndex);
@@ -37,7 +37,7 @@ export class Convergence implements Checker {
       checker: this.name,
       kind: "liveness",
       message: `${node} does not apply what it has committed in ${group}`,
-      explanation: `It has committed up to ${commitIndex} and applied up to ${appliedIndex}, healed and without load.`,
+      explanation: `After healing and without load, it has committed up to ${commitIndex} and applied up to ${appliedIndex}.`,
     });
   }
 
@@ -56,8 +56,8 @@ export class Convergence implements Checker {
       this.report.fail({
         checker: this.name,
         kind: "liveness",
-        message: `${one.node} and ${other.node} did not come to the same end in ${one.group}`,
-        explanation: `They have committed up to ${one.commitIndex} and ${other.commitIndex}, healed and without load.`,
+        message: `${one.node} and ${other.node} did not converge in ${one.group}`,
+        explanation: `After healing and without load, they have committed up to ${one.commitIndex} and ${other.commitIndex}.`,
       });
     }
   }

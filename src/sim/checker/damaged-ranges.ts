@@ -1,4 +1,7 @@
-/** Damaged ranges of a log, each by its last index with its first: nobody knows what the records in it are but from the leader. */
+/**
+ * The corrupt ranges of a log, as a map from last index to first index. Only the leader can say what their
+ * records are.
+ */
 export class DamagedRanges {
   private readonly firsts = new Map<number, number>();
 
@@ -18,7 +21,7 @@ export class DamagedRanges {
     }
   }
 
-  /** What is cut goes with the records. */
+  /** Truncation removes the ranges together with their records. */
   cut(from: number): void {
     for (const [last, first] of [...this.firsts]) {
       if (last < from) continue;

@@ -14,17 +14,17 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 interface Known {
   /** Records that the node knows to be unreadable. */
   readonly damaged: Set<number>;
-  /** The term that the node was in when it learned so; a vote that it gave before may still leave. */
+  /** The node's term when it found the corruption. A vote that it granted earlier may still be sent. */
   term: number;
-  /** A new life has given no vote before. */
+  /** Found during recovery, so this process has granted no vote yet. */
   atStart: boolean;
-  /** When it learned so. It steps down in the same turn. */
+  /** When it found the corruption. It steps down in the same turn. */
   readonly since: Micros;
 }
 
 /**
- * A node that knows of damage in its log neither votes nor leads, and vouches for nothing from the first damaged record on:
- * another copy may be needed to make the log whole.
+ * A node that knows its log is corrupt neither votes nor leads, and acknowledges nothing from the first
+ * corrupt record on: it may need another node's copy to repair the log.
  */
 export class DamagedVouchesNot implements Checker {
   readonly name = "damaged-vouches-not";
@@ -60,7 +60,7 @@ export class DamagedVouchesNot implements Checker {
         break;
       }
       case "restored": {
-        // A snapshot stands for what was damaged there, and for all of a log whose place it took.
+        // A snapshot replaces the corrupt records that it covers, or all of them if it replaced the log.
         const known = this.known.get(this.model.of(event));
         for (const index of known?.damaged ?? [])
           if (event.replaced || index <= event.index) known?.damaged.delete(index);
@@ -85,8 +85,8 @@ export class DamagedVouchesNot implements Checker {
       case "role":
         if (event.role === "leader" && this.known.has(this.model.of(event)))
           this.fail(
-            `${event.node} leads ${event.group} in term ${event.term} with a damaged log`,
-            "It knew.",
+            `${event.node} leads ${event.group} in term ${event.term} with a corrupt log`,
+            "It knew of the corruption.",
           );
         break;
       case "append":
@@ -98,14 +98,14 @@ export class DamagedVouchesNot implements Checker {
     }
   }
 
-  /** What only a leader does, some time after it learned of the damage. */
+  /** Checks for leader activity after the turn in which the corruption was found. */
   private onLeading(event: AppendEvent | CommitEvent, at: Micros): void {
     const member = this.model.of(event);
     const known = this.known.get(member);
     if (member.role !== "leader" || known === undefined || known.since === at) return;
     this.fail(
-      `${event.node} leads ${event.group} on in term ${event.term} with a damaged log`,
-      `It has known so since ${known.since} us.`,
+      `${event.node} keeps leading ${event.group} in term ${event.term} with a corrupt log`,
+      `It has known of the corruption since ${known.since} us.`,
     );
   }
 
@@ -127,8 +127,8 @@ export class DamagedVouchesNot implements Checker {
     for (const index of known.damaged) first = Math.min(first, index);
     if (event.index < first) return;
     this.fail(
-      `${event.node} vouched for index ${event.index} of ${event.group}, behind a record that it cannot read`,
-      `It knows that record ${first} is damaged.`,
+      `${event.node} acknowledged index ${event.index} of ${event.group}, after a record that it cannot read`,
+      `It knows that record ${first} is corrupt.`,
     );
   }
 
@@ -136,8 +136,8 @@ export class DamagedVouchesNot implements Checker {
     const known = this.known.get(this.model.of(event));
     if (known === undefined || (event.term <= known.term && !known.atStart)) return;
     this.fail(
-      `${event.node} voted for ${event.candidate} in term ${event.term} of ${event.group} with a damaged log`,
-      `It was in term ${known.term} when it learned of the damage.`,
+      `${event.node} voted for ${event.candidate} in term ${event.term} of ${event.group} with a corrupt log`,
+      `It was in term ${known.term} when it found the corruption.`,
     );
   }
 

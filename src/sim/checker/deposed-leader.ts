@@ -6,14 +6,14 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
 /**
- * Longer than the largest election timeout by the slowest clock, and than anything that was said in the old term can be on
- * its way: a nemesis holds an order to campaign up for two and a half seconds.
+ * Longer than the maximum election timeout on the slowest clock, and than any message of the old term can be
+ * in flight: a nemesis delays a transfer request by up to 2.5 s.
  */
 const deposedWithin: Micros = 4 * second;
 
 /**
- * A leader that a majority has left for newer terms steps down in bounded time, though it hears nothing of them: until then
- * its clients wait for answers that cannot come.
+ * A leader steps down within a bounded time after a majority has moved to newer terms, even if it hears
+ * nothing from them. Until then, its clients wait for responses that cannot come.
  * Source: dissertation §6.2.
  */
 export class DeposedStepsDown implements Checker {
@@ -21,12 +21,15 @@ export class DeposedStepsDown implements Checker {
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync"];
   private readonly report: Report;
   private readonly model: ClusterModel;
-  /** Leaders that run and that a majority has left, and since when. */
+  /** Running leaders whose majority has moved to newer terms, and since when. */
   private readonly left = new Map<Member, Micros>();
   private readonly paused = new Set<NodeId | "">();
-  /** From a crash until the log is recovered, which a slow disk makes long: what they were says nothing. */
+  /**
+   * Members between a crash and the end of recovery, which a slow disk prolongs. Their last role is
+   * meaningless.
+   */
   private readonly down = new Set<Member>();
-  /** When the first of them is overdue. */
+  /** When the first deposed leader becomes overdue. */
   private overdueAt: Micros = Number.POSITIVE_INFINITY;
 
   constructor(report: Report, model: ClusterModel) {
@@ -46,7 +49,7 @@ export class DeposedStepsDown implements Checker {
 
   private onFault(node: NodeId | "", fault: string, at: Micros): void {
     if (fault === "pause") this.paused.add(node);
-    // Its time begins anew: what waited for it counts as heard now. A crash ends a pause too.
+    // Its time limit restarts, because it only now receives its queued messages. A crash also ends a pause.
     else if (fault === "resume" || fault === "crash") this.paused.delete(node);
     else return;
     for (const { members } of this.model.groups) {
@@ -72,7 +75,7 @@ export class DeposedStepsDown implements Checker {
         checker: this.name,
         kind: "liveness",
         message: `${node} leads ${group.group} in term ${term} long after a majority has left that term`,
-        explanation: `The majority went to newer terms at ${since} us; it is ${at} us, and the node has been running.`,
+        explanation: `The majority moved to newer terms at ${since} us; it is now ${at} us, and the node has been running.`,
       });
     }
   }

@@ -4,15 +4,16 @@ import { secondProcess } from "../log/second-processes.ts";
 import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** What one term of one group has seen. */
+/** The leader and the votes of one term of one group. */
 interface Ballot {
   leader: NodeId | "";
-  /** Who granted a vote to whom, and by which directory; a voter that votes twice is for vote-durability to tell. */
+  /** Each vote, with the voter's directory. The vote-durability checker reports double votes. */
   readonly votes: { readonly voter: Member; readonly directory: string; readonly candidate: NodeId }[];
 }
 
 /**
- * At most one leader a term, over all time and not only at one moment, and each with the votes of a majority by the latest list in its log.
+ * Each term has at most one leader, over the whole run. That leader has the votes of a majority of the latest
+ * voter list in its log.
  * Source: Raft §5.2, figure 3 "Election Safety".
  */
 export class ElectionSafety implements Checker {
@@ -21,7 +22,7 @@ export class ElectionSafety implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   private readonly ballots = new Map<GroupId, Map<number, Ballot>>();
-  /** Nodes that have had a second process, which may have the vote and tells nobody how it uses that. */
+  /** Nodes that have had a duplicate process, which may hold the vote and whose votes are not traced. */
   private readonly doubled = new Set<NodeId | "">();
 
   constructor(report: Report, model: ClusterModel) {

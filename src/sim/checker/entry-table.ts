@@ -1,4 +1,7 @@
-/** One way an index was ever filled: the entry's term is its name, chainCrc and the term before it follow from Log Matching. */
+/**
+ * One entry that was ever stored at an index. Its term identifies it; chainCrc and the previous term follow
+ * from Log Matching.
+ */
 interface Variant {
   readonly term: number;
   readonly chainCrc: number;
@@ -6,8 +9,9 @@ interface Variant {
 }
 
 /**
- * Every entry that any node of a group ever appended, by (index, term), also those that were cut again. The first node to
- * append one defines it. Most indexes are only ever filled once, so the first variant lives in plain arrays.
+ * Every entry that any node of a group ever appended, by (index, term), including truncated ones. The first
+ * node to append an entry defines it. Most indexes only ever hold one entry, so the first variant is kept in
+ * plain arrays.
  */
 export class EntryTable {
   private readonly terms: number[] = [];

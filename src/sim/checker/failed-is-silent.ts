@@ -3,12 +3,12 @@ import type { FaultEvent, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Checker, Report, Topology } from "./checker.ts";
 import { groupsOf } from "./checker.ts";
 
-/** A write or a sync that failed: whether of a file or of a directory's names. */
+/** Matches a failed write or sync, of a file or a directory. */
 const failurePattern = /^(write|sync) ([^/ ]+)/;
 
 /**
- * After a write or a sync that failed a node reports nothing as durable in that life: the kernel calls the lost pages
- * clean, so a sync that is tried again succeeds and proves nothing.
+ * After a failed write or sync, a node reports nothing as durable until it restarts. The kernel marks the
+ * lost pages clean, so a retried sync succeeds and proves nothing.
  * Source: Rebello et al., "Can Applications Recover from fsync Failures?" (USENIX ATC 2020).
  */
 export class FailedIsSilent implements Checker {
@@ -24,7 +24,7 @@ export class FailedIsSilent implements Checker {
   ];
   private readonly report: Report;
   private readonly groups: ReadonlySet<GroupId>;
-  /** What failed, by node and group, in the present life. */
+  /** The operation that failed since the last restart, by node and group. */
   private readonly failed = new Map<NodeId | "", Map<GroupId, string>>();
 
   constructor(report: Report, topology: Topology) {
@@ -40,7 +40,7 @@ export class FailedIsSilent implements Checker {
 
   private onFault({ node, fault, detail }: FaultEvent): void {
     if (fault === "crash") this.failed.delete(node);
-    // A checkpoint says nothing of what is durable: without it the whole log is read.
+    // A checkpoint does not affect durability: without it, the whole log is read.
     if (fault !== "io-failed" || detail.endsWith("/checkpoint")) return;
     const group = failurePattern.exec(detail)?.[2] as GroupId | undefined;
     if (group === undefined || !this.groups.has(group)) return;
@@ -56,15 +56,15 @@ export class FailedIsSilent implements Checker {
 
   private demand(event: Exclude<TraceEvent, FaultEvent>): void {
     const failure = this.failed.get(event.node)?.get(event.group);
-    if (failure !== undefined) this.fail(event.node, event.group, `told of a ${event.kind}`, failure);
+    if (failure !== undefined) this.fail(event.node, event.group, `reported a ${event.kind}`, failure);
   }
 
   private fail(node: NodeId, group: GroupId, deed: string, failure: string): void {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${node} ${deed} in ${group} after its disk had failed an operation in this life`,
-      explanation: `What failed: ${failure}. What the disk holds of it is not known.`,
+      message: `${node} ${deed} in ${group} after a disk operation had failed, without a restart`,
+      explanation: `Failed operation: ${failure}. Its effect on the disk is unknown.`,
     });
   }
 }

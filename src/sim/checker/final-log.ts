@@ -3,7 +3,7 @@ import type { History, KeyedLog } from "../history/history.ts";
 import type { AppliedLog } from "./applied-log.ts";
 import type { Checker, EndOfRun, Flaw, Report } from "./checker.ts";
 
-/** Compares what the clients of each group were told with the group's final log, once the run is over. */
+/** At the end of the run, compares the responses that each group's clients received with its final log. */
 export class AgainstFinalLog implements Checker {
   readonly name: string;
   readonly kinds: readonly TraceKind[] = [];

@@ -4,19 +4,21 @@ import { second } from "../../core/base/units.ts";
 import type { FaultEvent, StandingEvent, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Checker, Report } from "./checker.ts";
 
-/** So long at least a place has to be unreadable before a node gives up for it, by the fastest clock of any scenario. */
+/** How long reads must fail before a node may give up, on the fastest clock of any scenario. */
 const patience: Micros = 4.5 * second;
-/** Whoever cannot read asks again sooner than this: a longer pause means that something was read meanwhile. */
+/** A failed read is retried sooner than this, so a longer gap means that a read succeeded. */
 const retriesWithin: Micros = 1 * second;
 
-/** A file that is used again has a new name already when it is opened: nobody knows what the directory holds after a failure there. */
+/**
+ * A recycled file is renamed before it is opened, so a failure there leaves the directory's contents unknown.
+ */
 const makesSegment = "write segment ahead";
 
-/** What a node's disk has refused it in its present life. */
+/** A node's disk errors since its last restart. */
 interface Refused {
   /** A write or a sync failed. */
   forGood: boolean;
-  /** When the reads that failed one after the other began to, and when the last one did. */
+  /** When the current series of failed reads began, and when the last one failed. */
   readsSince: Micros;
   readAt: Micros;
 }
@@ -24,8 +26,9 @@ interface Refused {
 const nothing: Readonly<Refused> = { forGood: false, readsSince: 0, readAt: Number.NEGATIVE_INFINITY };
 
 /**
- * A node gives up for the rest of its life only when its disk failed a write or a sync, or gave nothing back for long. A read error
- * that passes is no reason: a disk that is reset would take a node out of each group, and each of them would need an operator.
+ * A node enters the failed state only after a failed write or sync, or after reads have failed for a long
+ * time. A transient read error is not a reason: a disk reset would take the node out of every group, and each
+ * would need an operator.
  */
 export class GivesUpWithCause implements Checker {
   readonly name = "gives-up-with-cause";
@@ -63,14 +66,14 @@ export class GivesUpWithCause implements Checker {
 
   private onFailed({ node, group, reason }: StandingEvent, at: Micros): void {
     const refused = this.refused.get(node);
-    // Without any refusal it gave up for something else, such as a log that differs from its leader's.
+    // Without a disk error, it failed for another reason, such as a log that differs from its leader's.
     if (refused === undefined || refused.forGood || at - refused.readAt > retriesWithin) return;
     if (refused.readAt - refused.readsSince >= patience) return;
     this.report.fail({
       checker: this.name,
       kind: "liveness",
-      message: `${node} gave ${group} up for reads that had failed for ${refused.readAt - refused.readsSince} us`,
-      explanation: `Its disk failed no write and no sync in this life. It says: ${reason}.`,
+      message: `${node} gave up on ${group} after reads had failed for only ${refused.readAt - refused.readsSince} us`,
+      explanation: `No write or sync has failed since it started. Its reason: ${reason}.`,
     });
   }
 }

@@ -8,22 +8,25 @@ import { forgetNode } from "./cluster-model.ts";
 import type { Intakes, Watched } from "./intakes.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** A leader that takes no appends begins to hand over within this time, once a writable voter is there for it. */
+/**
+ * A leader that rejects appends must start a transfer within this time, once a writable voter is available.
+ */
 const beginWithin: Micros = 2 * second;
-/** Its transfers may fail, each within a second; in peace one of them succeeds before this. */
+/** Transfers may fail, each within a second. Without faults, one must succeed within this time. */
 const endWithin: Micros = 8 * second;
 
-/** A leader that takes no entries of clients. */
+/** A leader that rejects client appends. */
 interface Reluctant {
-  /** Since when it is one, with its no-op committed: Infinity before that. */
+  /** Since when it has rejected them with its no-op committed. Infinity before that. */
   since: Micros;
-  /** Since when it hands over to nobody: Infinity while a transfer is under way. */
+  /** Since when no transfer has been in progress. Infinity during a transfer. */
   idleSince: Micros;
 }
 
 /**
- * A leader that takes no entries of clients hands leadership over: with a writable voter at hand that it knows, and nothing
- * between the two, a transfer begins, and one of them succeeds. What happens to other voters is no excuse for the first.
+ * A leader that rejects client appends transfers leadership. If it knows a writable voter and no fault
+ * separates the two, a transfer starts, and one eventually succeeds. Faults on other voters do not excuse a
+ * late start.
  */
 export class HandsOver implements Checker {
   readonly name = "hands-over";
@@ -44,7 +47,7 @@ export class HandsOver implements Checker {
   private readonly reluctant = new Map<Member, Reluctant>();
   /** The index of a leader's no-op while that is not committed. */
   private readonly openNoOps = new Map<Member, number>();
-  /** Since when the directory of each peer counts for a member, in its present life. */
+  /** For each member, since when it has accepted each peer's directory. Reset on restart. */
   private readonly known = new Map<Member, Map<NodeId, Micros>>();
 
   constructor(report: Report, model: ClusterModel, { intakes, troubles }: Watched) {
@@ -57,7 +60,7 @@ export class HandsOver implements Checker {
   onEvent(event: TraceEvent, at: Micros): void {
     switch (event.kind) {
       case "match":
-        // Every heartbeat brings one: time passes.
+        // Every heartbeat produces one, so it serves as a clock tick.
         if (this.reluctant.size > 0) this.judge(at);
         return;
       case "commit":
@@ -84,7 +87,7 @@ export class HandsOver implements Checker {
     }
   }
 
-  /** The member's role or intake has changed: its time begins anew, or ends. */
+  /** The member's role or write mode has changed: restarts or cancels its time limit. */
   private reconsider(member: Member, at: Micros): void {
     const intake = this.intakes.of(member)?.intake ?? "open";
     if (member.role !== "leader" || intake === "open") {
@@ -126,12 +129,12 @@ export class HandsOver implements Checker {
       const times = this.heirs(leader).map((heir) => this.atHandSince(leader, heir));
       if (times.length === 0) continue;
       if (at - Math.max(since, idleSince, Math.min(...times)) > beginWithin) {
-        this.fail(leader, "hands over to nobody", at);
-      } else if (at - Math.max(since, ...times) > endWithin) this.fail(leader, "goes on leading", at);
+        this.fail(leader, "starts no leadership transfer", at);
+      } else if (at - Math.max(since, ...times) > endWithin) this.fail(leader, "keeps leading", at);
     }
   }
 
-  /** Who could lead in its place. */
+  /** The members that could take over. */
   private heirs(leader: Member): Member[] {
     return leader.group.members.filter(
       (member) =>
@@ -153,7 +156,7 @@ export class HandsOver implements Checker {
       checker: this.name,
       kind: "liveness",
       message: `${leader.node} leads ${leader.group.group}, is ${this.intakes.of(leader)?.intake}, and ${deed}`,
-      explanation: `It is ${at} us; writable and at hand: ${heirs.join(", ")}.`,
+      explanation: `At ${at} us, these were writable and reachable: ${heirs.join(", ")}.`,
     });
   }
 }

@@ -11,43 +11,54 @@ import type {
 } from "../../core/io/trace.ts";
 import type { Checker } from "./checker.ts";
 
-/** `g0 12..15 sector`: the group and the records that a harmed disk cannot give any more. */
+/** `g0 12..15 sector`: the group, and the records that were corrupted. */
 const harmPattern = /^(\S+) (\d+)\.\.(\d+) /;
 
-/** A reading takes no longer, also on a slow disk: of what is harmed and found within that time the header may have been read before. */
+/**
+ * The longest that a scan takes, even on a slow disk. If corruption is found this soon after it was injected,
+ * the header may have been read before.
+ */
 const readingMax: Micros = second;
 
 interface Range {
   readonly from: number;
   readonly to: number;
-  /** The node has said that it cannot read them; what is harmed anew after that is not mended with them. */
+  /**
+   * The node has reported them as unreadable. Repairing them does not repair corruption that was injected
+   * later.
+   */
   readonly found: boolean;
-  /** Of an earlier life: what the node finds when it comes up again is the harm, or what took its place. */
+  /** Injected before the last restart, so recovery finds either the corruption or what replaced it. */
   readonly former: boolean;
-  /** A read gave what was there before, or what is elsewhere; the disk itself holds what it should. */
+  /** A read returned stale or misdirected content. The data on the disk is intact. */
   readonly passing: boolean;
-  /** Since when the disk has not what it should. */
+  /** When the corruption was injected. */
   readonly since: Micros;
-  /** It struck in the middle of the reading that found it: what had been read by then is harmed too, and not known to be. */
+  /**
+   * Injected during the scan that found it, so the part that had already been read is corrupt but undetected.
+   */
   readonly halfSeen: boolean;
-  /** What was seen of it is mended; the rest shows when it is read anew. */
+  /** The detected part is repaired. The rest is found on the next read. */
   readonly halfMended: boolean;
 }
 
-/** Which records the world really took from each node. It judges nothing: excuses are looked up here. */
+/**
+ * Tracks which records the simulator actually corrupted on each node. It checks nothing: other checkers
+ * consult it.
+ */
 export class HarmedRecords implements Checker {
   readonly name = "harmed-records";
   readonly kinds: readonly TraceKind[] = ["fault", "damage", "truncate", "sync", "recovered"];
   private readonly harmed = new Map<string, Range[]>();
-  /** Damage that a node has found in this life and not yet mended. */
+  /** Corruption that a node has found since its last restart and has not yet repaired. */
   private readonly open = new Map<string, readonly { readonly from: number; readonly to: number }[]>();
-  /** Cuts that may still be undone by a crash, by node and group. */
+  /** Truncations that a crash may still undo, by node and group. */
   private readonly cuts = new Map<string, number>();
-  /** Nodes that have read something stale since they last came up. */
+  /** Nodes that have had a stale read since their last start. */
   private readonly misled = new Set<string>();
-  /** Nodes that have not read their log since they last came up. */
+  /** Nodes that have not read their log since their last start. */
   private readonly starting = new Set<string>();
-  /** Nodes of which bits flipped where nothing tells, since their directory was emptied if it was. */
+  /** Nodes with undetectable bit flips since their last wipe, if any. */
   private readonly lost = new Set<string>();
   private readonly emptied = new Set<string>();
 
@@ -70,7 +81,7 @@ export class HarmedRecords implements Checker {
         break;
       case "recovered":
         this.starting.delete(event.node);
-        // The cut may not have reached the disk.
+        // The truncation may not have reached the disk.
         this.cuts.delete(`${event.node}/${event.group}`);
         this.open.delete(`${event.node}/${event.group}`);
         if (event.standing === "member") this.whole(event);
@@ -80,7 +91,7 @@ export class HarmedRecords implements Checker {
     }
   }
 
-  /** What replaces the cut records is synced, so the cut is. */
+  /** Once the entries that replace the truncated ones are synced, the truncation is durable too. */
   private synced({ node, group, index }: SyncEvent): void {
     const key = `${node}/${group}`;
     const from = this.cuts.get(key);
@@ -93,7 +104,7 @@ export class HarmedRecords implements Checker {
     );
   }
 
-  /** What was harmed is gone with all the rest. */
+  /** A wipe removes the corruption with everything else. */
   private wiped(node: NodeId | ""): void {
     this.emptied.add(node);
     this.lost.delete(node);
@@ -114,8 +125,9 @@ export class HarmedRecords implements Checker {
   }
 
   /**
-   * A node that found damage, and was stopped before it could tell that it mended it, comes up again and could read all: from
-   * now on it vouches for that, so it is mended. Of what it did not read it knows nothing.
+   * A node found corruption, stopped before it could report the repair, and has now recovered without errors.
+   * It acknowledges those records from now on, so they count as repaired. This does not apply to records that
+   * recovery skipped.
    */
   private whole({ node, group, readFrom = 0 }: RecoveredEvent): void {
     if (this.misled.has(node)) return;
@@ -137,7 +149,7 @@ export class HarmedRecords implements Checker {
     const passing = detail.endsWith("stale read") || detail.endsWith("misdirected read");
     const told = { from: Number(match[2]), to: Number(match[3]) };
     const where = this.withOpen(`${node}/${group}`, told);
-    // No reading is under way where a process only begins.
+    // No scan is in progress while a process is only starting.
     const since = this.starting.has(node) ? Number.NEGATIVE_INFINITY : at;
     const unseen = { found: false, former: false, halfSeen: false, halfMended: false };
     const range = { ...where, ...unseen, passing, since };
@@ -145,8 +157,8 @@ export class HarmedRecords implements Checker {
   }
 
   /**
-   * Copies stand in other batches than the records that they take the place of: what is harmed where damage is being mended may
-   * take all of it along.
+   * Repaired copies are batched differently from the records that they replace, so new corruption in a range
+   * under repair may affect the whole range.
    */
   private withOpen(
     key: string,
@@ -181,9 +193,9 @@ export class HarmedRecords implements Checker {
   }
 
   /**
-   * A harm is mended with all of its records, since only then its batch is whole. A node that read something stale, or just before
-   * the harm, may have seen a good header where the disk holds a bad one: it mends the records alone, and finds the header
-   * when it reads that anew.
+   * Corruption counts as repaired only when all its records are, because only then is its batch intact. After
+   * a stale read, or a read just before the injection, a node may have seen a good header where the disk has
+   * a bad one. It then repairs only the records, and finds the header on the next read.
    */
   private mended({ node, group, from, to }: DamageEvent): void {
     const key = `${node}/${group}`;
@@ -206,20 +218,20 @@ export class HarmedRecords implements Checker {
     return this.harmed.get(`${node}/${group}`) ?? [];
   }
 
-  /** Whether the node's directory was emptied at some time. */
+  /** Whether the node's directory was ever wiped. */
   isEmptied(node: NodeId): boolean {
     return this.emptied.has(node);
   }
 
   /**
-   * Whether bits flipped where nothing tells, so that anything may be missing, also what a log cannot be opened without. Of an
-   * emptied directory nothing is: it is opened as a new one, and holds what it is given from then on.
+   * Whether bits were flipped undetectably, so that anything may be missing, even data needed to open the
+   * log. This is false after a wipe: the directory is opened as new and keeps what it receives from then on.
    */
   mayLackUntold(node: NodeId): boolean {
     return this.lost.has(node);
   }
 
-  /** Whether the world harmed every record of a range and nobody has mended it since. */
+  /** Whether every record of the range was corrupted and has not been repaired. */
   covers(node: NodeId, group: GroupId, from: number, to: number): boolean {
     if (this.mayLackUntold(node)) return true;
     const ranges = this.of(node, group);
@@ -229,7 +241,7 @@ export class HarmedRecords implements Checker {
     return true;
   }
 
-  /** Whether any record of the node's log is harmed. */
+  /** Whether any record of the node's log is corrupt. */
   any(node: NodeId, group: GroupId): boolean {
     return this.mayLackUntold(node) || this.of(node, group).length > 0;
   }

@@ -13,41 +13,49 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 /** A record as a disk holds it. */
 export interface RecordOnDisk {
   readonly term: number;
-  /** Nothing of it waits for a sync, or for a cut that goes through it. */
+  /** No part of it is waiting for a sync, or for a truncation through it. */
   readonly settled: boolean;
 }
 
 /** A node's log as its disk holds it. */
 export interface LogOnDisk {
-  /** Something is left of what the last cut took away. */
+  /** Some data that the last truncation removed is still on the disk. */
   readonly isUncut: boolean;
-  /** The record that was asked for; undefined when there is none that can be read. */
+  /** The requested record, or undefined if there is no readable one. */
   readonly record: RecordOnDisk | undefined;
 }
 
-/** What nodes cannot know better than their disks do. */
+/** The actual free space on the disks. */
 export interface DiskRoom {
-  /** Bytes that clients' entries may still take of a log's files; undefined while the disk may give more, or the node cannot know. */
+  /**
+   * Bytes of a log's files that client entries may still use. Undefined if the files can still grow, or the
+   * node cannot know that they cannot.
+   */
   clientRoom(node: NodeId, group: GroupId): number | undefined;
 }
 
-/** The disks themselves, which no word of a node's own changes. */
+/** The actual disk contents, independent of what nodes report. */
 export interface SyncedRecords extends DiskRoom {
   look(node: NodeId, group: GroupId, index: number): LogOnDisk;
-  /** Whether nothing of what the world has harmed on the node's disk can still be missed. */
+  /** Whether all corruption that was injected on the node's disk has been repaired or no longer matters. */
   isWhole(node: NodeId): boolean;
-  /** Whether term and vote stand in both of their places, so that one may rot. */
+  /** Whether term and vote are stored in both slots, so that one may be corrupted. */
   isVoteTwice(node: NodeId, group: GroupId): boolean;
 }
 
-/** To look at a disk is dear: behind a cut so many syncs are looked at, and one in `oneOf` of the others. */
+/**
+ * Inspecting a disk is expensive. Inspect this many syncs after a truncation, and one in `sampleEvery`
+ * otherwise.
+ */
 const behindCut = 4;
 const oneOf = 128;
 
 /**
- * What a node calls synced stands on its disk, as the entry that its log has there by now, and waits for no sync: entries
- * that are about to be cut may be synced, but those that take their indexes are not yet. Its term and vote come to stand there twice.
- * Source: Raft figure 2, persistent state; a flush position that was not moved back by a cut, as in an early DLedger.
+ * An entry that a node reports as synced is durable on its disk, and is the entry that its log now has at
+ * that index. Entries about to be truncated may be synced while their replacements are not. Term and vote are
+ * stored twice.
+ * Source: Raft figure 2, persistent state; a flush position that a truncation did not move back, as in an
+ * early DLedger.
  */
 export class HonestSync implements Checker {
   readonly name = "honest-sync";
@@ -55,9 +63,11 @@ export class HonestSync implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   private readonly disks: SyncedRecords;
-  /** How many syncs of a member are to be looked at still. */
+  /** How many more syncs of each member to inspect. */
   private readonly wanted = new Map<Member, number>();
-  /** Nodes whose disk the world has harmed, until they have recovered or mended all of it: what is missing meanwhile is no lie. */
+  /**
+   * Nodes with injected corruption that is not yet fully repaired. Missing data on them is not a violation.
+   */
   private readonly harmed = new Set<NodeId | "">();
   private syncs = 0;
 
@@ -85,8 +95,8 @@ export class HonestSync implements Checker {
   private demandTwice(node: NodeId, group: GroupId): void {
     if (this.disks.isVoteTwice(node, group)) return;
     this.fail(
-      `${node} keeps its term and vote in ${group} once only`,
-      "Nothing is on its way to its disk, and what stands once is lost when it rots.",
+      `${node} has only one copy of its term and vote in ${group}`,
+      "No write is in flight, and a single copy is lost if it is corrupted.",
     );
   }
 
@@ -102,14 +112,14 @@ export class HonestSync implements Checker {
     const { isUncut, record } = this.disks.look(event.node, event.group, index);
     if (isUncut) {
       this.fail(
-        `${event.node} goes on behind a cut of ${event.group}, and some of what was cut is on its disk still`,
-        `It calls index ${index} synced, which it writes only once the cut is done.`,
+        `${event.node} appends after a truncation of ${event.group} while truncated data is still on its disk`,
+        `It reports index ${index} as synced, but may write it only after the truncation is complete.`,
       );
     } else if (record?.settled !== true || record.term !== member.termAt(index)) {
       const told = record === undefined ? "none" : `one of term ${record.term}`;
       this.fail(
-        `${event.node} calls index ${index} of ${event.group} synced, and its disk does not hold it so`,
-        `Its log has an entry of term ${member.termAt(index)} there, the disk ${told}${record?.settled === false ? ", not synced" : ""}.`,
+        `${event.node} reports index ${index} of ${event.group} as synced, but it is not durable on its disk`,
+        `Its log has an entry of term ${member.termAt(index)} there; the disk has ${told}${record?.settled === false ? ", not synced" : ""}.`,
       );
     }
   }
@@ -127,7 +137,7 @@ export class HonestSync implements Checker {
 
 const harms: ReadonlySet<string> = new Set(["damage", "data-loss", "stale-read", "wipe", "io-failed"]);
 
-/** A read that fails takes nothing from the disk, and what rots where no record stands is missed by nobody. */
+/** A failed read loses no data, and neither does corruption outside all records. */
 function isHarmless({ fault, detail }: FaultEvent): boolean {
   return fault === "io-failed" ? detail.startsWith("read ") : fault === "damage" && noRecord.test(detail);
 }

@@ -5,19 +5,19 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 import { forgetNode } from "./cluster-model.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** What a member said of its intake, and since when it is so. */
+/** The write mode that a member last reported, and since when. */
 export interface Said {
   readonly intake: Intake;
   readonly since: Micros;
 }
 
-/** What checkers of those that take no entries look at beside the model. */
+/** What the write-mode checkers need besides the model. */
 export interface Watched {
   readonly intakes: Intakes;
   readonly troubles: Troubles;
 }
 
-/** Which members take entries of clients, as they tell it. It judges nothing. */
+/** Tracks which members report that they accept client appends. It checks nothing. */
 export class Intakes implements Checker {
   readonly name = "intakes";
   readonly kinds: readonly TraceKind[] = ["intake", "recovered", "fault"];
@@ -32,7 +32,7 @@ export class Intakes implements Checker {
     if (event.kind === "intake") this.said.set(this.model.of(event), { intake: event.intake, since: at });
     else if (event.kind === "recovered") this.said.set(this.model.of(event), { intake: "open", since: at });
     else if (event.kind === "fault" && event.fault === "crash") {
-      // What a node said in its life before counts for nothing until it has recovered.
+      // After a crash, the write mode is unknown until the node has recovered.
       forgetNode(this.said, event.node);
     }
   }
@@ -42,7 +42,7 @@ export class Intakes implements Checker {
     return this.said.get(member);
   }
 
-  /** Whether the member takes part and would take clients' entries as leader. */
+  /** Whether the member is a full member and would accept client appends as leader. */
   isWritable(member: Member): boolean {
     return member.standing === "member" && this.of(member)?.intake === "open";
   }

@@ -5,14 +5,14 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** A follower that answered a heartbeat within this time hears its leader. */
+/** A follower that responded to a heartbeat within this time is in contact with its leader. */
 const answeredWithin: Micros = 300 * millisecond;
-/** Nothing was between the two for so long, nor was a frame lost. */
+/** How long the two must have had no fault between them and no lost frame. */
 const quietFor: Micros = 2 * second;
 
 /**
- * A leader that a majority hears and answers goes on leading: it steps down for want of a quorum only when it really had
- * none. A group that changes its leader without a cause loses its reads and its appends each time.
+ * A leader in contact with a majority keeps leading: check-quorum makes it step down only if it really has no
+ * quorum. Every unnecessary leader change fails the reads and appends in flight.
  * Source: dissertation §6.2.
  */
 export class KeepsLeading implements Checker {
@@ -38,8 +38,8 @@ export class KeepsLeading implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "liveness",
-      message: `${leader.node} gave up leading ${group} for want of a quorum, and had one`,
-      explanation: `In term ${event.term} at ${at} us; ${heard.map(({ node }) => node).join(", ")} followed it and answered, with nothing between them.`,
+      message: `${leader.node} stepped down in ${group} for lack of a quorum, although it had one`,
+      explanation: `In term ${event.term} at ${at} us, ${heard.map(({ node }) => node).join(", ")} followed it and responded, with no fault in between.`,
     });
   }
 

@@ -7,42 +7,45 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Intakes, Watched } from "./intakes.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** The shortest election timeout, by the fastest clock that a scenario draws. */
+/** The minimum election timeout on the fastest clock of any scenario. */
 const waitMin: Micros = 250 * millisecond;
-/** Whoever has vouched for nothing for so long hears no leader: a heartbeat interval and the shortest election timeout, with some to spare. */
+/**
+ * A node that has acknowledged nothing for this long has no leader: a heartbeat interval plus the minimum
+ * election timeout, with a margin.
+ */
 const hearsFor: Micros = 420 * millisecond;
-/** Of a new leader it may hear heartbeats alone for so long, which make it vouch for nothing. */
+/** From a new leader, a node may receive only heartbeats for this long, and acknowledge nothing. */
 const hearsNewLeaderFor: Micros = 1 * second;
-/** After so many objections in a row a node that takes no entries leads all the same. */
+/** After this many consecutive vetoes, a node that rejects appends may lead anyway. */
 const yieldsMax = 4;
-/** An answer is not under way for longer than this, unless its link is clogged. */
+/** The longest that a response is in flight, unless its link is clogged. */
 const answerMax: Micros = 200 * millisecond;
 
-/** A node that takes no entries asked for pre-votes. */
+/** A pre-vote round of a node that rejects appends. */
 interface Question {
   readonly at: Micros;
-  /** Who would rather lead itself: writable, and its log as complete. */
+  /** The voters that should veto it: writable, with a log at least as up to date. */
   readonly objectors: readonly Member[];
 }
 
-/** From and to: Infinity while it lasts. */
+/** A time interval. `to` is Infinity while it lasts. */
 interface Hold {
   readonly from: Micros;
   readonly to: Micros;
 }
 
-/** What a slow disk was asked to save while it was slow is saved by then. */
+/** Writes submitted while a disk was slow complete within this time after it recovers. */
 const savedWithin: Micros = 1 * second;
-/** No answer waits longer than this for a disk that is slow all the while. */
+/** The longest that a response waits for a disk that stays slow. */
 const slowAnswerMax: Micros = 10 * second;
 const holdUps = ["pause", "slow-disk"] as const;
 type HoldUp = (typeof holdUps)[number];
 
 /**
- * A node that takes no entries of clients leads only as a last resort. It asks all voters first:
- * - if it leads within less than an election timeout, all have answered that they want it so: none of them is down, and none
- *   is writable with a log as complete;
- * - if it has waited, then no writable voter with a log as complete heard its question in peace.
+ * A node that rejects client appends leads only as a last resort. It first sends a pre-vote to all voters.
+ * - If it leads within less than an election timeout, all voters agreed: none is down, and none is writable
+ *   with a log at least as up to date.
+ * - If it waited longer, no such writable voter received its pre-vote under fault-free conditions.
  */
 export class LastResort implements Checker {
   readonly name = "last-resort";
@@ -52,10 +55,10 @@ export class LastResort implements Checker {
   private readonly intakes: Intakes;
   private readonly troubles: Troubles;
   private readonly questions = new Map<Member, Question>();
-  /** How often in a row a member gave way. */
+  /** How many consecutive times each member was vetoed. */
   private readonly yields = new Map<Member, number>();
   private readonly downSince = new Map<NodeId | "", Micros>();
-  /** When something last held up a node's answers, by node and what it was. */
+  /** The last stall that delayed each node's responses, by node and cause. */
   private readonly holds = new Map<string, Hold>();
 
   constructor(report: Report, model: ClusterModel, { intakes, troubles }: Watched) {
@@ -131,17 +134,16 @@ export class LastResort implements Checker {
         ? question.objectors.find((other) => this.saysSoStill(other, leader, question))
         : question.objectors.find((other) => this.heardInPeace(other, leader, question));
     if (objector !== undefined) {
-      return this.fail(leader, question, at, `${objector.node} is writable, and its log as complete`);
+      return this.fail(leader, question, at, `${objector.node} is writable, and its log is up to date`);
     }
     if (at - question.at >= waitMin) return;
     const absent = leader.group.lists
       .votersBy(leader)
       .voters.find((other) => this.wasAway(other, leader, question));
-    if (absent !== undefined)
-      this.fail(leader, question, at, `${absent.node} is down and consented to nothing`);
+    if (absent !== undefined) this.fail(leader, question, at, `${absent.node} is down and did not agree`);
   }
 
-  /** Nothing that it says of itself has changed since it was asked, and no older answer of it was held up on the way. */
+  /** Whether the voter's state is unchanged since the pre-vote, and no older response from it was delayed. */
   private saysSoStill(other: Member, leader: Member, { at }: Question): boolean {
     const said = this.intakes.of(other);
     if (said === undefined || !this.intakes.isWritable(other) || said.since >= at - answerMax) return false;
@@ -150,8 +152,8 @@ export class LastResort implements Checker {
   }
 
   /**
-   * It stood still since before the leader's intake changed, or waited for its disk, which was to save a term or a vote before
-   * any answer leaves; then it answered what it had been asked until then.
+   * Whether the voter may have been responding to an older pre-vote. That happens if, since before the
+   * leader's write mode changed, it was paused or was waiting for its disk to save a term or vote.
    */
   private answersOlder(other: Member, leader: Member, at: Micros): boolean {
     const since = this.intakes.of(leader)?.since ?? Number.NEGATIVE_INFINITY;
@@ -168,7 +170,7 @@ export class LastResort implements Checker {
     this.holds.set(`${node} ${what}`, { from, to: Number.POSITIVE_INFINITY });
   }
 
-  /** No answer outlives its process; a slow disk does. */
+  /** Pending responses are lost with the process, but a slow disk stays slow. */
   private anotherProcess(node: NodeId | "", at: Micros): void {
     this.holds.delete(`${node} pause`);
     const slow = this.holds.get(`${node} slow-disk`);
@@ -185,7 +187,7 @@ export class LastResort implements Checker {
     const quiet =
       this.troubles.quietSince(leader.node, other.node) <= at &&
       this.troubles.lostAt(leader.node, other.node) < at - answerMax;
-    // A voter that has just heard a leader answers no more than a refusal.
+    // A voter that has just heard from a leader simply rejects the pre-vote.
     const hears =
       other.matchedAt > at - hearsFor || (other.leader !== "" && other.roleSince > at - hearsNewLeaderFor);
     return quiet && !hears && this.saysSoStill(other, leader, question);
@@ -202,7 +204,7 @@ export class LastResort implements Checker {
       checker: this.name,
       kind: "safety",
       message: `${leader.node} leads ${leader.group.group} though it is ${this.intakes.of(leader)?.intake}: ${why}`,
-      explanation: `It asked the voters at ${question.at} us and leads at ${at} us; nothing kept it from their answer, or their answer from it.`,
+      explanation: `It sent its pre-vote at ${question.at} us and became leader at ${at} us; no fault blocked the request or the responses.`,
     });
   }
 }

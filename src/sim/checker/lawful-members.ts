@@ -5,8 +5,9 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { VoterList } from "./voter-lists.ts";
 
 /**
- * A leader changes the members step by step: it has committed an entry of its own term and the list before, and the next one gives or takes
- * one vote at most. Otherwise two majorities need not meet. Source: dissertation §4.1, and the correction of 2015 to it.
+ * A leader changes the membership one step at a time. It has committed an entry of its own term and the
+ * previous membership, and the new one adds or removes at most one vote. Otherwise two majorities might not
+ * overlap. Source: dissertation §4.1, and its 2015 correction.
  */
 export class LawfulMembers implements Checker {
   readonly name = "lawful-members";
@@ -33,12 +34,16 @@ export class LawfulMembers implements Checker {
     if (list === undefined || before === undefined || list.index !== index) return;
     const { commitIndex } = leader;
     if (before.index > commitIndex)
-      this.fail(event, "before the last ones were committed", `Those stand at index ${before.index}.`);
+      this.fail(
+        event,
+        "before the previous change was committed",
+        `That change is at index ${before.index}.`,
+      );
     else if (leader.termAt(commitIndex) !== leader.term)
       this.fail(
         event,
         "before it had committed an entry of its own term",
-        "It may not know of the last ones.",
+        "It may not know the latest membership.",
       );
     else if (votesApart(list, before) > 1)
       this.fail(event, "by more than one vote", `${told(before)} became ${told(list)}.`);

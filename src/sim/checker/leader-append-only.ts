@@ -3,7 +3,7 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel } from "./cluster-model.ts";
 
 /**
- * A leader never overwrites or deletes entries of its log, it only appends entries of its own term.
+ * A leader never overwrites or deletes entries in its log. It only appends entries of its own term.
  * Source: Raft §5.3, figure 3 "Leader Append-Only".
  */
 export class LeaderAppendOnly implements Checker {
@@ -38,7 +38,7 @@ export class LeaderAppendOnly implements Checker {
     const member = this.model.of(event);
     if (member.role !== "leader") return;
     this.fail(
-      `the leader ${event.node} of term ${member.term} cut its own log from index ${event.from}`,
+      `the leader ${event.node} of term ${member.term} truncated its own log from index ${event.from}`,
       `Its log in ${event.group} now ends at ${member.lastIndex}.`,
     );
   }

@@ -3,7 +3,7 @@ import type { CommitEvent, RoleEvent, TraceEvent, TraceKind } from "../../core/i
 import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** The furthest that leaders of one term committed: an entry, and in which term that was decided. */
+/** The last entry that was committed in one term. */
 interface Decided {
   readonly inTerm: number;
   index: number;
@@ -11,7 +11,8 @@ interface Decided {
 }
 
 /**
- * An entry committed in a term is in the log of every leader of a later term. By Log Matching the last one stands for all.
+ * An entry committed in a term is in the log of every leader of a later term. By Log Matching, checking the
+ * last one is enough.
  * Source: Raft §5.4, figure 3 "Leader Completeness".
  */
 export class LeaderCompleteness implements Checker {
@@ -19,7 +20,7 @@ export class LeaderCompleteness implements Checker {
   readonly kinds: readonly TraceKind[] = ["role", "commit"];
   private readonly report: Report;
   private readonly model: ClusterModel;
-  /** For each group what each term decided, newest term last. */
+  /** For each group, what each term committed, newest term last. */
   private readonly decided = new Map<GroupId, Decided[]>();
 
   constructor(report: Report, model: ClusterModel) {

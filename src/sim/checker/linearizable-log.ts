@@ -5,8 +5,8 @@ import { payloadName } from "../history/payload.ts";
 import type { Flaw } from "./checker.ts";
 
 /**
- * For each index the window in which its entry must have taken effect: not before `lower`, not after `upper`, and the
- * operations that say so.
+ * For each index, the window [`lower`, `upper`] in which its entry must have taken effect, and the operations
+ * that set those bounds.
  */
 interface Windows {
   readonly lower: Micros[];
@@ -16,12 +16,14 @@ interface Windows {
 }
 
 /**
- * Linearizability of appends, gets, tails and read-index, decided exactly: with the final log known, entry i must take
- * effect within its window, and entries take effect in the order of the log. So one sweep with the greatest lower
- * bound so far decides, and the pair that breaks it is the smallest counterexample.
+ * Decides exactly whether appends, gets, tails and read-index calls are linearizable. Given the final log,
+ * entry i must take effect within its window, and entries take effect in log order. One sweep with the
+ * greatest lower bound so far is therefore enough, and the pair that violates it is the smallest
+ * counterexample.
  *
- * - an append that landed at i was not there before it was invoked, and is there once it returned;
- * - whoever saw entry i returned after it; whoever saw the log end before i was invoked before it.
+ * - An append at index i took effect after it was invoked and before it returned.
+ * - A read that saw entry i returned after it took effect. A read that saw the log end before i was invoked
+ *   before that.
  */
 export function linearizableFlaw(history: History, log: KeyedLog): Flaw | undefined {
   const windows: Windows = { lower: [], upper: [], lowerBy: [], upperBy: [] };
@@ -88,7 +90,7 @@ function noteReached(operation: Operation, index: number, log: KeyedLog, windows
   if (index < 0) return undefined;
   if (index >= log.length) {
     return {
-      message: `a client saw index ${index}, and the final log ends at ${log.length - 1}`,
+      message: `a client saw index ${index}, but the final log ends at ${log.length - 1}`,
       explanation: `${told(operation)}.`,
     };
   }
@@ -131,16 +133,14 @@ function sweep(history: History, windows: Windows): Flaw | undefined {
     return {
       message: `two operations on ${history.group} have no order that agrees with real time`,
       explanation:
-        `${told(early)}, so index ${index} was there by then. ` +
-        `${told(late)}, after that, and yet index ${latestAt} was not there before it began${
-          latestAt === index ? "" : `, nor can it be: entries take effect in the order of the log`
-        }.`,
+        `${told(early)}, so index ${index} existed by then. ` +
+        `${told(late)}, after that, yet index ${latestAt} did not exist before that call began${latestAt === index ? "" : `, which is impossible: entries take effect in log order`}.`,
     };
   }
   return undefined;
 }
 
-/** One operation as a clause: who, what, when, and the answer. */
+/** Describes one operation: client, request, time span and response. */
 function told(operation: Operation): string {
   const span = `${operation.invokedAt}..${operation.returnedAt} us`;
   const who = `client ${operation.client}`;
@@ -151,13 +151,11 @@ function told(operation: Operation): string {
       return `${who} appended ${names}${answer} (${span})`;
     }
     case "get":
-      return `${who} asked for index ${operation.index} and got ${
-        operation.key === undefined ? "that it is beyond the end" : payloadName(operation.key)
-      } (${span})`;
+      return `${who} read index ${operation.index} and got ${operation.key === undefined ? "end of log" : payloadName(operation.key)} (${span})`;
     case "read-index":
-      return `${who} asked how far the log is committed and was told ${operation.index} (${span})`;
+      return `${who} requested the commit index and got ${operation.index} (${span})`;
     case "tail":
-      return `${who}'s tail gave [${operation.from}, ${operation.next}) (${span})`;
+      return `${who}'s tail delivered [${operation.from}, ${operation.next}) (${span})`;
     default:
       return who;
   }

@@ -7,12 +7,13 @@ import { operationsSince } from "../history/history.ts";
 import type { Checker, Report, Topology } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** How long a healed group may take until an append that was invoked after the healing is acknowledged. */
+/** The time limit for a healed group to acknowledge an append that was invoked after healing. */
 export const progressWithin: Micros = 10 * second;
 
 /**
- * Every group makes progress within `progressWithin` of healing: a client's append, invoked after it, is acknowledged.
- * The runner tells `healed`, keeps the load up, asks `progressed` and calls `overdue` at the deadline.
+ * Every group makes progress within `progressWithin` of healing: it acknowledges an append that was invoked
+ * after healing. The runner calls `healed`, keeps the workload running, polls `progressed` and calls
+ * `overdue` at the deadline.
  */
 export class Liveness implements Checker {
   readonly name = "liveness";
@@ -39,7 +40,7 @@ export class Liveness implements Checker {
     }
   }
 
-  /** All faults are over from now on. */
+  /** All faults have ended. */
   healed(at: Micros): void {
     this.healedAt = at;
   }
@@ -49,7 +50,7 @@ export class Liveness implements Checker {
     return this.topology.groups.every((group) => this.groupProgressed(group, histories));
   }
 
-  /** The deadline has passed: fails for the first group without progress, saying what each member was doing. */
+  /** The deadline has passed. Reports the first group without progress, with the state of each member. */
   overdue(at: Micros, histories: readonly History[]): void {
     const stuck = this.topology.groups.find((group) => !this.groupProgressed(group, histories));
     if (stuck === undefined) return;

@@ -3,8 +3,9 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel } from "./cluster-model.ts";
 
 /**
- * If two logs hold an entry of the same index and term, they are equal up to it. chainCrc covers everything before an
- * entry, so one comparison an entry is enough, against the first node that ever appended it.
+ * If two logs hold an entry with the same index and term, they are identical up to it. chainCrc covers
+ * everything before an entry, so one comparison per entry, against the first node that appended it, is
+ * enough.
  * Source: Raft §5.3, figure 3 "Log Matching".
  */
 export class LogMatching implements Checker {
@@ -29,7 +30,7 @@ export class LogMatching implements Checker {
       const last = event.entries[event.entries.length - 1];
       this.fail(
         `${event.node} appended entries that do not continue its log`,
-        `The entries ${event.entries[0]?.index} to ${last?.index} of ${event.group} came when its log had reached ${member.lastIndex}.`,
+        `The entries ${event.entries[0]?.index} to ${last?.index} of ${event.group} were appended when its log ended at ${member.lastIndex}.`,
       );
       return;
     }

@@ -3,7 +3,10 @@ import type { Micros } from "../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Checker } from "./checker.ts";
 
-/** Where each group's log began when, as the first node to apply it knew. Judges nothing. */
+/**
+ * Tracks each group's first retained index over time, according to the first node to apply each change. It
+ * checks nothing.
+ */
 export class LogStarts implements Checker {
   readonly name = "log-starts";
   readonly kinds: readonly TraceKind[] = ["start"];
@@ -16,7 +19,7 @@ export class LogStarts implements Checker {
     moves.push({ at, first: event.first });
   }
 
-  /** The first entry that a client could count on at that time; 0 where everything is kept. */
+  /** The first index that a client could rely on at that time. 0 if everything is retained. */
   firstAt(group: GroupId, at: Micros): number {
     return this.moves.get(group)?.findLast((move) => move.at <= at)?.first ?? 0;
   }

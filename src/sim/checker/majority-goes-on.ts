@@ -6,22 +6,25 @@ import type { History } from "../history/history.ts";
 import { operationsSince } from "../history/history.ts";
 import type { Checker, Report } from "./checker.ts";
 
-/** What is looked at goes on for so long at least, so that most clients have asked for something. */
+/** The phase lasts at least this long, so that most clients make a call. */
 const lastsFor: Micros = 2 * second;
-/** Those that work answer within this: they may have to start, elect and hand over first. */
+/**
+ * Healthy nodes respond within this time. They may first have to start, elect a leader and transfer
+ * leadership.
+ */
 const answersWithin: Micros = 5 * second;
-/** A client gives a node that owes an answer up after so long, one after the other. */
+/** A client times out on an unresponsive node after this long, one node at a time. */
 const givenUpAfter: Micros = 3 * second;
-/** How long a majority without the others has until everybody's calls get through; one run in a few takes all of it. */
+/** The time limit for the majority to serve every client. Some runs use all of it. */
 export const majorityWithin: Micros = 12 * second;
 
-/** Whom the majority does without. */
+/** The minority that stays unhealed. */
 export interface Minority {
-  /** Nodes that may owe their clients an answer. */
+  /** Nodes that may leave client calls unanswered. */
   readonly missing: readonly NodeId[];
-  /** Whether somebody may lead for appends. */
+  /** Whether any healed node can accept appends as leader. */
   readonly takesAppends: boolean;
-  /** Whether it stays so up to the deadline. */
+  /** Whether the minority stays unhealed until the deadline. */
   readonly isLong: boolean;
 }
 
@@ -29,19 +32,20 @@ type Asked = "append" | "read-index";
 
 const names = { append: "append", "read-index": "linearizable read" } as const;
 
-/** A client that asked and got nothing of the kind since. */
+/** A client that made a call of this kind and has had no success since. */
 interface Waiting {
   readonly group: string;
   readonly client: number;
   readonly kind: Asked;
-  /** When it asked first; undefined when nobody of the group got anything of the kind. */
+  /** When it made the call. Undefined if no client of the group had a success of this kind. */
   readonly since: Micros | undefined;
 }
 
 /**
- * A majority that works does without the others: while a minority is left broken every client learns how far the log goes, and its
- * appends get through unless nobody may lead for them; where it lasts up to the deadline, none of these calls waits for long.
- * The runner tells `begins`, asks `isOver`, and calls `overdue` at the deadline.
+ * A healthy majority makes progress without the other nodes. While a minority stays unhealed, every client
+ * completes a linearizable read, and an append too unless no node can accept one. If the phase lasts until
+ * the deadline, none of these calls may take long. The runner calls `begins`, polls `isOver` and calls
+ * `overdue` at the deadline.
  */
 export class MajorityGoesOn implements Checker {
   readonly name = "majority-goes-on";
@@ -65,12 +69,12 @@ export class MajorityGoesOn implements Checker {
     this.asked = takesAppends ? ["append", "read-index"] : ["read-index"];
   }
 
-  /** Whether everybody who has asked got something. */
+  /** Whether every client that made a call has had a success. */
   isOver(at: Micros, histories: readonly History[]): boolean {
     return at - this.since >= this.lasts && this.waiting(at, histories) === undefined;
   }
 
-  /** The deadline has passed: fails for the first client that has waited too long. */
+  /** The deadline has passed. Reports the first client that has waited too long. */
   overdue(at: Micros, histories: readonly History[]): void {
     const found = this.waiting(at - answersWithin, histories);
     if (found === undefined) return this.judgeCalls(at, histories);
@@ -81,9 +85,9 @@ export class MajorityGoesOn implements Checker {
       kind: "liveness",
       message:
         since === undefined
-          ? `no ${what} on ${group} got through to a majority that works`
-          : `no ${what} of client ${client} on ${group} got through to a majority that works`,
-      explanation: `A minority has been missing since ${this.since} us, and it is ${at} us.${since === undefined ? "" : ` The client asked first at ${since} us.`}`,
+          ? `no ${what} on ${group} succeeded, although a majority is healthy`
+          : `no ${what} of client ${client} on ${group} succeeded, although a majority is healthy`,
+      explanation: `A minority has been unavailable since ${this.since} us, and it is now ${at} us.${since === undefined ? "" : ` The client has been waiting since ${since} us.`}`,
     });
   }
 
@@ -98,15 +102,15 @@ export class MajorityGoesOn implements Checker {
         this.report.fail({
           checker: this.name,
           kind: "liveness",
-          message: `a call of client ${client} (${names[kind]}) on ${history.group} waited for ${took} us beside a majority that works`,
-          explanation: `It was made at ${invokedAt} us, and a minority has been missing since ${this.since} us.`,
+          message: `a call of client ${client} (${names[kind]}) on ${history.group} waited for ${took} us, although a majority is healthy`,
+          explanation: `It was made at ${invokedAt} us, and a minority has been unavailable since ${this.since} us.`,
         });
         return;
       }
     }
   }
 
-  /** Looks at calls that were made before `before` alone, but for what was answered. */
+  /** Considers all successful calls, but only those unsuccessful ones that were made before `before`. */
   private waiting(before: Micros, histories: readonly History[]): Waiting | undefined {
     for (const history of histories) {
       const { group } = history;

@@ -1,13 +1,16 @@
 import type { SequentialModel } from "./wgl.ts";
 
-/** A call of a register, with its answer. `got` is undefined where the answer was lost. */
+/** An operation on a register, with its result. `got` is undefined if the response was lost. */
 export type RegisterCall =
   | { readonly op: "read"; readonly got: string | undefined }
   | { readonly op: "write"; readonly value: string }
   /** Writes `value` if the register holds `from`; `got` says whether it did. */
   | { readonly op: "swap"; readonly from: string; readonly value: string; readonly got: boolean | undefined };
 
-/** A value that is read, written, and swapped on a condition. It begins as the empty text, or as `initial`. */
+/**
+ * A register with read, write and compare-and-swap. Its initial value is `initial`, by default the empty
+ * string.
+ */
 export function registerModel(initial = ""): SequentialModel<string, RegisterCall> {
   return { initial, key: (state) => state, step: stepOfRegister, changesNothing };
 }
@@ -31,7 +34,10 @@ function swapped<State>(
   return [swaps ? value : state];
 }
 
-/** A call of a key-value store, with its answer. `got` is undefined where the answer was lost, and null where the key had no value. */
+/**
+ * An operation on a key-value store, with its result. `got` is undefined if the response was lost, and null
+ * if the key had no value.
+ */
 export type KeyValueCall = { readonly key: string } & (
   | { readonly op: "get"; readonly got: string | null | undefined }
   | { readonly op: "put"; readonly value: string }
@@ -45,7 +51,7 @@ export type KeyValueCall = { readonly key: string } & (
     }
 );
 
-/** Keys with values, each key by itself. */
+/** A key-value store. Each key is checked independently. */
 export const keyValueModel: SequentialModel<string | null, KeyValueCall> = {
   initial: null,
   key: (state) => (state === null ? "" : `=${state}`),

@@ -2,7 +2,7 @@ import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** What one life of a member has reached. */
+/** The highest values that a member has reached since its last restart. */
 interface Reached {
   term: number;
   commitIndex: number;
@@ -10,8 +10,8 @@ interface Reached {
 }
 
 /**
- * Within a life, term and commit index never go back; entries are applied one after the other from the first, only once
- * they are committed; nothing is synced that the log does not hold.
+ * Between restarts, the term and the commit index never decrease. Entries are applied in order, without gaps,
+ * and only after they are committed. Nothing is synced beyond the end of the log.
  */
 export class Monotonic implements Checker {
   readonly name = "monotonic";
@@ -78,7 +78,7 @@ export class Monotonic implements Checker {
 
   private onCommit(member: Member, reached: Reached, index: number): void {
     if (index < reached.commitIndex)
-      this.fail(member, `took its commit index back from ${reached.commitIndex} to ${index}`);
+      this.fail(member, `lowered its commit index from ${reached.commitIndex} to ${index}`);
     else reached.commitIndex = index;
   }
 
@@ -101,7 +101,7 @@ export class Monotonic implements Checker {
       checker: this.name,
       kind: "safety",
       message: `${member.node} ${what} in ${member.group.group}`,
-      explanation: `It was ${member.role} in term ${member.term}; within one life these numbers only grow.`,
+      explanation: `It was ${member.role} in term ${member.term}; between restarts, these values must only increase.`,
     });
   }
 }

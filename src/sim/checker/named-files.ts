@@ -2,8 +2,8 @@ import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Checker, Report } from "./checker.ts";
 
 /**
- * What a node syncs has a name: a file whose name was taken away, or given to another one, keeps what is written to it only
- * until the process ends. Source: unlink(2), rename(2).
+ * Every file that a node syncs is still linked. A file that was unlinked, or replaced by a rename, keeps its
+ * data only until the process exits. Source: unlink(2), rename(2).
  */
 export class NamedFiles implements Checker {
   readonly name = "synced-files-have-names";
@@ -19,8 +19,8 @@ export class NamedFiles implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${event.node} synced a file that has no name any more`,
-      explanation: `It was opened as ${event.detail}; nothing of it can be found after a restart.`,
+      message: `${event.node} synced a file that has been unlinked`,
+      explanation: `It was opened as ${event.detail}; its contents are lost on restart.`,
     });
   }
 }

@@ -5,14 +5,14 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Intakes, Watched } from "./intakes.ts";
 
-/** A leader may believe for so long that a member's disk is full which has room again. */
+/** For this long, a leader may still consider a member's disk full after space was freed. */
 const believedFor: Micros = 2 * second;
-/** One large append may find no room where smaller ones do, and these take the rest of it soon. */
+/** A large append may not fit while smaller ones do, but those soon use the remaining space. */
 const refusesFor: Micros = 3_500 * millisecond;
 
 /**
- * Clients are told that a disk is full only while one is, and its node says so: a leader that turns every append away for want
- * of room and calls itself open hands over to nobody.
+ * Clients get a disk-full error only while some node reports a full disk. A leader that rejects every append
+ * for lack of space, but reports itself as writable, would never transfer leadership.
  */
 export class NeedlessRefusal implements Checker {
   readonly name = "needless-refusal";
@@ -20,9 +20,9 @@ export class NeedlessRefusal implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   private readonly intakes: Intakes;
-  /** Until when each member's disk may be taken for full: Infinity while it is. */
+  /** Until when each member's disk may be considered full. Infinity while it is. */
   private readonly full = new Map<Member, Micros>();
-  /** Since when a member has refused all appends for a disk that nobody calls full. */
+  /** Since when a member has rejected all appends although no member reports a full disk. */
   private readonly refusing = new Map<Member, Micros>();
 
   constructor(report: Report, model: ClusterModel, { intakes }: Watched) {
@@ -41,14 +41,15 @@ export class NeedlessRefusal implements Checker {
     this.refusing.delete(member);
     if (event.kind === "intake" && event.intake === "full") this.full.set(member, Number.POSITIVE_INFINITY);
     else if (event.kind === "intake" || event.kind === "recovered") {
-      // A leader goes on believing it of one that is down.
+      // A leader keeps that view of a node while the node is down.
       if (this.full.get(member) === Number.POSITIVE_INFINITY) this.full.set(member, at + believedFor);
     }
   }
 
   private judge(member: Member, at: Micros): void {
     const { members, group } = member.group;
-    // It refuses appends for that, and tells those who want to move leadership of a disk that it heard of long ago.
+    // It rejects appends because it is read-only, and may reject transfers based on an outdated report of a
+    // full disk.
     if (this.intakes.of(member)?.intake === "read-only") return;
     if (members.some((other) => (this.full.get(other) ?? 0) >= at)) {
       this.refusing.delete(member);
@@ -60,8 +61,8 @@ export class NeedlessRefusal implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "liveness",
-      message: `${member.node} refuses every append to ${group} for a full disk, and no member calls its disk full`,
-      explanation: `Since ${since} us, and it is ${at} us.`,
+      message: `${member.node} rejects every append to ${group} as disk-full, but no member reports a full disk`,
+      explanation: `It has done so from ${since} us to ${at} us.`,
     });
   }
 }

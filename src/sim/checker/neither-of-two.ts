@@ -8,33 +8,39 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import { Troubles } from "./troubles.ts";
 
-/** A leader that nothing keeps from either of the two has heard both by then, and hears them again before it forgets one. */
+/**
+ * Without faults, a leader hears from both processes within this time, and hears from each again before it
+ * forgets it.
+ */
 const bothHeardWithin: Micros = 4 * second;
-/** A leader remembers for longer that it has heard a directory, by whatever clock. */
+/** A leader remembers a directory for longer than this, on any clock. */
 const remembered: Micros = 2.5 * second;
 
-/** When a leader last told that it hears the directory with a node's vote, and when that it hears another one. */
+/**
+ * When a leader last reported contact with the directory that has a node's vote, and with a different
+ * directory.
+ */
 interface Heard {
   voter: Micros;
   other: Micros;
 }
 
 /**
- * While two directories answer by one name, the leader takes no vote from either and gives none to either: it cannot know which one is
- * meant to stay.
+ * While two directories respond under one node id, the leader neither removes nor grants that node's vote: it
+ * cannot know which one is meant to stay.
  */
 export class NeitherOfTwo implements Checker {
   readonly name = "neither-of-two";
   readonly kinds: readonly TraceKind[] = ["append", "fault", "peer", "role"];
   private readonly report: Report;
   private readonly model: ClusterModel;
-  /** What keeps the first processes from their peers. */
+  /** The faults between the original processes and their peers. */
   private readonly troubles = new Troubles();
-  /** Nodes by whose names two processes run, and since when. */
+  /** Nodes whose id two processes use, and since when. */
   private readonly doubled = new Map<NodeId | "", Micros>();
-  /** What each member has told since it leads, or last appended a list. */
+  /** What each member has reported since it became leader or last appended a membership entry. */
   private readonly heard = new Map<Member, Map<NodeId | "", Heard>>();
-  /** Then it looks at everybody anew, without having heard anybody. */
+  /** When each member last re-evaluated its peers. Peer events at that instant do not mean contact. */
   private readonly lookedAt = new Map<Member, Micros>();
 
   constructor(report: Report, model: ClusterModel) {
@@ -76,7 +82,7 @@ export class NeitherOfTwo implements Checker {
     else if (event.change === "incarnation-changed") heard.other = at;
   }
 
-  /** Whether the leader must know that there are two. */
+  /** Whether the leader must know that there are two processes. */
   private knows(leader: Member, node: NodeId, at: Micros): boolean {
     const heard = this.heard.get(leader)?.get(node);
     if (heard !== undefined && at - Math.min(heard.voter, heard.other) < remembered) return true;
@@ -95,8 +101,8 @@ export class NeitherOfTwo implements Checker {
       this.report.fail({
         checker: this.name,
         kind: "safety",
-        message: `${leader.node} changed the vote of ${node} in ${leader.group.group} while two directories answered by that name`,
-        explanation: `It was that of ${vote(before) ?? "nobody"}, and became that of ${vote(list) ?? "nobody"}.`,
+        message: `${leader.node} changed the vote of ${node} in ${leader.group.group} while two directories responded under that id`,
+        explanation: `The vote moved from ${vote(before) ?? "no directory"} to ${vote(list) ?? "no directory"}.`,
       });
     }
   }

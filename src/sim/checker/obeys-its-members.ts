@@ -4,16 +4,16 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 import { forgetNode } from "./cluster-model.ts";
 
 /**
- * Whatever a node does in its group it does by the last members in its own log, committed or not: those of an entry that was cut hold no
- * more, and those before it do again. A node that cannot read a part of its log may not see the last ones: it neither votes nor leads, and
- * has to know them once its log is whole. Source: dissertation §4.1.
+ * A node always uses the latest membership in its own log, committed or not. If that entry is truncated, the
+ * previous membership applies again. A node with a corrupt log may not see the latest membership: it neither
+ * votes nor leads, and must use it once the log is repaired. Source: dissertation §4.1.
  */
 export class ObeysItsMembers implements Checker {
   readonly name = "obeys-its-members";
   readonly kinds: readonly TraceKind[] = ["members", "role", "commit", "fault", "recovered", "standing"];
   private readonly report: Report;
   private readonly model: ClusterModel;
-  /** The entry whose members each one says that it obeys. */
+  /** The index of the membership entry that each member reports using. */
   private readonly told = new Map<Member, number>();
   private readonly damaged = new Set<Member>();
 
@@ -41,8 +41,8 @@ export class ObeysItsMembers implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${member.node} obeys other members of ${member.group.group} than the last ones in its log`,
-      explanation: `It obeys those of ${tell(obeyed)}, and its log ends with those of ${tell(named)}.`,
+      message: `${member.node} does not use the latest membership of ${member.group.group} in its log`,
+      explanation: `It uses the membership from ${tell(obeyed)}, but the latest is from ${tell(named)}.`,
     });
   }
 }

@@ -6,13 +6,13 @@ import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Intakes, Watched } from "./intakes.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** A leader knows that a follower's disk is full when nothing was between them for so long. */
+/** After this long without a fault between them, a leader knows that a follower's disk is full. */
 const heardWithin: Micros = 2 * second;
 
 /**
- * What no leader takes (an operator wants it so, or disks are full):
- * - one that is read-only or full itself appends no entry of a client;
- * - no leader appends one while it knows the disks of a majority to be full.
+ * A leader rejects client appends when it must:
+ * - A leader that is read-only, or whose own disk is full, appends no client entry.
+ * - No leader appends one while it knows that a majority's disks are full.
  */
 export class ReadOnlyNodes implements Checker {
   readonly name = "read-only";
@@ -45,12 +45,12 @@ export class ReadOnlyNodes implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${event.node} leads ${event.group}, is ${intake}, and took a client's entry`,
+      message: `${event.node} leads ${event.group}, is ${intake}, and accepted a client's entry`,
       explanation: `Index ${taken.index} of term ${taken.term} is of kind ${taken.kind}.`,
     });
   }
 
-  /** A leader that knows a majority to be full takes nothing that could not be committed. */
+  /** A leader that knows a majority is full accepts nothing, because it could not be committed. */
   private judgeRoom(leader: Member, index: number, at: Micros): void {
     const { voters, majority } = leader.group.lists.votersBy(leader);
     const full = voters.filter((member) => this.knownFullSince(leader, member) <= at - heardWithin);
@@ -58,8 +58,8 @@ export class ReadOnlyNodes implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${leader.node} took a client's entry at index ${index} of ${leader.group.group}, and a majority has no room for it`,
-      explanation: `Full for ${heardWithin / second} s and more, and heard in peace: ${full.map(({ node }) => node).join(", ")}.`,
+      message: `${leader.node} accepted a client's entry at index ${index} of ${leader.group.group}, although a majority has no space for it`,
+      explanation: `Full and reachable for at least ${heardWithin / second} s: ${full.map(({ node }) => node).join(", ")}.`,
     });
   }
 

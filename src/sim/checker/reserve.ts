@@ -5,8 +5,9 @@ import { forgetNode } from "./cluster-model.ts";
 import type { DiskRoom } from "./honest-sync.ts";
 
 /**
- * The reserve of a full disk is for the log's own entries: a no-op, and what older leaders left. From the moment at which a
- * node says how much room is left for clients, or its disk has told it so, it stores no more of its leader's clients than that.
+ * The reserved space of a full disk is for the log's internal entries: a no-op, and entries from earlier
+ * terms. Once a node has reported how much space is left for clients, or has learned it from its disk, it
+ * stores no more client data of the current term than that.
  */
 export class Reserve implements Checker {
   readonly name = "reserve";
@@ -24,7 +25,7 @@ export class Reserve implements Checker {
   private readonly disks: DiskRoom | undefined;
   /** Bytes that are left for clients on a full disk. */
   private readonly left = new Map<Member, number>();
-  /** Members whose disks are about to cut something, which gives room back. */
+  /** Members with a truncation in progress, which frees space. */
   private readonly cutting = new Set<Member>();
 
   constructor(report: Report, model: ClusterModel, disks?: DiskRoom) {
@@ -39,7 +40,7 @@ export class Reserve implements Checker {
         this.onAppend(event);
         return;
       case "sync":
-        // What replaces the cut entries is synced behind the cut.
+        // The replacement entries are synced after the truncation.
         if (this.cutting.size > 0) this.cutting.delete(this.model.of(event));
         return;
       case "intake": {
@@ -67,7 +68,10 @@ export class Reserve implements Checker {
     }
   }
 
-  /** A disk may have no room for another segment, and its node nothing to tell of: the one in use has enough for a message or two. */
+  /**
+   * A disk may have no space for another segment while its node reports nothing, because the current segment
+   * still fits a message or two.
+   */
   private truth(member: Member): number | undefined {
     return this.cutting.has(member) ? undefined : this.disks?.clientRoom(member.node, member.group.group);
   }
@@ -86,8 +90,8 @@ export class Reserve implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${node} is full and stored a client's entry of ${group} on its reserve`,
-      explanation: `Up to index ${entries[entries.length - 1]?.index}: ${bytes} bytes of clients, and there was room for ${left}.`,
+      message: `${node} is full and stored a client's entry of ${group} in its reserved space`,
+      explanation: `Up to index ${entries[entries.length - 1]?.index} it stored ${bytes} bytes of client data, with space for ${left}.`,
     });
   }
 }

@@ -10,24 +10,27 @@ const nobody: readonly number[] = [];
 /** What the format allows: `sessionsMax` in docs/CONFIGURATION.md. */
 const mostSessions = 1_000_000;
 
-/** How many sessions the entry that opens one leaves open, read from its record's bytes, without core's help. */
+/**
+ * The session limit in an entry that opens a session. Decoded from the record's bytes, independently of core.
+ */
 function limitOf({ block, offset }: Entry): number {
   const record = new DataView(block.buffer, block.byteOffset + offset);
   const bodyBytes = record.getUint32(44);
-  // Records without a number are those of earlier builds: the node's own limit, of which hand-made logs have one only.
+  // Records without a limit come from earlier builds and use the node's own limit, which is fixed in
+  // hand-built logs.
   if (bodyBytes === 0) return simulatedLimits.sessionsMax;
   return bodyBytes === 4 ? Math.max(1, Math.min(record.getUint32(48), mostSessions)) : mostSessions;
 }
 
-/** The sessions of one group as its applied log makes them. */
+/** The sessions of one group, as derived from its applied log. */
 class Sessions {
-  /** Last sequence by session, the one used least recently in front. */
+  /** The last sequence number of each session, least recently used first. */
   private readonly live = new Map<number, number>();
   private applied = -1;
-  /** By the index of the entry that opens a session: those that it evicts. */
+  /** The sessions evicted by each entry that opens a session, by index. */
   private readonly evictions = new Map<number, readonly number[]>();
 
-  /** @returns what is wrong with the entry; "" when nothing is, or when it was judged before. */
+  /** @returns what is wrong with the entry, or "" if it is valid or was checked before. */
   take(entry: Entry): string {
     if (entry.index !== this.applied + 1) return "";
     this.applied = entry.index;
@@ -37,8 +40,7 @@ class Sessions {
     const last = this.live.get(session);
     const sequence = sequenceOf(entry);
     if (last === undefined) return `belongs to session ${session}, which is not open there`;
-    if (sequence !== last + 1)
-      return `is sequence ${sequence} of session ${session}, behind sequence ${last}`;
+    if (sequence !== last + 1) return `is sequence ${sequence} of session ${session}, after sequence ${last}`;
     this.live.delete(session);
     this.live.set(session, sequence);
     return "";
@@ -57,9 +59,9 @@ class Sessions {
 }
 
 /**
- * The sessions are a function of the log: an entry of a session stands there only as the next of a live one, and a session
- * is evicted only by the opening of one too many, the one that was used least recently. How many are too many stands in the
- * entry, whatever a node's own configuration says.
+ * The session table is a function of the log. An entry of a session always has the next sequence number of a
+ * live session. A session is evicted only when opening another exceeds the limit, and the least recently used
+ * one is chosen. The limit comes from the entry, not from a node's configuration.
  * Source: dissertation §6.3, "all servers must agree on when to expire a client's session".
  */
 export class SessionOrder implements Checker {
@@ -68,7 +70,7 @@ export class SessionOrder implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   private readonly groups = new Map<GroupId, Sessions>();
-  /** What a member told of its sessions since it last told what it applied. */
+  /** The session events of each member since its last apply event. */
   private readonly told = new Map<Member, SessionEvent[]>();
 
   constructor(report: Report, model: ClusterModel) {
@@ -103,8 +105,8 @@ export class SessionOrder implements Checker {
     if (told.join() === expected.join()) return;
     this.fail(
       member,
-      "has other sessions than its log makes",
-      `It told: ${told.join(", ") || "nothing"}; the log up to ${entries[entries.length - 1]?.index} makes: ${expected.join(", ") || "nothing"}.`,
+      "has sessions that differ from its log",
+      `It reported: ${told.join(", ") || "nothing"}; the log up to ${entries[entries.length - 1]?.index} implies: ${expected.join(", ") || "nothing"}.`,
     );
   }
 

@@ -4,10 +4,13 @@ import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { AppendOperation, History } from "../history/history.ts";
 import type { Checker, EndOfRun, Flaw, Report } from "./checker.ts";
 
-/** Once all is healed and somebody's append got through, every other one does within so long: twice a client's longest waits. */
+/**
+ * After healing, once one append has succeeded, every other must succeed within this time: twice a client's
+ * longest waits.
+ */
 const patience: Micros = 5 * second;
 
-/** What a client that keeps to its limits never brings upon itself. */
+/** Errors that a client never receives if it respects its limits. */
 const neverTold: ReadonlySet<string> = new Set([
   "sequence-too-old",
   "malformed-frame",
@@ -20,7 +23,7 @@ const neverTold: ReadonlySet<string> = new Set([
   "not-authorised",
 ]);
 
-/** @returns what is wrong with the refusals of a history whose faults ended at `healedAt`; undefined when nothing is. */
+/** @returns what is wrong with the rejections in a history whose faults ended at `healedAt`, or undefined. */
 export function refusalFlaw(history: History, healedAt: Micros): Flaw | undefined {
   const { group } = history;
   let progressedAt = Number.POSITIVE_INFINITY;
@@ -36,14 +39,14 @@ export function refusalFlaw(history: History, healedAt: Micros): Flaw | undefine
   for (const { client, at, underWay, room, until } of history.crowds ?? []) {
     if (underWay < room) {
       return {
-        message: `client ${client} of ${group} had no room for an append, with ${underWay} under way at most`,
-        explanation: `At ${at} us; it has room for ${room}.`,
+        message: `client ${client} of ${group} reported a full append queue with at most ${underWay} in flight`,
+        explanation: `At ${at} us; its queue holds ${room}.`,
       };
     }
     if (until !== Number.POSITIVE_INFINITY) continue;
     return {
-      message: `client ${client} of ${group} was never told that it has room for appends again`,
-      explanation: `It was full at ${at} us, and all its calls have ended.`,
+      message: `client ${client} of ${group} never reported that its append queue has space again`,
+      explanation: `The queue was full at ${at} us, and all its calls have completed.`,
     };
   }
   return undefined;
@@ -55,22 +58,24 @@ function appendFlaw(operation: AppendOperation, group: string, progressedAt: Mic
   const code = refusal.codes.find((one) => neverTold.has(one));
   if (code !== undefined) {
     return {
-      message: `an append of client ${client} to ${group} was refused as ${code}`,
-      explanation: `At ${refusal.at} us; a client that keeps to its limits is never told so.`,
+      message: `an append of client ${client} to ${group} was rejected as ${code}`,
+      explanation: `At ${refusal.at} us; a client that respects its limits must never get this error.`,
     };
   }
   const since = Math.max(invokedAt, progressedAt);
   if (refusal.at - since < patience) return undefined;
   return {
-    message: `an append of client ${client} to ${group} was given up, ${refusal.at - since} us after all could get through`,
-    explanation: `It was made at ${invokedAt} us and told ${refusal.codes.join(", ")}; others were acknowledged from ${progressedAt} us on.`,
+    message: `an append of client ${client} to ${group} failed ${refusal.at - since} us after the group had recovered`,
+    explanation: `It was made at ${invokedAt} us and failed with ${refusal.codes.join(", ")}; others were acknowledged from ${progressedAt} us on.`,
   };
 }
 
 /**
- * A client is turned away for a reason: what its limits rule out is never told; it has no room only while as many appends are
- * under way as it takes, and says so when it has room again; and once all is healed every client's appends get through, not
- * only somebody's.
+ * Every rejection has a valid reason:
+ * - A client never gets an error that its limits rule out.
+ * - Its queue is full only while the maximum number of appends is in flight, and it reports when there is
+ *   space again.
+ * - After healing, the appends of every client succeed, not only those of some.
  */
 export class SoundRefusal implements Checker {
   readonly name = "sound-refusal";

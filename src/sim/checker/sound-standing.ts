@@ -12,22 +12,22 @@ import type { Checker, EndOfRun, Report } from "./checker.ts";
 import type { HarmedRecords } from "./harmed-records.ts";
 
 /**
- * A node leaves the ranks of its group for a reason that the world gave it: it calls records damaged only when they were
- * harmed on its disk, and gives up only when its disk refused it something. A log that differs from the leader's, or
- * records that cannot be read on a disk that kept them, are the doing of our own code, however well the others go on
- * without it. Once all is healed every live node is a member again, also where its directory was emptied.
+ * A node drops out of its group only because of an injected fault. It reports records as corrupt only if they
+ * were corrupted on its disk, and enters the failed state only after a disk error. A log that differs from
+ * the leader's, or unreadable records on an intact disk, indicate a bug, even if the other nodes continue
+ * without it. After healing, every live node is a member again, even if its directory was wiped.
  */
 export class SoundStanding implements Checker {
   readonly name = "sound-standing";
   readonly kinds: readonly TraceKind[] = ["fault", "disk", "damage", "standing", "recovered"];
   private readonly report: Report;
   private readonly harmed: HarmedRecords;
-  /** Nodes that told of a standing at all. */
+  /** Nodes that have reported a state at least once. */
   private readonly standing = new Set<NodeId>();
-  /** Nodes whose disk failed an operation in this life. */
+  /** Nodes with a failed disk operation since their last restart. */
   private readonly failing = new Set<NodeId | "">();
   private readonly full = new Set<NodeId | "">();
-  /** What each node says that its disk refused it in this life, by group. */
+  /** The groups for which each node has reported a disk error since its last restart. */
   private readonly refused = new Map<NodeId, Set<GroupId>>();
 
   constructor(report: Report, harmed: HarmedRecords) {
@@ -50,7 +50,7 @@ export class SoundStanding implements Checker {
         this.judge(event, event.reason);
         break;
       case "recovered":
-        this.judge(event, "recovery found it so");
+        this.judge(event, "found during recovery");
         break;
       default:
         break;
@@ -67,18 +67,21 @@ export class SoundStanding implements Checker {
       this.refused.delete(node as NodeId);
     } else if (fault === "failed-start") {
       if (this.failing.has(node) || this.harmed.mayLackUntold(node as NodeId)) return;
-      // A log has its reserve to start with; a new one has to be made.
+      // An existing log can start on its reserved space, but a new one must be created.
       if (this.full.has(node) && this.harmed.isEmptied(node as NodeId)) return;
-      this.fail(`${node} could not start, and its disk failed nothing`, detail);
+      this.fail(`${node} could not start, although no disk operation failed`, detail);
     }
   }
 
   private onRefused(event: DiskEvent): void {
     const { node, group, code, operation } = event;
     if (code === "io" && !this.failing.has(node)) {
-      this.fail(`${node} says that its disk failed to ${operation} of ${group}, and it failed nothing`, code);
+      this.fail(
+        `${node} reports that its disk failed to ${operation} of ${group}, although no disk operation failed`,
+        code,
+      );
     }
-    // A full disk is no broken one: the node goes on from its reserve, and waits.
+    // A full disk is not a failed one: the node continues on its reserved space and waits.
     if (code === "full") return;
     const groups = this.refused.get(node) ?? new Set();
     this.refused.set(node, groups.add(group));
@@ -87,7 +90,7 @@ export class SoundStanding implements Checker {
   private onDamage({ node, group, from, to }: DamageEvent): void {
     if (this.harmed.covers(node, group, from, to)) return;
     this.fail(
-      `${node} calls records ${from} to ${to} of ${group} damaged, and nothing harmed all of them`,
+      `${node} reports records ${from} to ${to} of ${group} as corrupt, although not all of them were corrupted`,
       "it could not read them",
     );
   }
@@ -95,9 +98,12 @@ export class SoundStanding implements Checker {
   private judge({ node, group, standing }: StandingEvent | RecoveredEvent, reason: string): void {
     this.standing.add(node);
     if (standing === "damaged" && !this.harmed.any(node, group)) {
-      this.fail(`${node} calls its log of ${group} damaged, and nothing harmed its disk`, reason);
+      this.fail(
+        `${node} reports its log of ${group} as corrupt, although its disk was not corrupted`,
+        reason,
+      );
     } else if (standing === "failed" && this.refused.get(node)?.has(group) !== true) {
-      this.fail(`${node} gave up ${group}, and its disk had refused it nothing`, reason);
+      this.fail(`${node} gave up on ${group} without a disk error`, reason);
     }
   }
 
@@ -106,11 +112,11 @@ export class SoundStanding implements Checker {
       checker: this.name,
       kind: "safety",
       message,
-      explanation: `The reason it gave: ${reason}.`,
+      explanation: `Its reason: ${reason}.`,
     });
   }
 
-  /** Whoever is up once all is healed is a member again: what was damaged has been mended. */
+  /** After healing, every running node is a member again, with all corruption repaired. */
   atEnd(end: EndOfRun): void {
     for (const { node, group, live, standing } of end.nodes) {
       if (!live || standing === "member" || this.harmed.mayLackUntold(node) || !this.standing.has(node))
@@ -118,8 +124,8 @@ export class SoundStanding implements Checker {
       this.report.fail({
         checker: this.name,
         kind: "liveness",
-        message: `${node} is up and no member of ${group}, healed and without load`,
-        explanation: `It calls itself ${standing}, and every other voter is there to help.`,
+        message: `${node} is running but is not a member of ${group}, after healing and without load`,
+        explanation: `Its state is ${standing}, although every other voter is available.`,
       });
     }
   }

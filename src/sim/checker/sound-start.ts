@@ -5,8 +5,8 @@ import type { Checker, EndOfRun, Report } from "./checker.ts";
 import type { LogStarts } from "./log-starts.ts";
 
 /**
- * A log's start moves only behind an entry as of which some node holds a snapshot, synced and with its name; and no client is told that
- * an entry is gone which the log still has.
+ * A log's first index advances only past an entry for which some node has a durable snapshot. No client is
+ * informed that an entry was deleted while the log still retains it.
  */
 export class SoundStart implements Checker {
   readonly name = "sound-start";
@@ -14,7 +14,7 @@ export class SoundStart implements Checker {
   private readonly report: Report;
   private readonly starts: LogStarts;
   private readonly written = new Map<GroupId, Set<number>>();
-  /** By node and group: what was being written last. */
+  /** The index of the snapshot in progress, by node and group. */
   private readonly begun = new Map<string, number>();
 
   constructor(report: Report, starts: LogStarts) {
@@ -27,7 +27,7 @@ export class SoundStart implements Checker {
     else if (event.kind === "recovered") this.onRecovered(event);
     if (event.kind !== "start" || event.first === 0 || this.of(event.group).has(event.first - 1)) return;
     this.fail(
-      `the log of ${event.group} begins at ${event.first}, and no snapshot holds what was before that`,
+      `the log of ${event.group} begins at ${event.first}, but no snapshot covers the entries before that`,
       `${event.node} applied it. Snapshots end with the entries ${[...this.of(event.group)].slice(-8).join(", ")}.`,
     );
   }
@@ -39,7 +39,7 @@ export class SoundStart implements Checker {
     if (change === "written") this.of(group).add(index);
   }
 
-  /** It may have had its name when its node was stopped, before that could say so. */
+  /** The snapshot may have been renamed just before the node stopped, without being reported. */
   private onRecovered({ node, group }: RecoveredEvent): void {
     const index = this.begun.get(`${node}/${group}`);
     if (index !== undefined) this.of(group).add(index);
@@ -59,8 +59,8 @@ export class SoundStart implements Checker {
         const first = this.starts.firstAt(group, returnedAt);
         if (index < first) continue;
         this.fail(
-          `a client was told that index ${index} of ${group} is gone, and the log begins at ${first}`,
-          `Client ${client} was told so at ${returnedAt} us.`,
+          `a client's read of index ${index} of ${group} failed as deleted, but the log begins at ${first}`,
+          `Client ${client} received the error at ${returnedAt} us.`,
         );
       }
     }

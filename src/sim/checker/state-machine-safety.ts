@@ -3,7 +3,8 @@ import type { AppliedLog } from "./applied-log.ts";
 import type { Checker, Report } from "./checker.ts";
 
 /**
- * If a node has applied an entry at an index, no node ever applies another one there, nor takes a snapshot for it that holds another.
+ * If a node has applied an entry at an index, no node ever applies a different one there, or restores a
+ * snapshot that contains a different one.
  * Source: Raft §5.4.3, figure 3 "State Machine Safety".
  */
 export class StateMachineSafety implements Checker {
@@ -27,10 +28,10 @@ export class StateMachineSafety implements Checker {
       this.report.fail({
         checker: this.name,
         kind: "safety",
-        message: `${event.node} applied another entry at index ${entry.index} of ${event.group} than was applied before`,
+        message: `${event.node} applied a different entry at index ${entry.index} of ${event.group} than was applied before`,
         explanation:
           first === undefined
-            ? `Nothing was applied anywhere before index ${chainCrcs.length}, and entries are applied in order.`
+            ? `No node has applied index ${chainCrcs.length} yet, and entries must be applied in order.`
             : `${firstNodes[entry.index]} applied it first; ${event.node} has term ${entry.term} there, and the logs differ there or before.`,
       });
       return;
@@ -43,8 +44,8 @@ export class StateMachineSafety implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${node} took a snapshot of ${group} that holds another log than was applied`,
-      explanation: `It ends with index ${index}, which ${firstNodes[index] ?? "nobody"} applied first.`,
+      message: `${node} restored a snapshot of ${group} that differs from the applied log`,
+      explanation: `It ends with index ${index}, which ${firstNodes[index] ?? "no node"} applied first.`,
     });
   }
 }

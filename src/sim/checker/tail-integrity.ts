@@ -4,13 +4,13 @@ import { internalKey } from "../history/history.ts";
 import { payloadName } from "../history/payload.ts";
 import type { Flaw } from "./checker.ts";
 
-/** A tail asked for entries that were gone. */
+/** The error of a tail that requested deleted entries. */
 const goneCode = "index-below-start";
 
 /**
- * A tail gives every client entry once, in the order of the log, with no gap and nothing internal: each answer begins
- * where the one before it ended and holds exactly the log's client entries of its range. It goes on until its client closes
- * it, whatever becomes of the nodes that it asks.
+ * A tail delivers every client entry exactly once, in log order, without gaps and without internal entries.
+ * Each response begins where the previous one ended, and holds exactly the client entries of its range. A
+ * tail continues until its client closes it, whatever happens to the nodes that serve it.
  */
 export function tailFlaw(
   history: History,
@@ -21,8 +21,8 @@ export function tailFlaw(
   if (ended !== undefined) {
     const { client, tail, at, code } = ended;
     return {
-      message: `tail ${tail} of client ${client} on ${history.group} ended by itself: ${code}`,
-      explanation: `At ${at} us; nodes come and go, and the log does not end.`,
+      message: `tail ${tail} of client ${client} on ${history.group} ended unexpectedly: ${code}`,
+      explanation: `At ${at} us; a tail must survive node failures.`,
     };
   }
   const nexts = new Map<number, number>();
@@ -33,14 +33,14 @@ export function tailFlaw(
       return flawOf(
         history,
         operation,
-        `began at ${operation.from}, the one before had ended at ${expected}`,
+        `began at ${operation.from}, but the previous one ended at ${expected}`,
       );
     }
     if (operation.next < operation.from) {
       return flawOf(history, operation, `moved back from ${operation.from} to ${operation.next}`);
     }
     nexts.set(operation.tail, operation.next);
-    // Who asks for the first entry there is begins where the log does.
+    // A tail from the first retained entry begins at the log's first index.
     const first = operation.fromFirst === true ? firstAt(operation.returnedAt) : 0;
     const from = Math.max(operation.from, Math.min(first, operation.indexes[0] ?? first));
     const what = contentFlaw({ ...operation, from }, log);
@@ -57,20 +57,20 @@ function contentFlaw(operation: TailOperation, log: KeyedLog): string | undefine
     if (key === undefined) return `passed the end of the final log at ${log.length - 1}`;
     if (operation.indexes[at] !== index)
       return operation.indexes[at] === undefined || (operation.indexes[at] as number) > index
-        ? `left out index ${index}, ${payloadName(key)}`
-        : `gave index ${operation.indexes[at]} out of order, twice or out of range`;
+        ? `skipped index ${index}, ${payloadName(key)}`
+        : `delivered index ${operation.indexes[at]} out of order, twice or out of range`;
     if (operation.keys[at] !== key)
-      return `gave ${payloadName(operation.keys[at] as number)} at index ${index}, which holds ${payloadName(key)}`;
+      return `delivered ${payloadName(operation.keys[at] as number)} at index ${index}, which holds ${payloadName(key)}`;
     at += 1;
   }
   return at === operation.indexes.length
     ? undefined
-    : `gave index ${operation.indexes[at]} out of order, twice, out of range or of an internal entry`;
+    : `delivered index ${operation.indexes[at]} out of order, twice, out of range or for an internal entry`;
 }
 
 function flawOf(history: History, operation: TailOperation, what: string): Flaw {
   return {
-    message: `an answer to tail ${operation.tail} of client ${operation.client} on ${history.group} ${what}`,
-    explanation: `The answer came at ${operation.returnedAt} us and covered [${operation.from}, ${operation.next}) with the indexes ${operation.indexes.slice(0, 16).join(", ")}${operation.indexes.length > 16 ? ", ..." : ""}.`,
+    message: `a response to tail ${operation.tail} of client ${operation.client} on ${history.group} ${what}`,
+    explanation: `The response arrived at ${operation.returnedAt} us and covered [${operation.from}, ${operation.next}) with the indexes ${operation.indexes.slice(0, 16).join(", ")}${operation.indexes.length > 16 ? ", ..." : ""}.`,
   };
 }

@@ -4,24 +4,24 @@ import type { TraceKind } from "../../core/io/trace.ts";
 import type { History } from "../history/history.ts";
 import type { Checker, Report } from "./checker.ts";
 
-/** How long after the last read of all a tail may take to get what that read got. */
+/** The time limit for a tail to catch up with the final read. */
 export const tailsWithin: Micros = 10 * second;
 
-/** Where a tail stands that has not come to the end. */
+/** The position of a tail that has not reached the end. */
 interface Laggard {
   readonly history: History;
   readonly client: number;
   readonly tail: number;
-  /** The first index that it has not got. */
+  /** The first index that it has not received. */
   readonly next: number;
-  /** When it got the last answer; undefined when it got none. */
+  /** When it received its last response, if any. */
   readonly at: Micros | undefined;
 }
 
 /**
- * Whoever follows a log comes to its end, as long as the group works, even where the node at hand has given up and no
- * person has come to it: each watched tail gets everything that the last read of all got, within `tailsWithin` of it. The
- * runner asks `isBehind` once that read is over, and calls `overdue` at the deadline.
+ * Every tail reaches the end of the log as long as the group works, even if its node has failed and is not
+ * restarted. Each watched tail receives everything that the final read returned, within `tailsWithin` of that
+ * read. The runner polls `isBehind` after the final read, and calls `overdue` at the deadline.
  */
 export class TailsGoOn implements Checker {
   readonly name = "tails-go-on";
@@ -43,12 +43,12 @@ export class TailsGoOn implements Checker {
       const found = laggard(history);
       if (found === undefined) continue;
       const last =
-        found.at === undefined ? "It was told nothing" : `It was told something last at ${found.at} us`;
+        found.at === undefined ? "It received no response" : `Its last response arrived at ${found.at} us`;
       this.report.fail({
         checker: this.name,
         kind: "liveness",
-        message: `tail ${found.tail} of client ${found.client} on ${history.group} stands at index ${found.next}, and the log goes on to ${history.end}`,
-        explanation: `${last}; at ${at} us, ${tailsWithin / second} s after the last read, it has got no further.`,
+        message: `tail ${found.tail} of client ${found.client} on ${history.group} is stuck at index ${found.next}, but the log extends to ${history.end}`,
+        explanation: `${last}; at ${at} us, ${tailsWithin / second} s after the final read, it has made no further progress.`,
       });
     }
   }

@@ -5,23 +5,27 @@ import { simulatedLimits } from "../log/core-node.ts";
 import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
-/** What a leader gives a hand-over, by the slowest clock, and a heartbeat to notice that it is over. */
+/** The transfer timeout on the slowest clock, plus time for a heartbeat to notice that it has expired. */
 const openMax: Micros = simulatedLimits.transferTimeout * 1.2 + 2 * simulatedLimits.heartbeatInterval;
 
 interface Open {
   readonly to: NodeId;
-  /** The term whose leadership is handed over. Its end is told in the next one, which this node may come to lead yet. */
+  /**
+   * The term whose leadership is transferred. The outcome is reported in the next term, which this node may
+   * still win.
+   */
   readonly term: number;
   since: Micros;
-  /** The target was ordered to campaign. */
+  /** The transferee was asked to campaign. */
   sent: boolean;
-  /** A newer term has come since: whose it is has to be told once it is known. */
+  /** A newer term has begun. The outcome must be reported once its leader is known. */
   left: boolean;
 }
 
 /**
- * A leader that hands over takes no entries of clients meanwhile, orders a target to campaign only once that one holds its
- * whole log, and comes to an end of it: in time, when it ceases to lead or soon after, and as done only once the target leads.
+ * During a transfer, a leader accepts no client entries, and asks the transferee to campaign only once that
+ * node has its whole log. It reports the outcome within the timeout, at or soon after stepping down, and
+ * reports success only if the transferee leads.
  * Source: dissertation §3.10.
  */
 export class LawfulTransfer implements Checker {
@@ -30,7 +34,7 @@ export class LawfulTransfer implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   private readonly open = new Map<Member, Open>();
-  /** The term whose leadership a node told to be handed over. */
+  /** The last term whose leadership each node reported as transferred. */
   private readonly given = new Map<Member, number>();
   /** The latest term that each member led. */
   private readonly led = new Map<Member, number>();
@@ -58,7 +62,7 @@ export class LawfulTransfer implements Checker {
     for (const [member, open] of this.open) {
       if (member.node !== node) continue;
       if (fault === "crash") this.open.delete(member);
-      // Its timers stood still.
+      // Its timers were paused.
       else if (fault === "resume") open.since = at;
     }
   }
@@ -74,14 +78,14 @@ export class LawfulTransfer implements Checker {
       if (!holdsAll(target, member, event.term)) {
         this.fail(
           member,
-          `ordered ${event.to} to campaign, which does not hold its whole log`,
-          `It leads term ${event.term} with a log to ${member.lastIndex}; ${event.to} vouched for its own up to ${target.assertedIndex}.`,
+          `requested a campaign from ${event.to}, which does not have its whole log`,
+          `It leads term ${event.term} with a log up to ${member.lastIndex}; ${event.to} has acknowledged up to ${target.assertedIndex}.`,
         );
       } else if (open !== undefined && at - open.since > openMax) {
         this.fail(
           member,
-          `still hands over to ${event.to}, ${at - open.since} us after it began`,
-          `It is to give up after ${simulatedLimits.transferTimeout} us and take entries again.`,
+          `is still transferring leadership to ${event.to}, ${at - open.since} us after it began`,
+          `It must abort after ${simulatedLimits.transferTimeout} us and accept entries again.`,
         );
       }
     } else {
@@ -96,7 +100,7 @@ export class LawfulTransfer implements Checker {
     if (led > term) return;
     this.fail(
       member,
-      `told that leadership was handed over to ${to}, which has not led since`,
+      `reported a successful transfer to ${to}, which has not led since`,
       `It led term ${term}; the last term that ${to} led is ${led}.`,
     );
   }
@@ -105,7 +109,7 @@ export class LawfulTransfer implements Checker {
     if (event.role === "leader") this.led.set(member, event.term);
     const open = this.open.get(member);
     if (open === undefined || (event.role === "leader" && event.term === open.term)) return;
-    // Who leads the newer term may not be known yet.
+    // The leader of the newer term may not be known yet.
     const unknown = event.role !== "leader" && event.leader === "";
     if (open.sent && event.term > open.term && unknown) open.left = true;
     else this.untold(member, open);
@@ -120,7 +124,7 @@ export class LawfulTransfer implements Checker {
   private untold(member: Member, { to, term }: Open): void {
     this.fail(
       member,
-      `leads no more, and told nobody what came of handing over to ${to}`,
+      `stepped down without reporting the outcome of its transfer to ${to}`,
       `It led term ${term}, and is ${member.role} of term ${member.term}.`,
     );
   }
@@ -132,13 +136,13 @@ export class LawfulTransfer implements Checker {
     if (open !== undefined && own) {
       this.fail(
         member,
-        `took entries of clients while it handed over to ${open.to}`,
-        "The target would never hold the whole log.",
+        `accepted client entries while transferring leadership to ${open.to}`,
+        "The transferee would never catch up.",
       );
     } else if (this.given.get(member) === member.term) {
       this.fail(
         member,
-        "goes on appending in a term whose leadership it told to be handed over",
+        "keeps appending in a term whose leadership it reported as transferred",
         `It leads term ${member.term}.`,
       );
     }
@@ -154,7 +158,10 @@ export class LawfulTransfer implements Checker {
   }
 }
 
-/** Whether the target vouched for the leader's whole log. Not to be told of one that went on, or whose disk was hurt. */
+/**
+ * Whether the transferee acknowledged the leader's whole log. Assumed true if it is in a newer term or has
+ * lost data.
+ */
 function holdsAll(target: Member, leader: Member, term: number): boolean {
   return target.term > term || target.excused || target.wiped || target.assertedIndex >= leader.lastIndex;
 }

@@ -6,17 +6,22 @@ import { secondProcess } from "../log/second-processes.ts";
 import type { Checker } from "./checker.ts";
 
 /**
- * Two nodes may miss each other for so long after what kept them apart is over: a dial that was under way falls silent until
- * the network's timeout, and the next one waits for the longest reconnect delay.
+ * How long two nodes may stay disconnected after a silent fault ends: a dial in flight hangs until the
+ * network timeout, and the next one waits for the longest reconnect delay.
  */
 const redialAfterSilence: Micros = 3 * second + 1_500 * millisecond;
-/** The same where the other end was told: only the delay remains. */
+/** The same if the peer was notified: only the reconnect delay remains. */
 const redialAfterReset: Micros = 1_500 * millisecond;
 
-/** `n0>n1#7` or `n0>n1/peer-control#7`: the two ends of a link that chance struck, and for a clog `n0>n1 until 12`. */
+/**
+ * Matches the two ends of a faulty link: `n0>n1#7`, `n0>n1/peer-control#7`, or for a clog `n0>n1 until 12`.
+ */
 const linkPattern = /^([^>]+)>([^/# ]+)(?: until (\d+))?/;
 
-/** What chance does to a link, and for how long that may keep the two ends apart. A lost or late frame is made good at once. */
+/**
+ * Link faults, and how long each may keep the two ends disconnected. A lost or late frame has no lasting
+ * effect.
+ */
 const linkFaults: ReadonlyMap<string, Micros> = new Map([
   ["refuse", redialAfterReset],
   ["reset", redialAfterReset],
@@ -27,29 +32,32 @@ const linkFaults: ReadonlyMap<string, Micros> = new Map([
 ]);
 
 /**
- * What keeps nodes from hearing each other or from answering in time: a silence on the way, a node that is down or stands
- * still, a disk that is slow. It judges nothing: checkers with a bound on time ask it whether two nodes were left in peace.
+ * Tracks the faults that keep nodes from communicating or responding in time: network faults, stopped or
+ * paused nodes, and slow disks. It checks nothing. Checkers with a time limit ask it whether two nodes were
+ * free of faults.
  */
 export class Troubles implements Checker {
   readonly name = "troubles";
   readonly kinds: readonly TraceKind[] = ["fault"];
-  /** Until when the last trouble of a node, or of two nodes (`n0 n1`), may be felt: Infinity while it lasts. */
+  /**
+   * Until when the last fault of a node, or of a pair (`n0 n1`), may have an effect. Infinity while it lasts.
+   */
   private readonly until = new Map<string, Micros>();
   private readonly paused = new Set<string>();
   private readonly slow = new Set<string>();
   private readonly down = new Map<string, Micros>();
-  /** Nodes by whose names two processes run: what is for the one may reach the other. */
+  /** Nodes whose id two processes use. A message for one may reach the other. */
   private readonly doubled = new Set<string>();
-  /** Cuts in force, by pair. */
+  /** Active partitions, by pair. */
   private readonly cuts = new Map<string, number>();
-  /** Until when the last frame that chance took is missed, by pair. */
+  /** When a frame was last lost, by pair. */
   private readonly lost = new Map<string, Micros>();
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind === "fault") this.note(event, at);
   }
 
-  /** Since when nothing was between the two nodes, nor kept one of them: Infinity while something does. */
+  /** Since when no fault has affected either node or the link between them. Infinity while one does. */
   quietSince(one: NodeId, other: NodeId): Micros {
     return Math.max(this.quietAt(one), this.quietAt(other), this.quietBetween(one, other));
   }
@@ -69,7 +77,7 @@ export class Troubles implements Checker {
     return this.until.get(node) ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** As `quietSince`, of the way between them alone. */
+  /** Like `quietSince`, but only for the link. */
   quietBetween(one: string, other: string): Micros {
     const pair = pairOf(one, other);
     if ((this.cuts.get(pair) ?? 0) > 0) return Number.POSITIVE_INFINITY;
@@ -79,9 +87,9 @@ export class Troubles implements Checker {
   private note({ node, fault, detail }: FaultEvent, at: Micros): void {
     switch (fault) {
       case "crash":
-        // A machine without power answers no dial, so that those who try meanwhile notice late that it is back.
+        // A machine without power does not respond to dials, so peers that dial it notice its restart late.
         this.down.set(node, detail === "power" ? redialAfterSilence : redialAfterReset);
-        // Its process is another one when it comes back.
+        // A crash ends a pause.
         this.paused.delete(node);
         return;
       case "restart":
@@ -124,7 +132,7 @@ export class Troubles implements Checker {
     else this.felt(pair, Math.max(at, Number(until ?? 0)) + (linkFaults.get(fault) ?? 0));
   }
 
-  /** `n0>n1,n1>n0`: each direction that was cut. */
+  /** `n0>n1,n1>n0`: each direction that was blocked. */
   private healed(detail: string, at: Micros): void {
     for (const direction of detail.split(",")) {
       const [from = "", to = ""] = direction.split(">");

@@ -6,23 +6,24 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** Nothing was between the two for so long, nor was a frame lost. */
+/** How long the two must have had no fault between them and no lost frame. */
 const quietFor: Micros = 2 * second;
 
-/** Whom a member followed before its latest role. */
+/** The leader that a member followed before its latest role change. */
 interface Following {
   readonly leader: NodeId | "";
   readonly term: number;
   readonly since: Micros;
 }
 
-/** What holds frames up between two nodes, as `n0>n1/peer-control#7`. */
+/** Faults that delay frames between two nodes. Their detail looks like `n0>n1/peer-control#7`. */
 const holdUps: ReadonlySet<string> = new Set(["stall", "queue-full"]);
 
 /**
- * A follower campaigns for lack of a leader only when something kept that one from being heard. A group that is idle looks well
- * with a new leader every second, and its next clients pay for it.
- * Source: Raft §5.2: a leader keeps its authority by heartbeats, also when there is nothing to replicate.
+ * A follower starts an election only if a fault kept it from hearing its leader. An idle group that changes
+ * leader every second looks healthy, but its next clients pay for it.
+ * Source: Raft §5.2: a leader maintains its authority with heartbeats, even when there is nothing to
+ * replicate.
  */
 export class UndisturbedLeader implements Checker {
   readonly name = "undisturbed-leader";
@@ -31,7 +32,7 @@ export class UndisturbedLeader implements Checker {
   private readonly model: ClusterModel;
   private readonly troubles: Troubles;
   private readonly followed = new Map<Member, Following>();
-  /** When frames of a node, or to it, were last held up. */
+  /** When frames from or to each node were last delayed. */
   private readonly heldUp = new Map<string, Micros>();
 
   constructor(report: Report, model: ClusterModel, troubles: Troubles) {
@@ -65,8 +66,8 @@ export class UndisturbedLeader implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "liveness",
-      message: `${member.node} campaigns in ${event.group} though ${leader.node} leads, with nothing between them`,
-      explanation: `It had followed ${leader.node} in term ${before.term} since ${before.since} us, and gave it up for: ${event.reason}.`,
+      message: `${member.node} campaigns in ${event.group} although ${leader.node} leads, with no fault between them`,
+      explanation: `It had followed ${leader.node} in term ${before.term} since ${before.since} us. Its reason: ${event.reason}.`,
     });
   }
 

@@ -11,7 +11,7 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 import type { Vote } from "./voter-lists.ts";
 
-/** What a node told others about its term and vote, in all its lives, and what its disk reported as synced. */
+/** The term and vote that a node has exposed to others, across restarts, and those that it has synced. */
 interface Told {
   term: number;
   /** The vote of `voteTerm`. */
@@ -22,9 +22,9 @@ interface Told {
 }
 
 /**
- * A node votes at most once a term, whatever crashes lie between; its vote is synced before it is given; and it comes back
- * with a term and a vote that are not behind anything it asserted: a vote, leadership, a synced hard state. A leader's commit
- * rests on nodes that have saved its term.
+ * A node votes at most once per term, even across crashes, and syncs its vote before sending it. After a
+ * restart, its term and vote are not older than any that it exposed by voting, leading or syncing its hard
+ * state. A leader's commit relies only on nodes that have saved its term.
  * Source: Raft §5.2 and figure 2, "persistent state ... updated on stable storage before responding to RPCs".
  */
 export class VoteDurability implements Checker {
@@ -78,7 +78,7 @@ export class VoteDurability implements Checker {
     if (term < told.durableTerm) {
       this.fail(
         `${node} saved term ${term} of ${group} after it had saved term ${told.durableTerm}`,
-        "Saves are made in order, and terms only grow.",
+        "Saves happen in order, and terms only increase.",
       );
       return;
     }
@@ -94,14 +94,14 @@ export class VoteDurability implements Checker {
         term < told.voteTerm
           ? `${node} voted in term ${term} of ${group} after it had voted in term ${told.voteTerm}`
           : `${node} voted twice in term ${term} of ${group}: for ${told.candidate} and for ${candidate}`,
-        "A vote binds for its term and all terms before it, across restarts too.",
+        "A vote rules out any other in its term and in earlier terms, even across restarts.",
       );
       return;
     }
     if (term > told.durableTerm || (term === told.durableTerm && candidate !== told.durableVote)) {
       this.fail(
         `${node} voted for ${candidate} in term ${term} of ${group} before that was synced`,
-        `Its disk has synced term ${told.durableTerm} with ${told.durableVote === "" ? "no vote" : `a vote for ${told.durableVote}`}; a crash now would free it to vote again.`,
+        `Its disk has synced term ${told.durableTerm} with ${told.durableVote === "" ? "no vote" : `a vote for ${told.durableVote}`}; after a crash it could vote again.`,
       );
       return;
     }
@@ -110,12 +110,12 @@ export class VoteDurability implements Checker {
     this.assertTerm(told, term);
   }
 
-  /** Whoever's acknowledgement counts has saved the term in which it gave it. */
+  /** Every node whose acknowledgement counts must have saved the term in which it acknowledged. */
   private onCommit({ node, group: id, term, index }: CommitEvent): void {
     const group = this.model.group(id);
     const hasSaved = ({ member, directory }: Vote): boolean => {
       if (!member.countsFor(index, term, directory)) return false;
-      // What a directory had saved is gone with the rest; it had when it vouched.
+      // A replaced directory's saved term is lost with the rest of it, but was saved when it acknowledged.
       return directory !== member.directory || (this.told.get(member)?.durableTerm ?? -1) >= term;
     };
     const lacking = group.lists
@@ -125,8 +125,8 @@ export class VoteDurability implements Checker {
     if (lacking === undefined) return;
     const { savers, majority } = lacking;
     this.fail(
-      `${node} committed index ${index} of ${id} by acknowledgements in term ${term}, which ${savers} of those who gave them have saved`,
-      `A majority is ${majority}; a node that acknowledges in a term that its disk does not know may act in an older one after a crash.`,
+      `${node} committed index ${index} of ${id} on acknowledgements in term ${term}, which only ${savers} of those nodes have saved`,
+      `A majority is ${majority}; a node that acknowledges in an unsaved term may act in an older one after a crash.`,
     );
   }
 
@@ -143,17 +143,17 @@ export class VoteDurability implements Checker {
     }
     if (event.term < told.term) {
       this.fail(
-        `${event.node} came back with term ${event.term} in ${event.group} after it had acted in term ${told.term}`,
-        "Term and vote are synced before anything is said in them.",
+        `${event.node} restarted with term ${event.term} in ${event.group} after it had acted in term ${told.term}`,
+        "Term and vote must be synced before any message is sent in that term.",
       );
       return;
     }
-    // A synced vote is owed even if its answer never left: the disk had reported it.
+    // A synced vote must be recovered even if its response was never sent.
     const candidate = event.term === owed.voteTerm ? owed.candidate : owed.durableVote;
     const known = event.term === owed.voteTerm || event.term === owed.durableTerm;
     if (!known || candidate === "" || event.votedFor === candidate) return;
     this.fail(
-      `${event.node} came back without its vote of term ${event.term} of ${event.group}`,
+      `${event.node} restarted without its vote in term ${event.term} of ${event.group}`,
       `It had voted for ${candidate} and now has ${event.votedFor === "" ? "no vote" : `voted for ${event.votedFor}`}.`,
     );
   }

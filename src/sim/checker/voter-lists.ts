@@ -3,36 +3,36 @@ import { majority } from "../../core/base/quorum.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { Member } from "./cluster-model.ts";
 
-/** A directory that has a vote, and whose it is. */
+/** A directory that has a vote, and its member. */
 export interface Vote {
   readonly member: Member;
   readonly directory: string;
 }
 
-/** Who votes by one entry of the log; by the configuration where the index is -1. */
+/** The voters according to one log entry, or to the initial configuration if the index is -1. */
 export interface VoterList {
   readonly index: number;
-  /** Of the entry. */
+  /** The entry's term. */
   readonly term: number;
   readonly members: readonly Member[];
   readonly votes: readonly Vote[];
-  /** The smallest number of votes of which any two sets share one. */
+  /** The smallest number of votes such that any two sets of that size overlap. */
   readonly majority: number;
 }
 
-/** Every list of members that a group's logs ever held, from the entries themselves. */
+/** Every membership that a group's logs ever held, decoded from the entries. */
 export class VoterLists {
   private readonly voters: readonly Member[];
   private readonly memberOf: (node: string) => Member | undefined;
   /** Ascending by index. */
   private readonly named: VoterList[] = [];
-  /** The lists that were committed, in order; first stands that of the configuration. */
+  /** The committed lists after the initial configuration, in order. */
   private readonly past: VoterList[] = [];
-  /** The highest index that any leader has committed, now and before that. */
+  /** The highest index that any leader has committed, after and before the latest commit event. */
   private decided = -1;
   private decidedBefore = -1;
 
-  /** @param voters those of the configuration. */
+  /** @param voters the initially configured voters. */
   constructor(voters: readonly Member[], memberOf: (node: string) => Member | undefined) {
     this.voters = voters;
     this.memberOf = memberOf;
@@ -52,7 +52,7 @@ export class VoterLists {
     this.named.sort((a, b) => a.index - b.index);
   }
 
-  /** The lists in a log, the latest first; last stands that of the configuration. */
+  /** The lists in a log, latest first, ending with the initial configuration. */
   in(log: Member): readonly VoterList[] {
     const held = this.named.filter(({ index, term }) => log.holds(index, term));
     return [...held.reverse(), this.configured()];
@@ -64,8 +64,8 @@ export class VoterLists {
   }
 
   /**
-   * The lists of which a leader needs a majority each for what it has just committed: the latest of its log and, where it proposed that
-   * itself and it was not committed before, the one before it.
+   * The lists in each of which a leader needs a majority for its latest commit: the latest in its log, and
+   * also the previous one if the leader proposed the latest itself and it was not yet committed.
    */
   inForce(leader: Member): readonly VoterList[] {
     const [latest, before] = this.in(leader);
@@ -74,18 +74,21 @@ export class VoterLists {
     return before === undefined || !isNew ? [latest] : [latest, before];
   }
 
-  /** The nodes that vote by the latest list in a log, whichever directory they have, and what a majority of them is. */
+  /**
+   * The voting nodes according to the latest list in a log, regardless of directory, and the size of their
+   * majority.
+   */
   votersBy(log: Member): { readonly voters: readonly Member[]; readonly majority: number } {
     const { votes, majority: needed } = this.in(log)[0] as VoterList;
     return { voters: votes.map(({ member }) => member), majority: needed };
   }
 
-  /** Whether a log names the members at all. */
+  /** Whether a log contains any membership entry. */
   isNamedIn(log: Member): boolean {
     return this.named.some(({ index, term }) => log.holds(index, term));
   }
 
-  /** Whether the member's directory has a vote by its own log. */
+  /** Whether the member's directory has a vote according to its own log. */
   hasVote(member: Member): boolean {
     if (this.named.length === 0)
       return this.voters.includes(member) && member.directories.first === member.directory;
@@ -115,8 +118,8 @@ export class VoterLists {
   }
 
   /**
-   * Whether the group has come to count on the directory that the member has now. It does not while a log holds a later list without its
-   * vote, committed or not: whoever obeys that list can do nothing with this directory.
+   * Whether the member's current directory has a vote that the group can rely on. False while any log holds a
+   * later list without that vote, committed or not: a node that uses that list would not count it.
    */
   countsOn(member: Member, logs: readonly Member[]): boolean {
     const { present } = this;
@@ -128,7 +131,7 @@ export class VoterLists {
     );
   }
 
-  /** Whether the node belongs to the group, with a vote or without. */
+  /** Whether the node belongs to the group, as a voter or a learner. */
   has(member: Member): boolean {
     return this.present.members.includes(member);
   }

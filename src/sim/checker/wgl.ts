@@ -1,21 +1,31 @@
 /**
- * Linearizability of any sequential object, by the search of Wing and Gong with the memory of Lowe: exponential at worst,
- * where the log's own checker is a sweep. It stands beside that one to check it, and for people's own services.
+ * A linearizability checker for any sequential object: the search of Wing and Gong with Lowe's memoization.
+ * It is exponential in the worst case, whereas the log's own checker is a single sweep. It cross-checks that
+ * one, and serves custom services.
  */
 
 /** A sequential object. Two states with equal keys are the same state. */
 export interface SequentialModel<State, Call> {
   readonly initial: State;
-  /** @returns the states that the call may lead to with the answer that it got; none when it cannot have got it here. */
+  /**
+   * @returns the states that the call may lead to, given its result. Empty if that result is impossible in
+   * this state.
+   */
   step(state: State, call: Call): readonly State[];
   key(state: State): string;
-  /** Whether the call changes nothing in any state. The more calls are known to, the quicker the search. */
+  /** Whether the call is read-only in every state. Identifying such calls speeds up the search. */
   changesNothing?(call: Call): boolean;
-  /** Calls of different parts (keys, accounts) know nothing of each other, and each part begins as `initial`. One part when left out. */
+  /**
+   * Splits the calls into independent parts (keys, accounts), each of which starts as `initial`. Default: one
+   * part.
+   */
   partOf?(call: Call): string;
 }
 
-/** A call and when it was under way; `returnedAt` is Infinity for one that never returned: it may have done its work or not. */
+/**
+ * A call and its time span. `returnedAt` is Infinity if it never returned, in which case it may or may not
+ * have taken effect.
+ */
 export interface TimedCall<Call> {
   readonly call: Call;
   readonly invokedAt: number;
@@ -23,16 +33,19 @@ export interface TimedCall<Call> {
 }
 
 export interface Linearizability {
-  /** Whether some order of the calls that agrees with real time explains all answers. Undefined: not known, for the search grew too large. */
+  /**
+   * Whether some order of the calls is consistent with real time and with all results. Undefined if the
+   * search exceeded its limit.
+   */
   readonly holds: boolean | undefined;
-  /** The first part that has no such order, or that is not known to have one. */
+  /** The first part that has no such order, or for which the search gave up. */
   readonly part?: string;
 }
 
-/** A situation takes about a hundred bytes. */
+/** A search state takes about 100 bytes. */
 const defaultStatesMax = 2_000_000;
 
-/** @param options.statesMax gives up beyond so many different situations in one part. */
+/** @param options.statesMax gives up after this many distinct search states in one part. */
 export function linearizable<State, Call>(
   model: SequentialModel<State, Call>,
   calls: readonly TimedCall<Call>[],
@@ -46,7 +59,7 @@ export function linearizable<State, Call>(
     else others.push(call);
   }
   let unknown: string | undefined;
-  // A short part is the quickest to refute all.
+  // Check short parts first: they find a violation soonest.
   for (const [part, list] of [...parts].sort(([, a], [, b]) => a.length - b.length)) {
     const holds = new Search(model, list, statesMax).run();
     if (holds === false) return { holds, part };
@@ -55,24 +68,25 @@ export function linearizable<State, Call>(
   return unknown === undefined ? { holds: true } : { holds: undefined, part: unknown };
 }
 
-/** A choice that was made: which call came next, and in what state. */
+/** One step of the search: which call was linearized next, and in which state. */
 interface Taken<State> {
   readonly id: number;
   readonly state: State;
-  /** Which of the call's outcomes it had; below 0 when there was nothing to choose. */
+  /** Which of the call's outcomes was chosen. Negative if there was no choice. */
   readonly choice: number;
-  /** The first call that was left before it, and the last one that was done. */
+  /** The values of `low` and `high` before this step. */
   readonly low: number;
   readonly high: number;
 }
 
 /**
- * The moments of a history stand in a list, in the order of time: call `id` begins at moment `id` and returns at `calls.length + id`.
- * A call may come next when no call that is left has returned before it begins.
+ * Keeps the events of a history in a linked list in time order. Event `id` is the invocation of call `id`,
+ * and event `calls.length + id` is its return. A call may be linearized next if no remaining call returned
+ * before it was invoked.
  */
 class Search<State, Call> {
   private readonly model: SequentialModel<State, Call>;
-  /** Those that returned, in the order in which they began, and then those that never did. */
+  /** The calls that returned, in order of invocation, followed by those that never returned. */
   private readonly calls: readonly TimedCall<Call>[];
   private readonly returned: number;
   private readonly next: Int32Array;
@@ -81,7 +95,10 @@ class Search<State, Call> {
   private readonly done: Uint8Array;
   private readonly isRead: Uint8Array;
   private left: number;
-  /** All calls below `low` are done, and none above `high`: what lies between is all that tells two situations apart. */
+  /**
+   * All calls below `low` are linearized, and none above `high`, so only the range between distinguishes
+   * search states.
+   */
   private low = 0;
   private high = -1;
   private readonly seen = new Set<string>();
@@ -104,7 +121,7 @@ class Search<State, Call> {
     this.link();
   }
 
-  /** At equal times calls begin before others return, so they overlap. */
+  /** At equal times, invocations come before returns, so the calls overlap. */
   private link(): void {
     const { length } = this.calls;
     const at = (moment: number): number => {
@@ -143,7 +160,7 @@ class Search<State, Call> {
           continue;
         }
       }
-      // Nothing may come next that was not tried: an earlier choice was wrong.
+      // Every candidate has been tried, so an earlier choice was wrong.
       const last = this.back();
       if (last === undefined) return false;
       ({ state } = last);
@@ -157,7 +174,7 @@ class Search<State, Call> {
     return this.next[this.head] as number;
   }
 
-  /** The next call that may come now, from moment `from` on, and its outcome. */
+  /** Finds the next call that can be linearized, starting at event `from`, and its outcome. */
   private find(
     state: State,
     from: number,
@@ -173,8 +190,8 @@ class Search<State, Call> {
   }
 
   /**
-   * A read that may come now may as well come at once: whatever order explains the answers also does with this read moved to its
-   * front. So reads make the search no wider.
+   * Linearizes every possible read immediately. Any valid order stays valid if such a read is moved to its
+   * front, so reads need no branching.
    */
   private takeReads(state: State): void {
     for (let id = this.first; id < this.calls.length; ) {
@@ -182,7 +199,7 @@ class Search<State, Call> {
       if (this.isRead[id] !== 1 || this.outcomes(state, id).length === 0) id = next;
       else {
         this.take(id, state, -1);
-        // What it returned before may begin now.
+        // Removing its return may unblock later calls.
         id = this.first;
       }
     }
@@ -207,7 +224,7 @@ class Search<State, Call> {
     }
   }
 
-  /** Takes choices back up to the last one that had others. @returns it. */
+  /** Undoes steps up to the last one that had alternatives. @returns that step. */
   private back(): Taken<State> | undefined {
     for (let last = this.taken.pop(); last !== undefined; last = this.taken.pop()) {
       const { id, low, high, choice } = last;
@@ -224,14 +241,14 @@ class Search<State, Call> {
     return undefined;
   }
 
-  /** What tells this situation from others: the calls that are done, and the state. */
+  /** The memoization key: the linearized calls and the model's state. */
   private mark(state: State): string {
     const { low, high, done, returned, calls } = this;
     return `${low} ${flags(done, low, high + 1)} ${flags(done, returned, calls.length)} ${this.model.key(state)}`;
   }
 }
 
-/** Fifteen flags a character, so that none is half of a pair. */
+/** Packs 15 flags per character, so that no character is a surrogate. */
 function flags(done: Uint8Array, from: number, to: number): string {
   let text = "";
   for (let i = from; i < to; i += 15) {

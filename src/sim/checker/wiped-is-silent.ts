@@ -3,9 +3,10 @@ import type { Checker, Report } from "./checker.ts";
 import type { ClusterModel, Member } from "./cluster-model.ts";
 
 /**
- * A directory is a voter of its own. One that took another's place, or that the log names no more, never campaigns, leads or calls
- * itself a member before the latest list in its own log gives it the vote. It answers candidates only where a log names the members: before
- * that its vote would pass for that of the directory that is gone, which may have promised otherwise.
+ * A vote belongs to a directory. A directory that replaced another, or that the log no longer lists, never
+ * campaigns, leads or reports itself as a member until the latest list in its own log gives it the vote. It
+ * votes only once a log contains a membership entry. Before that, its vote would be mistaken for that of the
+ * lost directory, which may have voted differently.
  */
 export class WipedIsSilent implements Checker {
   readonly name = "wiped-is-silent";
@@ -28,7 +29,7 @@ export class WipedIsSilent implements Checker {
       if (event.role === "candidate" || event.role === "leader")
         this.demand(this.model.of(event), `became ${event.role} of term ${event.term}`);
     } else if (event.kind === "recovered" || event.kind === "standing") {
-      if (event.standing === "member") this.demand(this.model.of(event), "calls itself a member");
+      if (event.standing === "member") this.demand(this.model.of(event), "reports itself as a member");
     }
   }
 
@@ -38,9 +39,9 @@ export class WipedIsSilent implements Checker {
     this.report.fail({
       checker: this.name,
       kind: "safety",
-      message: `${node} ${deed} of ${group.group}, and its directory has no vote`,
+      message: `${node} ${deed} of ${group.group}, but its directory has no vote`,
       explanation:
-        "Another directory had it, which may have voted otherwise in that term, or have acknowledged entries that this one does not hold.",
+        "The vote belonged to another directory, which may have voted differently in that term or acknowledged entries that this one lacks.",
     });
   }
 }

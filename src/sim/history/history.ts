@@ -2,12 +2,13 @@ import type { GroupId } from "../../core/base/brand.ts";
 import type { Micros } from "../../core/base/units.ts";
 
 /**
- * What clients asked and were told, as they saw it: the input of the checkers that know nothing of Raft. The simulator's
- * workload writes one, and so does any test that drives real nodes.
+ * A history holds the operations as clients saw them. It is the input of the checkers that know nothing about
+ * Raft. The simulator's workload records one, and so does any test that drives real nodes.
  *
- * - `ok`: answered; what the answer said is in the operation.
- * - `failed`: certainly had no effect.
- * - `unknown`: may have taken effect, or may yet; `returnedAt` is Infinity. Also the outcome of a call under way.
+ * - `ok`: succeeded. The operation holds the result.
+ * - `failed`: definitely had no effect.
+ * - `unknown`: may have taken effect, or still may; `returnedAt` is Infinity. Also the outcome of a call in
+ *   flight.
  */
 export type Outcome = "ok" | "failed" | "unknown";
 
@@ -18,55 +19,58 @@ interface Call {
   outcome: Outcome;
 }
 
-/** Payloads are told apart by their key: no two appends of a history carry the same one. See `payload.ts`. */
+/** A payload is identified by its key, which is unique within a history. See `payload.ts`. */
 export interface AppendOperation extends Call {
   readonly kind: "append";
   readonly keys: readonly number[];
-  /** When ok: where each landed, in the order of `keys`. */
+  /** If ok: the index of each payload, in the order of `keys`. */
   indexes: readonly number[];
-  /** When refused or left unknown: what was said, and when. */
+  /** If failed or unknown: the error, and its time. */
   refusal?: Refusal;
 }
 
-/** Why an append was not acknowledged, as its client said. */
+/** Why an append was not acknowledged, according to its client. */
 export interface Refusal {
   readonly at: Micros;
-  /** The error's code, and that of what caused it. */
+  /** The codes of the error and of its causes. */
   readonly codes: readonly string[];
 }
 
-/** A client had no room for one more append. */
+/** A client's append queue was full. */
 export interface Crowd {
   readonly client: number;
   readonly at: Micros;
-  /** Calls that may have taken room: those under way, and those of an unknown outcome, which it may have to settle yet. */
+  /**
+   * Calls that may occupy the queue: those in flight, and those with an unknown outcome that the client may
+   * still have to resolve.
+   */
   readonly underWay: number;
-  /** So many make a full house. */
+  /** The capacity of the queue. */
   readonly room: number;
-  /** When the client told of room, or was left; Infinity while it has not. */
+  /** When the client reported space again, or was abandoned. Infinity until then. */
   until: Micros;
 }
 
-/** A tail from the first index that somebody follows to the end. */
+/** A tail that starts at the first index and must reach the end. */
 export interface Watch {
   readonly client: number;
   readonly tail: number;
 }
 
-/** A tail ended that its client had not closed. */
+/** A tail that ended without its client closing it. */
 export interface TailEnd {
   readonly client: number;
   readonly tail: number;
   readonly at: Micros;
   /** The error's code. */
   readonly code: string;
-  /** The entry that it was to go on with. */
+  /** The next index that it would have delivered. */
   readonly next: number;
 }
 
 /**
- * When ok: the key of the payload at `index`, `internalKey` for an internal entry, `goneKey` where it is kept no more, or undefined for
- * "out of range": nothing was committed there yet.
+ * If ok, `key` is the key of the payload at `index`, `internalKey` for an internal entry, `deletedKey` for a
+ * deleted one, or undefined if nothing was committed there yet.
  */
 export interface GetOperation extends Call {
   readonly kind: "get";
@@ -74,19 +78,22 @@ export interface GetOperation extends Call {
   key: number | undefined;
 }
 
-/** When ok: everything up to `index`, and nothing after it, was committed at some moment of the call. */
+/** If ok: at some point during the call, `index` was the commit index. */
 export interface ReadIndexOperation extends Call {
   readonly kind: "read-index";
   index: number;
 }
 
-/** One answer to a tail: the entries of [from, next) without internal ones. */
+/** One response to a tail: the entries of [from, next), without internal ones. */
 export interface TailOperation extends Call {
   readonly kind: "tail";
-  /** The tail that this answer belongs to; the answers of one tail follow each other in the history. */
+  /** The tail that this response belongs to. The responses of one tail are in order in the history. */
   readonly tail: number;
   readonly from: number;
-  /** It asked for the first entry there is, and this is its first answer: what is before that may be gone. */
+  /**
+   * The first response of a tail that started at the first retained entry. Earlier entries may have been
+   * deleted.
+   */
   readonly fromFirst?: boolean;
   readonly next: number;
   readonly indexes: readonly number[];
@@ -97,15 +104,15 @@ export type Operation = AppendOperation | GetOperation | ReadIndexOperation | Ta
 
 export interface History {
   readonly group: GroupId;
-  /** In the order of invocation; a tail's answer in the order of its arrival. */
+  /** In order of invocation. Tail responses are in order of arrival. */
   readonly operations: readonly Operation[];
-  /** When clients were full. */
+  /** The times at which a client's append queue was full. */
   readonly crowds?: readonly Crowd[];
-  /** Tails that ended by themselves. */
+  /** Tails that ended unexpectedly. */
   readonly tailsEnded?: readonly TailEnd[];
-  /** Tails that have to come to the end of the log. */
+  /** Tails that must reach the end of the log. */
   readonly watches?: readonly Watch[];
-  /** The last index that a client's entry has, as the last read of all found it; left out before. */
+  /** The index of the last client entry, according to the final read. Undefined before that read. */
   readonly end?: number;
 }
 
@@ -119,23 +126,23 @@ export function* operationsSince({ operations }: History, since: Micros): Genera
 }
 
 /**
- * The committed log as the truth has it: at each index the key of the payload, or `internalKey`. In the simulator it comes
- * from what state machines applied, on real nodes from a full read at the end.
+ * The reference copy of the committed log: the payload key, or `internalKey`, at each index. In the simulator
+ * it comes from what the state machines applied, and on real nodes from a full read at the end.
  */
 export type KeyedLog = readonly number[];
 
-/** Stands in a `KeyedLog` for an entry that no client appended: a no-op, a session's opening. */
+/** The key of an entry that no client appended, such as a no-op or a session entry. */
 export const internalKey = -1;
 
-/** Stands for an entry that the log held once, and that the client was not given. */
+/** The key of an entry that retention has deleted. */
 export const goneKey = -3;
 
-/** Errors of a get that are answers about the log, not refusals, and what they say. */
+/** Errors of a get that are valid results and not failures, and the key that each implies. */
 export const answerKeys: { readonly [code: string]: number | undefined } = {
   "index-out-of-range": undefined,
   "internal-entry": internalKey,
   "index-below-start": goneKey,
 };
 
-/** Stands for bytes that no workload wrote. */
+/** The key of bytes that no workload wrote. */
 export const foreignKey = -2;

@@ -4,7 +4,7 @@ import { foreignKey } from "./history.ts";
 /** A payload's smallest size: its key and its length. */
 export const payloadBytesMin = 12;
 
-/** A number no other append of the history carries. `count` is the client's own, from 0. */
+/** A key that is unique within the history. `count` is the client's own counter, from 0. */
 export function payloadKeyOf(client: number, count: number): number {
   return client * 0x1_0000_0000 + count;
 }
@@ -15,7 +15,7 @@ export function payloadName(key: number): string {
   return `c${Math.floor(key / 0x1_0000_0000)}#${key % 0x1_0000_0000}`;
 }
 
-/** The only payload of this key: key, length and a filling that both determine. */
+/** Encodes the payload for a key: the key, the length, and filler derived from the key. */
 export function encodePayload(key: number, bytes: number): Uint8Array {
   const body = new Uint8Array(Math.max(bytes, payloadBytesMin));
   putU64(body, 0, key);
@@ -24,7 +24,7 @@ export function encodePayload(key: number, bytes: number): Uint8Array {
   return body;
 }
 
-/** The key of a payload of which every byte is in its place, else `foreignKey`. */
+/** Returns the key of an intact payload, or `foreignKey`. */
 export function decodePayload(body: Uint8Array): number {
   if (body.length < payloadBytesMin || getU32(body, 8) !== body.length) return foreignKey;
   const key = getU64(body, 0);

@@ -20,7 +20,7 @@ export interface ReadEntry {
   readonly body: Uint8Array;
 }
 
-/** Writes one group's history while clients work on it. Times are of one clock for all clients. */
+/** Records one group's history. All clients use the same clock. */
 export class Recorder implements History {
   readonly group: GroupId;
   readonly operations: Operation[] = [];
@@ -30,7 +30,7 @@ export class Recorder implements History {
   end?: number;
   /** Entries acknowledged so far. */
   acked = 0;
-  /** The highest index that any client was told of; -1 before the first. */
+  /** The highest index that any client has seen, or -1. */
   highestIndex = -1;
   private tails = 0;
 
@@ -38,7 +38,7 @@ export class Recorder implements History {
     this.group = group;
   }
 
-  // Written out field by field: spread from a common part, operations took five times the time of a run that they take so.
+  // The fields are written out: with an object spread, operations took five times as much of a run's time.
   append(client: number, now: Micros, keys: readonly number[]): AppendOperation {
     const operation: AppendOperation = {
       client,
@@ -102,20 +102,23 @@ export class Recorder implements History {
     this.heardOf(index);
   }
 
-  /** A number for a new tail. */
+  /** Allocates an id for a new tail. */
   newTail(): number {
     this.tails += 1;
     return this.tails - 1;
   }
 
-  /** A number for a new tail that has to come to the end. */
+  /** Allocates an id for a new tail that must reach the end. */
   newWatch(client: number): number {
     const tail = this.newTail();
     this.watches.push({ client, tail });
     return tail;
   }
 
-  /** A watched tail was ended by the log's start: another one has to come to the end in its place. */
+  /**
+   * Replaces a watched tail that ended because retention overtook it. The new tail must reach the end
+   * instead.
+   */
   watchesAnew(ended: number): number {
     const tail = this.newTail();
     const at = this.watches.findIndex((watch) => watch.tail === ended);
@@ -146,7 +149,9 @@ export class Recorder implements History {
     this.heardOf(range.next - 1);
   }
 
-  /** @returns what notes why a tail ended, unless the client closed it, and tells `then`. */
+  /**
+   * @returns a callback that records why a tail ended, unless its client closed it, and then calls `then`.
+   */
   tailEnds(
     { next, ...which }: { readonly client: number; readonly tail: number; readonly next: () => number },
     now: () => Micros,
@@ -158,7 +163,10 @@ export class Recorder implements History {
     };
   }
 
-  /** An error whose retry advice is `unknown` leaves the outcome open; every other one says that nothing happened. */
+  /**
+   * An error with the retry advice `unknown` leaves the outcome open. Any other error means that the call had
+   * no effect.
+   */
   refused(operation: Operation, now: Micros, error: LogError): void {
     if (operation.kind === "append") operation.refusal = { at: now, codes: codesOf(error) };
     if (error.retry === "unknown") return;
@@ -166,7 +174,9 @@ export class Recorder implements History {
     operation.returnedAt = now;
   }
 
-  /** A client has no room for one more append. @returns what is told, once, when it has some again. */
+  /**
+   * Records that a client's append queue is full. @returns a function to call once when it has space again.
+   */
   crowded(crowd: Omit<Crowd, "until">): (now: Micros) => void {
     const noted: Crowd = { ...crowd, until: Number.POSITIVE_INFINITY };
     this.crowds.push(noted);

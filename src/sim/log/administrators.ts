@@ -9,7 +9,7 @@ import type { Cluster } from "../cluster.ts";
 
 const timeout: Micros = 10 * second;
 
-/** Those who change the members of groups, by a client as anybody else has it. */
+/** Changes the membership of groups through an ordinary client. */
 export class Administrators {
   private readonly cluster: Cluster;
   private readonly clients = new Map<GroupId, Client>();
@@ -18,7 +18,10 @@ export class Administrators {
     this.cluster = cluster;
   }
 
-  /** @param done is told the members, or undefined when the change was refused or took too long: there are many good reasons for that. */
+  /**
+   * @param done receives the new members, or undefined if the change was rejected or timed out, both of which
+   * are legitimate.
+   */
   change(
     group: GroupId,
     change: MembersChange,
@@ -30,7 +33,7 @@ export class Administrators {
     });
   }
 
-  /** What was asked for may be carried out yet. */
+  /** Closes the clients. Requested changes may still take effect. */
   end(): void {
     for (const client of this.clients.values()) client.close(() => undefined);
   }

@@ -4,18 +4,18 @@ import { millisecond, second } from "../../core/base/units.ts";
 import type { RunViolation, WorkloadPort } from "../scenario.ts";
 import type { Settled } from "./settled.ts";
 
-/** Sooner than clients give up a connection that owes an answer. */
+/** Shorter than the time after which a client drops an unresponsive connection. */
 const answeredWithin: Micros = 2_500 * millisecond;
-/** How long all members may take to follow one leader; a run that is slower is asked nothing here. */
+/** How long to wait for all members to follow one leader. A slower run skips this check. */
 export const followWithin: Micros = 3 * second;
-/** Where frames may take longer, nothing is asked. */
+/** The check is skipped if frames may take longer than this. */
 const nearBy: Micros = 10 * millisecond;
-/** The load goes on for so long after the burst. */
+/** How long the workload continues after the burst. */
 export const busyFor: Micros = 400 * millisecond;
 
 /**
- * After the faults, once every member follows a leader and has committed what it had, each client asks for much at once, and
- * each of these calls is answered soon: an answer that is lost on an open connection is noticed by nobody else.
+ * After the faults, once every member follows a leader and has caught up, each client sends a burst of calls.
+ * Every one must get a prompt response: no other check notices a response that is lost on an open connection.
  */
 export class AnsweredCalls {
   private readonly workload: WorkloadPort;
@@ -23,12 +23,12 @@ export class AnsweredCalls {
   private readonly settled: Pick<Settled, "members" | "outsiders">;
   private readonly isFar: boolean;
   private readonly floors = new Map<GroupId, number>();
-  /** Since when all is well. */
+  /** When the burst began. */
   since: Micros = Number.POSITIVE_INFINITY;
 
   /**
-   * @param settled knows who takes part.
-   * @param latencyMax over a slow network a burst takes its time, and nothing is asked.
+   * @param settled knows the current members.
+   * @param latencyMax on a slow network a burst takes longer, and the check is skipped.
    */
   constructor(
     workload: WorkloadPort,
@@ -46,13 +46,13 @@ export class AnsweredCalls {
   begins(now: Micros): boolean {
     if (this.isFar || this.since <= now || !this.groups.every((group) => this.isWell(group))) return false;
     this.since = now;
-    // What an operator asked for last may have removed one since the faults ended.
+    // The last membership change may have removed a node after the faults ended.
     this.workload.avoid?.(this.settled.outsiders);
     this.workload.burst?.("reads");
     return true;
   }
 
-  /** What a clog held back before the faults ended may still be on its way to a member. */
+  /** Frames that a clog delayed before the faults ended may still be in flight to a member. */
   private isWell(group: GroupId): boolean {
     const members = this.settled.members(group);
     const leader = members.find(({ role }) => role === "leader");
@@ -68,13 +68,13 @@ export class AnsweredCalls {
   }
 
   overdue(now: Micros): Omit<RunViolation, "atMicros"> | undefined {
-    // Nearly always nothing is timed, and all calls under way would be looked through for it.
+    // Usually no burst is being timed, so avoid scanning all calls in flight.
     if (now - this.since <= answeredWithin) return undefined;
     const call = this.workload.overdue?.(this.since, answeredWithin);
     if (call === undefined) return undefined;
     return {
       checker: "answered-calls",
-      message: `a call was not answered within ${answeredWithin / second} s though all members follow a leader`,
+      message: `a call got no response within ${answeredWithin / second} s although all members follow a leader`,
       explanation: `${call} at ${now} us.`,
     };
   }

@@ -9,8 +9,9 @@ import type { NodePorts } from "../../core/node/ports.ts";
 import type { NodeSpec } from "../scenario.ts";
 
 /**
- * Production's limits, except that everything which fills up in an hour there fills up in a minute here: segments roll,
- * entries leave memory and come back from the disk, messages and batches are cut, old sessions are evicted.
+ * Production's limits, scaled down so that what fills up in an hour there fills up in a minute here: segments
+ * roll, entries are evicted from memory and reloaded, messages and batches are split, and old sessions are
+ * evicted.
  */
 export const simulatedLimits: NodeLimits = {
   ...defaultLimits,
@@ -28,11 +29,12 @@ export const simulatedLimits: NodeLimits = {
   inFlightMessagesMax: 16,
   checkpointBytes: 0,
   idleMarkDelay: 60 * millisecond,
-  // Shorter than the mending of a few dozen pieces: a peer is asked while another one's copies are still on their way.
+  // Shorter than the repair of a few dozen pieces, so that one peer is asked while another's copies are still
+  // in flight.
   repairInterval: 20 * millisecond,
-  // Less than what a follower catches up with, more than one full message.
+  // Less than a follower needs to catch up, but more than one full message.
   inFlightBytesMax: 40 * kibibyte,
-  // The largest append of the workload, 96 KiB beside small ones, must fit alone, and two such ones not.
+  // The workload's largest append, 96 KiB plus small entries, must fit, but two of them must not.
   uncommittedBytesMax: 160 * kibibyte,
   uncommittedEntriesMax: 72,
   unsyncedBytesMax: 320 * kibibyte,
@@ -46,17 +48,17 @@ export const simulatedLimits: NodeLimits = {
   sessionInFlightMax: 64,
 };
 
-/** Less than a few batches: holes of several are mended in pieces. */
+/** Less than a few batches, so that larger corrupt ranges are repaired in pieces. */
 const simulatedRepairBytesMax = 1 * kibibyte;
 
-/** What goes in days in production goes within a second here. */
+/** Retention that takes days in production takes under a second here. */
 function simulatedKeeping(bytesMax: number): Keeping {
   return { bytesMax, snapshotBytes: Math.ceil(bytesMax / 4), interval: 100 * millisecond };
 }
 
 /**
- * Core's node over simulated ports, with small limits.
- * @param createProgram makes what lives on each of its groups; nothing does when it is left out.
+ * Core's node on simulated ports, with small limits.
+ * @param createProgram creates the state machine for each of its groups. Default: none.
  */
 export function coreNode(
   spec: NodeSpec,

@@ -15,11 +15,11 @@ import { drawHarm, harmKinds, pieceHarm } from "./harm.ts";
 import { isFreeOfRot, LogMap } from "./log-map.ts";
 import type { Standings } from "./standings.ts";
 
-/** How often rot and misdirected writes are looked after. */
+/** How often corruption and misdirected writes may be injected on running nodes. */
 const every: Micros = 250 * millisecond;
-/** A node that was given something stale may take it for damage for so long, until it says otherwise. */
+/** For this long after a stale read, a node may treat it as corruption without having reported it yet. */
 const staleFor: Micros = 500 * millisecond;
-/** A write that went astray is found once what it wrote is proven to be synced, or never. */
+/** A misdirected write takes effect once its data is provably synced. After this long, it is dropped. */
 const strayFor: Micros = 5 * second;
 const straysMax = 8;
 
@@ -38,10 +38,10 @@ interface Read {
   readonly n: number;
 }
 
-/** What a sector may give instead of its content; undefined for nothing else. */
+/** What a read returns instead of a sector's content, or undefined to leave it unchanged. */
 type ContentOf = (sector: number) => Uint8Array | undefined;
 
-/** A way in which reads go wrong. */
+/** A kind of faulty read. */
 interface Misread {
   readonly site: Site;
   readonly probability: number;
@@ -49,12 +49,12 @@ interface Misread {
   other(map: LogMap, segment: number, random: RandomStream): ContentOf;
 }
 
-/** What a disk does not give back for a while, though it holds it. */
+/** A range that reads return incorrectly for a while, although the disk holds it intact. */
 interface Veil {
   readonly node: NodeId;
   readonly group: GroupId;
   readonly harm: Harm;
-  /** What stands in those places; once it is something else, by a power loss say, there is nothing to hide any more. */
+  /** The real content of the range. If that changes, for example in a power loss, the fault ends. */
   readonly hidden: readonly Uint8Array[];
   readonly until: Micros;
 }
@@ -69,9 +69,9 @@ export interface DecayOptions {
 }
 
 /**
- * What disks do to what they hold: it rots, writes land elsewhere, reads are stale or of another place. In a recoverable run only so that the
- * loss can be told and mended: where a later batch proves that what is lost had been synced, and on a minority of the voters
- * at a time.
+ * Injects disk faults: bit rot, misdirected writes, and stale or misdirected reads. In a recoverable run, the
+ * loss must be detectable and repairable, so it is injected only where a later batch proves that the data was
+ * synced, and on a minority of the voters at a time.
  */
 export class Decay implements DiskHarm {
   private readonly world: World;
@@ -104,7 +104,7 @@ export class Decay implements DiskHarm {
     disk.harm = this;
   }
 
-  /** Looks after running disks from now on, if there is anything to look after. */
+  /** Starts polling the running disks, if any periodic fault is enabled. */
   start(): void {
     const { settings, scheduler } = this.world;
     if (settings["disk.rot"] <= 0 && settings["disk.misdirectedWrite"] <= 0) return;
@@ -138,7 +138,8 @@ export class Decay implements DiskHarm {
     if (!site.would(n, probability) || !this.options.budget.allows(node)) return;
     const value = site.value(n, probability, 0xffff_ffff);
     if (!this.options.budget.recoverable && value % 2 === 0) {
-      // Where nothing need be recoverable, anything may be lost: the end of the log, both votes, the directory's name.
+      // In an unrestricted run anything may be lost: the end of the log, both copies of the vote, the
+      // directory id.
       if (this.disks.get(node)?.flipAnywhere(value >>> 1) === true)
         this.world.trace.fault(node, "data-loss", "a bit somewhere");
       return;
@@ -148,8 +149,8 @@ export class Decay implements DiskHarm {
   }
 
   /**
-   * Harms one of the node's logs.
-   * @returns whether anything was harmed: not when the budget, or recovery's evidence, is against it.
+   * Corrupts one of the node's logs.
+   * @returns false if the budget forbids it, or recovery could not detect it.
    */
   harm(node: NodeId, kind: HarmKind, value: number): boolean {
     const drawn = this.harmOf(node, kind, value);
@@ -161,13 +162,17 @@ export class Decay implements DiskHarm {
     if (!budget.allows(node)) return undefined;
     const group = groups[value % groups.length] as GroupId;
     const map = this.mapOf(node, group);
-    // Both slots of a running node may be about to change: one that rots now may be the only good one then.
+    // A running node may be about to rewrite a slot, and the slot corrupted now might then be the only good
+    // one.
     const busy = kind === "slot" && budget.recoverable && this.options.isUp(node);
     const harm = map === undefined || busy ? undefined : drawHarm(map, kind, value);
     return harm === undefined ? undefined : { group, harm };
   }
 
-  /** As `harm`, but the disk holds what it does not give: after `lasting`, or once it is written over, reads are right again. */
+  /**
+   * Like `harm`, but the data stays intact. Reads are correct again after `lasting`, or once the range is
+   * overwritten.
+   */
   hide(node: NodeId, kind: HarmKind, value: number, lasting: Micros): boolean {
     const drawn = this.harmOf(node, kind, value);
     if (drawn === undefined || !this.options.budget.mayDamage(node)) return false;
@@ -184,7 +189,9 @@ export class Decay implements DiskHarm {
     return this.veils.some(({ harm }) => harm.file === file);
   }
 
-  /** The same bytes too: they may be those of other records than were told. */
+  /**
+   * Ends the fault even if the same bytes are written: they may belong to other records than the traced ones.
+   */
   overwritten(file: SimFile, offset: number, length: number): void {
     if (this.veils.length === 0) return;
     const meets = (place: { readonly offset: number; readonly bytes: Uint8Array }): boolean =>
@@ -199,7 +206,7 @@ export class Decay implements DiskHarm {
     );
   }
 
-  /** What is hidden is told with every read that misses it: it is one of those that pass. */
+  /** Applies the read faults to a read, and traces each as a transient misdirected read. */
   private veil(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array): void {
     for (const { node, group, harm } of this.veils) {
       if (harm.file !== file || node !== disk.host.id) continue;
@@ -221,7 +228,7 @@ export class Decay implements DiskHarm {
     return true;
   }
 
-  /** `g0 12..15 sector`: the records that cannot be read any more. */
+  /** Traces the records that are now unreadable: `g0 12..15 sector`. */
   private tell(node: NodeId, group: GroupId, { first, last, where }: Omit<Harm, "file" | "places">): void {
     const range = first > last ? "none" : `${first}..${last}`;
     this.world.trace.fault(node, "damage", `${group} ${range} ${where}`);
@@ -232,7 +239,7 @@ export class Decay implements DiskHarm {
     return disk === undefined ? undefined : LogMap.of(disk.tree, group);
   }
 
-  /** Whether everything that was harmed on the node's disk is mended, and the node knows it. */
+  /** Whether all corruption on the node's disk is repaired, and the node knows it. */
   isWhole(node: NodeId): boolean {
     const disk = this.disks.get(node);
     if (disk === undefined) return true;
@@ -247,7 +254,7 @@ export class Decay implements DiskHarm {
     return isFreeOfRot(disk.tree, this.options.groups);
   }
 
-  // ---- Reads and writes, as the disk carries them out
+  // ---- Hooks for the disk's reads and writes
 
   read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): void {
     const node = disk.host.id as NodeId;
@@ -269,7 +276,7 @@ export class Decay implements DiskHarm {
     });
   }
 
-  /** Puts other bytes into some sectors of what a read gives, where recovery can tell that they are others. */
+  /** Replaces some sectors of a read's result, where recovery can detect the difference. */
   private misread(
     node: NodeId,
     { file, offset, bytes, n }: Read,
@@ -321,7 +328,10 @@ export class Decay implements DiskHarm {
     if (strays.length > straysMax) strays.shift();
   }
 
-  /** What the page cache hid comes to light: the write is not where it belongs, and something else is overwritten. */
+  /**
+   * Reveals what the page cache had masked: the write is missing at its offset, and has overwritten something
+   * else.
+   */
   private carryOutStrays(node: NodeId): void {
     const strays = this.strays.get(node);
     if (strays === undefined || strays.length === 0) return;
@@ -332,13 +342,14 @@ export class Decay implements DiskHarm {
 
   private goesAstray(node: NodeId, { n, file, offset, before, content }: Stray): boolean {
     if (!this.options.budget.allows(node)) return false;
-    // What was written there since has landed: one write that strays takes no other with it.
+    // Later writes to this range did land, and a misdirected write must not undo them.
     if (!sameBytes(file.read(offset, content.length), content)) return true;
     for (const group of this.options.groups) {
       const map = this.mapOf(node, group);
       const segment = map?.segments.indexOf(file) ?? -1;
       if (map === undefined || segment === -1) continue;
-      // The header of before a cut is a good one: nothing tells that it is old, nor that what it counts was cut.
+      // A header from before a truncation is valid: nothing shows that it is old, or that its records were
+      // truncated.
       if (map.hasFormerHeader(segment, offset, before)) return true;
       const missing = pieceHarm(map, segment, offset, before, "misdirected write");
       if (missing === undefined || missing.last < missing.first) return false;
@@ -358,7 +369,10 @@ export class Decay implements DiskHarm {
   }
 }
 
-/** The sectors of another place: as far away in the same segment, or in another one, as they are from each other. */
+/**
+ * Returns sectors from another position: at a fixed distance in the same segment, or at the same offset in
+ * another.
+ */
 function elsewhere({ segments }: LogMap, segment: number, random: RandomStream): ContentOf {
   const others = segments.length - 1;
   const far = others > 0 && random.draw(1) % 3 === 0;
@@ -370,7 +384,7 @@ function elsewhere({ segments }: LogMap, segment: number, random: RandomStream):
   return (sector) => {
     const found = source.read(((sector + away) % sectors) * sectorBytes, sectorBytes);
     if (found.length < sectorBytes) return undefined;
-    // The same bytes, mostly zeros, are no other ones.
+    // Identical bytes, usually zeros, are not a fault.
     return own !== undefined && sameBytes(found, own.read(sector * sectorBytes, sectorBytes))
       ? undefined
       : found;

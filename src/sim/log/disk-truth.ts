@@ -7,13 +7,13 @@ import type { Cluster } from "../cluster.ts";
 import { simulatedLimits } from "./core-node.ts";
 import { isFreeOfRot, LogMap, recordsOf } from "./log-map.ts";
 
-/** What is synced just now, or was cut, lies in these. */
+/** Recent syncs and truncations affect only this many segments at the end. */
 const lastSegments = 2;
 
-/** Where a record's term stands, from its beginning. */
+/** The offset of the term in a record. */
 const termOffset = 16;
 
-/** What the simulated disks hold and would keep, whatever the nodes say of it. */
+/** What the simulated disks actually hold durably, regardless of what the nodes report. */
 export class DiskTruth implements SyncedRecords {
   private readonly cluster: Pick<Cluster, "diskOf" | "groupsOf">;
 
@@ -32,7 +32,7 @@ export class DiskTruth implements SyncedRecords {
     const map = LogMap.of(tree, group, lastSegments);
     const last = map?.frames.at(-1);
     if (map === undefined || last === undefined) return undefined;
-    // The node goes by it once it has taken back what it had made of another segment.
+    // The node acts on a full disk once it has rolled back the partial next segment.
     if (!refused.isKnown(`${group}/${unfinishedName(map.segments.length)}`)) return undefined;
     let room = -(last.offset + batchBytes(last.header)) - simulatedLimits.reserveBytes;
     for (const file of map.segments.slice(last.segment)) room += file?.length ?? 0;

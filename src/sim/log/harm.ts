@@ -9,18 +9,18 @@ import type { FrameOnDisk, LogMap } from "./log-map.ts";
 import { recordsOf } from "./log-map.ts";
 
 /**
- * What part of a log rots:
- * - `body`, `record`: a bit of a record's content, or of its header;
- * - `header`: a bit of a batch's header;
- * - `headers`: of several batches that follow each other, over a change of term if there is one;
- * - `sector`: a whole sector is something else;
- * - `idle`: what nobody needs: the page that opens a segment, or zeros behind the log's end;
- * - `slot`: one of the two slots of term and vote, while both hold the same;
- * - `tail`: the last batch, whether or not anything proves that it was synced: of a log that was closed in good order, whose
- *   mark is to prove it.
+ * Which part of a log is corrupted:
+ * - `body`, `record`: one bit of a record's content or header.
+ * - `header`: one bit of a batch header.
+ * - `headers`: the headers of consecutive batches, across a term change if there is one.
+ * - `sector`: a whole sector.
+ * - `idle`: unneeded bytes: a segment's header page, or zeros after the end of the log.
+ * - `slot`: one of the two slots for term and vote, while both are equal.
+ * - `tail`: the last batch, whether or not anything proves that it was synced. Used on a cleanly closed log,
+ *   whose sync marker must prove it.
  */
 export type HarmKind = "body" | "record" | "header" | "headers" | "sector" | "idle" | "slot" | "tail";
-/** Those that may happen at any time. */
+/** The kinds that may be injected at any time. */
 export const harmKinds: readonly HarmKind[] = [
   "body",
   "record",
@@ -31,7 +31,7 @@ export const harmKinds: readonly HarmKind[] = [
   "slot",
 ];
 
-/** A change of bytes, and the records that cannot be read after it: none when first > last. */
+/** A change of bytes, and the records that it makes unreadable: none if first > last. */
 export interface Harm {
   readonly file: SimFile;
   readonly where: string;
@@ -40,13 +40,16 @@ export interface Harm {
   readonly last: number;
 }
 
-/** Frames at the end of what is proven: most harm is done there, where logs differ and terms change. */
+/**
+ * Most corruption goes into this many frames at the end of the provably synced range, where logs diverge and
+ * terms change.
+ */
 const tailFrames = 8;
 const severalMax = 4;
-/** What a slot's record takes at most in a small group. */
+/** The most bytes of a slot that its record uses in a small group. */
 const usedBytes = 256;
 
-/** Draws a harm of this kind that leaves evidence of what was lost. @returns undefined when there is nothing to harm so. */
+/** Picks a detectable corruption of this kind. @returns undefined if there is no suitable target. */
 export function drawHarm(map: LogMap, kind: HarmKind, value: number): Harm | undefined {
   const random = new RandomStream(value | 0, 0x51, 0x52, 0x53);
   if (kind === "slot") return slotHarm(map, random);
@@ -78,7 +81,7 @@ function chooseFrame(frames: readonly FrameOnDisk[], kind: HarmKind, random: Ran
       const next = frames[i + 1];
       return next !== undefined && next.header.previous.term > frame.header.previous.term ? [i] : [];
     });
-    // The latest changes of term: there logs differ.
+    // Prefer the latest term changes, where logs diverge.
     const late = changes.slice(-3);
     if (late.length > 0)
       return Math.max(0, (late[random.draw(3) % late.length] as number) - (random.draw(4) % 2));
@@ -114,7 +117,7 @@ function recordHarm(frame: FrameOnDisk, kind: "body" | "record", random: RandomS
     where: `${kind} of ${record.index}`,
     places: [flipped(frame.file, record.from + within, random.draw(8))],
     first: record.index,
-    // Behind a header that cannot be read the batch's other records cannot be found.
+    // After an unreadable record header, the rest of the batch cannot be located.
     last: inBody ? record.index : header.previous.index + header.count,
   };
 }
@@ -154,7 +157,7 @@ function sectorHarm(map: LogMap, frame: FrameOnDisk, random: RandomStream): Harm
   return pieceHarm(map, frame.segment, from, bytes, "sector");
 }
 
-/** Other bytes in place of a piece that is proven as a whole. */
+/** Replaces the bytes of a range that is provably synced in full. */
 export function pieceHarm(
   map: LogMap,
   segment: number,
@@ -175,7 +178,10 @@ export function pieceHarm(
   return { file, where: what, places: [{ offset: from, bytes }], first, last };
 }
 
-/** The page that opens a segment whose first batch is proven, or a byte behind everything. */
+/**
+ * Corrupts the header page of a segment whose first batch is provably synced, or a byte after the end of the
+ * log.
+ */
 function idleHarm(map: LogMap, random: RandomStream): Harm | undefined {
   const opened = map.frames.filter((frame) => frame.offset === segmentHeaderBytes && map.isProven(frame));
   const frame = opened[random.draw(1) % Math.max(1, opened.length)];

@@ -4,12 +4,13 @@ import type { Cluster } from "../cluster.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";
 
-/** Until then those that start anew are known to their leader, and it has asked its disk for what they lack. */
+/** Long enough for restarted nodes to reach their leader, and for it to read the entries that they lack. */
 const lasting: Micros = 300 * millisecond;
 
 /**
- * When the faults have ended, for a moment more no running disk gives anything back: whoever was away needs now what its leader has
- * to load, and one that does not ask again is seen by nothing new.
+ * Fails all reads on running nodes for a moment after the faults end. Lagging nodes need entries that their
+ * leader must load from disk. With no new appends to mask it, this exposes a leader that does not retry the
+ * read.
  */
 export function failLastReads(world: World<FaultSettings>, cluster: Cluster): void {
   const kind = "last-errors";

@@ -19,7 +19,7 @@ import { segmentName } from "../../core/storage/segment.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";
 import type { SimFile } from "../world/sim-file.ts";
 
-/** A batch of records as it stands on a disk. */
+/** A batch of records on a disk. */
 export interface FrameOnDisk {
   readonly segment: number;
   readonly file: SimFile;
@@ -27,7 +27,7 @@ export interface FrameOnDisk {
   readonly header: BatchHeader;
 }
 
-/** What was read of a file, which mostly has not changed since. */
+/** The cached parse of a file, which usually has not changed since. */
 interface Parsed {
   readonly version: number;
   readonly segment: number;
@@ -35,7 +35,7 @@ interface Parsed {
   readonly frames: readonly FrameOnDisk[];
 }
 
-/** Batches of which is remembered where they are. */
+/** The maximum number of cached batch positions. */
 const parsedFramesMax = 16_384;
 
 /** A record of a frame: its index, and where its bytes are. */
@@ -45,52 +45,52 @@ export interface RecordOnDisk {
   readonly to: number;
 }
 
-/** What is told of an entry, and whether any crash leaves it. */
+/** An entry's term, and whether it survives every crash. */
 interface RecordTold {
   readonly term: number;
   readonly settled: boolean;
 }
 
 /**
- * One group's directory as its bytes tell: which batches are where, and up to which position a sync is proven by what a
- * crash would leave. It knows the formats, and nothing of how core reads a log back.
+ * One group's directory, parsed from its bytes: where the batches are, and up to which position the durable
+ * data proves a sync. It knows the file formats, but is independent of core's recovery code.
  */
 export class LogMap {
   readonly group: GroupId;
-  /** Segment files by number, without holes from the log's first one on; undefined before that. */
+  /** Segment files by number: contiguous from the log's first segment, and undefined before it. */
   readonly segments: readonly (SimFile | undefined)[];
-  /** Ascending; those of before the last cut, behind it, and those that cannot be read are left out. */
+  /** In ascending order. Excludes unreadable batches, and truncated ones that are still on the disk. */
   readonly frames: readonly FrameOnDisk[];
-  /** What stands before this position is known to have been synced, whatever a crash takes away. */
+  /** Everything before this position is provably synced, whatever a crash loses. */
   readonly proven: number;
   readonly meta: SimFile | undefined;
   readonly slots: readonly (MetaRecord | undefined)[];
-  /** Batches behind the last cut that were written before it: until it has been carried out. */
+  /** The number of truncated batches that are still on the disk, until the truncation completes. */
   private uncutFrames = 0;
-  /** The position of the last cut, and how often the log was cut. */
+  /** The position of the last truncation, and the number of truncations. */
   readonly cut: { readonly position: number; readonly generation: number };
 
-  /** Up to where term and vote's file says that the log was synced; 0 for nowhere. */
+  /** The synced position according to the sync marker in the meta file, or 0. */
   private readonly marked: number;
-  /** The last entry that the file tells of; -1 for none. */
+  /** The last index that the meta file mentions, or -1. */
   private readonly knownIndex: number;
-  /** The segment that copies of damaged records are on their way into; -1 for none. */
+  /** The segment that is being repaired, or -1. */
   private readonly mendedSegment: number;
   private readonly seed: number;
-  /** The last entry before those that the files hold; -1 where none went. */
+  /** The last index that retention deleted, or -1. */
   private readonly startIndex: number;
   /** Where the log begins. */
   private readonly startPosition: number;
-  /** That entry, for which a snapshot stands; undefined where none went. */
+  /** That entry, which a snapshot covers. Undefined if nothing was deleted. */
   readonly before: (RecordTold & { readonly index: number }) | undefined;
 
   private static readonly parsed = new WeakMap<SimFile, Parsed>();
   private static readonly latest: { readonly file: SimFile; readonly parsed: Parsed }[] = [];
-  /** In `latest`, one more for each file. */
+  /** The size of `latest`: its frames, plus one per file. */
   private static parsedFrames = 0;
 
-  /** @returns undefined when there is no log, or nobody can tell whose. */
-  /** @param last looks into so many segments only, the last ones. */
+  /** @returns undefined if there is no log, or its identity file is unreadable. */
+  /** @param last parse only this many segments at the end. */
   static of(
     tree: DirectoryTree,
     group: GroupId,
@@ -153,7 +153,7 @@ export class LogMap {
     };
   }
 
-  /** Every batch of a segment whose header is good, those of before the last cut too. */
+  /** Every batch of a segment with a valid header, including truncated ones. */
   private framesOf(segment: number, file: SimFile, seed: number): readonly FrameOnDisk[] {
     const { version } = file;
     const known = LogMap.parsed.get(file);
@@ -173,7 +173,7 @@ export class LogMap {
     return frames;
   }
 
-  /** What was parsed of the latest files is kept: that of all files of a long run would be as much again as they are. */
+  /** Caches only the latest files: caching all files of a long run would double their memory. */
   private static remember(file: SimFile, parsed: Parsed): void {
     LogMap.latest.push({ file, parsed });
     LogMap.parsed.set(file, parsed);
@@ -186,7 +186,9 @@ export class LogMap {
     }
   }
 
-  /** Those of a segment that count: none of before the last cut, behind it, and none within another one's records. */
+  /**
+   * The live batches of a segment: excludes truncated ones, and any that lie inside another batch's records.
+   */
   private *counting(frames: readonly FrameOnDisk[]): Generator<FrameOnDisk> {
     let end = 0;
     for (const frame of frames) {
@@ -200,19 +202,19 @@ export class LogMap {
     }
   }
 
-  /** Whether a crash does not undo the last cut. */
+  /** Whether the last truncation survives a crash. */
   get isCutDurable(): boolean {
     return this.meta === undefined || this.keeps(({ cut }) => cut.generation === this.cut.generation);
   }
 
-  /** Whether term and vote stand on the disk twice, so that either place may rot. */
+  /** Whether term and vote are durable in both slots, so that either may be corrupted. */
   get isMetaTwice(): boolean {
     const [one, other] = this.slots;
     const clean = this.meta?.isClean(0, 2 * slotBytes) === true;
     return clean && one !== undefined && one.sequence === other?.sequence;
   }
 
-  /** Whether a record like that is found after any crash: one waits for no sync. */
+  /** Whether a matching record survives any crash, because it is in a synced slot. */
   private keeps(like: (record: MetaRecord) => boolean): boolean {
     return this.slots.some((record, slot) => {
       const clean = this.meta?.isClean(slot * slotBytes, (slot + 1) * slotBytes) === true;
@@ -220,34 +222,35 @@ export class LogMap {
     });
   }
 
-  /** Whether anything is left of what the last cut took away. */
+  /** Whether any truncated data is still on the disk. */
   get isUncut(): boolean {
     return this.uncutFrames > 0;
   }
 
-  /** Whether all of a frame is proven to be synced, lies before the last cut as a whole, and waits for no sync. */
+  /** Whether a frame is provably synced in full, is not dirty, and is not split by the last truncation. */
   isProven(frame: FrameOnDisk): boolean {
     const { segment, offset, header } = frame;
     return positionOf(segment, offset + batchBytes(header)) <= this.proven && this.isSettled(frame);
   }
 
-  /** Whether all of a frame waits for no sync, and lies before the last cut as a whole. */
+  /** Whether a frame is not dirty and is not split by the last truncation. */
   isSettled({ segment, file, offset, header }: FrameOnDisk): boolean {
     const end = offset + batchBytes(header);
     const { cut } = this;
     if (!file.isClean(offset, end)) return false;
-    // What the cut goes through was written before it and reaches behind it.
+    // A split frame was written before the truncation and extends past its position.
     return !(header.generation < cut.generation && positionOf(segment, end) > cut.position);
   }
 
   /**
-   * The proven frames with bytes in [from, to) of a segment; undefined when the piece holds anything else of value: what proves
-   * them must not go with them. Behind a log that ends at its mark there is nothing.
+   * The provably synced frames that overlap [from, to) of a segment. Undefined if the range holds anything
+   * else that matters, because the proof must not be corrupted along with them. Nothing follows a log that
+   * ends at its sync marker.
    */
   provenWithin(segment: number, from: number, to: number): readonly FrameOnDisk[] | undefined {
     const marked = this.proven === this.marked && this.segments[segment]?.isClean(from, to) === true;
     if (positionOf(segment, to) > this.proven && !marked) return undefined;
-    // Copies without their header yet: nobody would know that they were harmed.
+    // Repaired copies have no header yet, so corrupting them would be undetectable.
     if (segment === this.mendedSegment && this.reachesGap(positionOf(segment, from), positionOf(segment, to)))
       return undefined;
     const within = this.frames.filter(
@@ -258,8 +261,8 @@ export class LogMap {
   }
 
   /**
-   * Whether what a place held before has a whole batch header that is not there any more: one that a cut went through, or of a
-   * batch that was cut. Its checksum is right, so nothing tells that it is old.
+   * Whether old content contains a complete batch header that no longer exists, because its batch was split
+   * or removed by a truncation. Its checksum is valid, so recovery could not recognize it as old.
    */
   hasFormerHeader(segment: number, from: number, bytes: Uint8Array): boolean {
     for (let at = 0; at + batchHeaderBytes <= bytes.length; at += frameAlignmentBytes) {
@@ -274,12 +277,15 @@ export class LogMap {
     return false;
   }
 
-  /** Whether recovery tells by its generation that a batch is of before the last cut. */
+  /** Whether recovery can recognize a batch as truncated by its generation. */
   private isStale(position: number, generation: number): boolean {
     return position >= this.cut.position && generation < this.cut.generation;
   }
 
-  /** Whether a byte that rotted matters to nobody: padding, what lies behind the log or between two batches, a segment's first page. */
+  /**
+   * Whether a corrupt byte is irrelevant: padding, space after the log or between batches, or a segment's
+   * header page.
+   */
   isIdle(file: SimFile, position: number): boolean {
     const segment = this.segments.indexOf(file);
     if (segment === -1) return file !== this.meta;
@@ -296,8 +302,8 @@ export class LogMap {
   }
 
   /**
-   * Whether the batches follow each other up to the last entry that is known of. A cut within damage erases what is left there
-   * first, so a crash before the cut leaves nothing rotten, and no records either.
+   * Whether the batches are contiguous up to the last known entry. A truncation inside a corrupt range first
+   * erases the rest of that range, so a crash before it completes leaves neither corrupt bytes nor records.
    */
   get isGapless(): boolean {
     return !this.reachesGap(0, Number.POSITIVE_INFINITY);
@@ -315,7 +321,7 @@ export class LogMap {
     return endIndex < this.knownIndex && end < to;
   }
 
-  /** Whether the batch before a place and the one behind it follow each other: what stood between held no record. */
+  /** Whether the batches before and after a position are consecutive, so that no record lay between them. */
   private nothingMissingAt(position: number): boolean {
     const behind = this.frames.findIndex(({ segment, offset }) => positionOf(segment, offset) > position);
     const next = this.frames[behind];
@@ -340,7 +346,7 @@ export function recordsOf({ file, offset, header }: FrameOnDisk): RecordOnDisk[]
   return records;
 }
 
-/** Whether the state of at least that entry is on the disk for good. */
+/** Whether a durable snapshot covers at least that index. */
 function hasSnapshot(tree: DirectoryTree, group: GroupId, least: number): boolean {
   return tree.list(group).some((name) => {
     const index = name.startsWith("snapshot-") ? Number(name.slice("snapshot-".length)) : -1;
@@ -357,15 +363,18 @@ function find(tree: DirectoryTree, path: string): SimFile | undefined {
   }
 }
 
-/** Whether nothing is missing on a disk that rotted: it is written over with what belongs there, or lies where no log looks any more. */
+/**
+ * Whether all corruption on a disk has been overwritten with correct data, or lies where no log reads any
+ * more.
+ */
 export function isFreeOfRot(tree: DirectoryTree, groups: readonly GroupId[]): boolean {
   const rotten = tree.files().filter((file) => file.rottenBytes().length > 0);
   const maps = groups.flatMap((group) => LogMap.of(tree, group) ?? []);
   if (maps.some((map) => !map.isGapless)) return false;
   if (rotten.length === 0) return true;
-  // What cannot be read at all may be what rotted.
+  // A log that cannot be parsed at all may be the corrupt one.
   if (maps.length < groups.length) return false;
-  // A cut that is not synced, or never will be, may be undone by a crash: what it took away would be there again, rotten.
+  // A crash may undo an unsynced truncation, which would bring the corrupt records back.
   if (maps.some((map) => !map.isCutDurable)) return false;
   return rotten.every((file) =>
     file.rottenBytes().every((position) => maps.every((map) => map.isIdle(file, position))),

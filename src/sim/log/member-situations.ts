@@ -2,7 +2,9 @@ import type { Member } from "../checker/cluster-model.ts";
 import type { VoterList } from "../checker/voter-lists.ts";
 import type { Situation } from "./situations.ts";
 
-/** The rare situations that a group's committed lists of members tell of, the first list being that of the configuration. */
+/**
+ * The rare situations found in a group's committed memberships. The first list is the initial configuration.
+ */
 export function* memberSituations(lists: readonly VoterList[]): Generator<Situation> {
   /** Every directory that has ever had a vote, and the last one of each node. */
   const had = new Set<string>();

@@ -9,14 +9,19 @@ import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";
 
 /**
- * What a node has that is not healed with the others. Its process is `down`, or it stands still (`paused`). It runs, and clients
- * reach it, but it is cut off from the other nodes (`apart`), or nobody hears it (`mute`), or it hears nobody (`deaf`). Or it
- * takes part: with a `full` disk, or `read-only`.
+ * The condition of a node that is not healed with the others:
+ * - It is `down` or `paused`.
+ * - Clients reach it, but it is isolated from its peers (`apart`), cannot send to them (`mute`), or cannot
+ *   receive from them (`deaf`).
+ * - It participates, but its disk is `full` or it is `read-only`.
  */
 const ills = ["down", "paused", "apart", "mute", "deaf", "full", "read-only"] as const;
 type Ill = (typeof ills)[number];
 
-/** So many of the list a minority may have, and so many of these beside read-only nodes. */
+/**
+ * How many conditions from the start of the list apply to a minority, and how many if there are also
+ * read-only nodes.
+ */
 const illsOfMinority = 6;
 const illsThatSilence = 5;
 
@@ -37,9 +42,9 @@ function read(value: string, nodes: readonly NodeId[]): Map<NodeId, Ill> {
 }
 
 /**
- * In earnest not everything is mended at once. When the faults end a majority is healed first and has to go on without the
- * others, whatever the faults left it with. In a quarter of these runs operators have all nodes but one take no appends, or all, and
- * then at least reads go on.
+ * In production, not everything is repaired at the same time. When the faults end, a majority is healed first
+ * and must make progress without the others, whatever state the faults left it in. In a quarter of these
+ * runs, all nodes or all but one are read-only, and then at least reads must succeed.
  */
 export class Missing implements Minority {
   private readonly world: World<FaultSettings>;
@@ -47,7 +52,7 @@ export class Missing implements Minority {
   private readonly budget: FaultBudget;
   private readonly cuts: Cut[] = [];
   private chosen: ReadonlyMap<NodeId, Ill> = new Map();
-  /** Those that were being mended or started when it began. */
+  /** Nodes that were repairing or starting when the phase began. */
   private unfit: readonly NodeId[] = [];
 
   constructor(world: World<FaultSettings>, cluster: Cluster, budget: FaultBudget) {
@@ -56,7 +61,7 @@ export class Missing implements Minority {
     this.budget = budget;
   }
 
-  /** Keeps some nodes as they are not meant to be. @returns whether the others can do without them, and there are any. */
+  /** Leaves some nodes unhealed. @returns whether there are any, and the others can work without them. */
   begin(): boolean {
     const { settings } = this.world;
     if (settings["operator.majorityFirst"] === 0 || !this.budget.recoverable) return false;
@@ -72,23 +77,25 @@ export class Missing implements Minority {
     return true;
   }
 
-  /** Those that may answer no reader: one that has no room for what was committed cannot either. */
+  /**
+   * Nodes that may not serve reads. That includes a full node, which has no space for the committed entries.
+   */
   get missing(): readonly NodeId[] {
     const gone = [...this.chosen].filter(([, ill]) => ill !== "read-only").map(([node]) => node);
     return [...gone, ...this.unfit];
   }
 
-  /** In a quarter of the runs the others have to do without them for longer. */
+  /** In a quarter of the runs, the phase lasts longer. */
   get isLong(): boolean {
     return this.world.random.stream("missing").draw(80) % 4 === 0;
   }
 
-  /** Whether somebody may lead a majority for appends. */
+  /** Whether any healed node can accept appends as leader. */
   get takesAppends(): boolean {
     return this.cluster.nodes.some((node) => !this.chosen.has(node));
   }
 
-  /** All are healed from now on. */
+  /** Heals all nodes. */
   end(): void {
     for (const cut of this.cuts.splice(0)) cut.heal();
     this.chosen = new Map();
@@ -113,19 +120,22 @@ export class Missing implements Minority {
     kept.slice(0, count).forEach((node, i) => {
       const ill = ills[stream.draw(34 + i) % kinds] as Ill;
       chosen.set(node, ill);
-      // A reader waits at each that lacks what it asks for: one is enough.
+      // A reader waits at each node that lacks the entries it wants, so allow only one full node.
       if (ill === "full") kinds = illsThatSilence;
     });
     return chosen.size === 0 ? undefined : written(chosen);
   }
 
-  /** Whether the others can count on it: its disk is whole, it knows that, and its groups were formed. */
+  /**
+   * Whether the others can rely on the node: its disk is intact, it knows that, and its groups have been
+   * formed.
+   */
   private isFit(node: NodeId): boolean {
     const { standings } = this.cluster.operator;
     return !this.budget.isHarmed(node) && standings.wasMember(node) && !standings.isOut(node);
   }
 
-  /** What others leave on a disk that they fill up. */
+  /** The free space to leave on a filled disk. */
   private room(node: NodeId): number {
     return this.world.random.stream("missing").between(64 + this.cluster.nodes.indexOf(node), 0, roomMax);
   }

@@ -7,7 +7,7 @@ import { Standings } from "./standings.ts";
 
 const waitMin: Micros = 1 * second;
 const waitMax: Micros = 4 * second;
-/** Once the faults are over nobody loses time. */
+/** After the faults end, failed nodes are restarted promptly. */
 const waitAfterHealing: Micros = 200 * millisecond;
 /** A smaller group cannot do without one of its nodes. */
 const nodesMin = 3;
@@ -19,16 +19,16 @@ export interface OperatorWorld {
   /** All that may run members of Raft groups. */
   machines(): readonly NodeId[];
   lifeOf(node: NodeId): number;
-  /** Whether all that was harmed on the node's disk has been mended. */
+  /** Whether all corruption on the node's disk has been repaired. */
   isWhole(node: NodeId): boolean;
-  /** Starts the process anew, unless it has got another life meanwhile. */
+  /** Restarts the process, unless it has restarted in the meantime. */
   restart(node: NodeId, life: number): void;
 }
 
 /**
- * Sees that a node has given up for the rest of its life, and after a while starts its process anew. In a run with
- * `operator.away` nobody comes to one such node, as nobody may for hours in earnest: it stays as it is until something
- * else ends its process, through healing to the end of the run if the others can do without it.
+ * Notices that a node has entered the failed state, and restarts it after a delay. With `operator.away`, it
+ * ignores one such node, as may happen for hours in production. That node stays failed until something else
+ * stops its process, or until the end of the run if the others can work without it.
  */
 export class Operator {
   readonly standings: Standings;
@@ -45,7 +45,7 @@ export class Operator {
     world.trace.add(this.standings);
   }
 
-  /** The node to which nobody comes; undefined when there is none. */
+  /** The failed node that is being ignored, if any. */
   get leftAlone(): NodeId | undefined {
     const { left } = this;
     return left !== undefined && this.cluster.lifeOf(left.node) === left.life ? left.node : undefined;
@@ -61,7 +61,7 @@ export class Operator {
   }
 
   private leaves(node: NodeId): boolean {
-    // It gives up in another group too.
+    // The ignored node has failed in another group too.
     if (this.leftAlone === node) return true;
     if (this.world.settings["operator.away"] === 0 || this.hurries || this.leftAlone !== undefined)
       return false;
@@ -74,7 +74,9 @@ export class Operator {
     return true;
   }
 
-  /** The faults are over: whoever gave up is started anew now, but for one that is left alone and that nobody needs. */
+  /**
+   * The faults have ended. Restarts all failed nodes now, except an ignored one that the others do not need.
+   */
   hurry(): void {
     this.hurries = true;
     const nodes = this.cluster.nodes();

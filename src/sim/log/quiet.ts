@@ -3,15 +3,18 @@ import { millisecond } from "../../core/base/units.ts";
 import { between } from "../../core/io/random.ts";
 import type { World } from "../world/world.ts";
 
-/** In half of the runs clients fall silent up to so long before the faults end. */
+/** In half of the runs, clients pause this long before the faults end. */
 const quietMin: Micros = 300 * millisecond;
 const quietMax: Micros = 1_500 * millisecond;
-/** In half of these, so many of the frames between nodes are lost around the last appends. */
+/** In half of those, this fraction of the frames between nodes is lost around the last appends. */
 const lastLosses = 0.25;
 const lossyBefore: Micros = 500 * millisecond;
 const lossyAfter: Micros = 60 * millisecond;
 
-/** Plans the silence of a run whose faults end at `end`, if it is to have one: what is missing then is shown by nothing new. */
+/**
+ * Decides whether clients pause before the faults end at `end`, and schedules it. Nodes must then detect
+ * missing entries without new appends.
+ */
 export function planQuiet(world: World, end: Micros, silence: () => void): void {
   const { random, scheduler } = world;
   if (random.draw("quiet", 0) % 2 === 0) return;

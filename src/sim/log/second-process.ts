@@ -9,7 +9,7 @@ import type { SimProcess } from "../world/process.ts";
 import { callEvent, eventKinds, turnInput } from "../world/scheduler.ts";
 import type { World } from "../world/world.ts";
 
-/** Notes the directories, and tells nobody: what checkers know of a node is what its first process tells. */
+/** Records directory ids and forwards nothing: checkers see only the events of a node's first process. */
 class OwnTrace implements Trace {
   readonly detailed = false;
   readonly directories = new Set<string>();
@@ -19,7 +19,7 @@ class OwnTrace implements Trace {
   }
 }
 
-/** Another process that runs by the name of a node, with a machine and a disk of its own. */
+/** A second process that runs under a node's id, on its own machine and disk. */
 export class SecondProcess {
   readonly disk: DiskWorld;
   private readonly world: World<FaultSettings>;
@@ -27,10 +27,10 @@ export class SecondProcess {
   private readonly process: SimProcess;
   private readonly address: Address;
   private readonly trace = new OwnTrace();
-  /** Processes that dial the node's address and get here. */
+  /** Processes that reach this one when they dial the node's address. */
   private led: readonly SimProcess[] = [];
 
-  /** @param n tells it from others that a run has had. */
+  /** @param n distinguishes it from the run's other duplicates. */
   constructor(world: World<FaultSettings>, first: Machine, n: number) {
     this.world = world;
     this.first = first;
@@ -44,12 +44,12 @@ export class SecondProcess {
     return this.first.node;
   }
 
-  /** The incarnations of its directories. */
+  /** The ids of its directories. */
   get directories(): ReadonlySet<string> {
     return this.trace.directories;
   }
 
-  /** @param led reach this process, not the first one, where they dial the node. */
+  /** @param redirected the processes that reach this one, instead of the first, when they dial the node. */
   start(led: readonly SimProcess[]): void {
     const { world, process, first, address } = this;
     world.begin(process);
@@ -72,7 +72,7 @@ export class SecondProcess {
     for (const one of led) world.network.lead(one, first.address, address);
   }
 
-  /** Its machine is off for good; what it had not synced is lost. */
+  /** Powers its machine off permanently. Unsynced data is lost. */
   end(): void {
     const { world, process, first } = this;
     if (!process.up) return;

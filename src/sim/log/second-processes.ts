@@ -9,31 +9,31 @@ import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
 import { SecondProcess } from "./second-process.ts";
 
-/** What the trace calls it when two processes run by the name of a node, and when one of them is gone. */
+/** The trace's fault names for the start of a duplicate process, and for the end of one of the two. */
 export const secondProcess = { begins: "second-process", ends: "one-process" } as const;
 
-/** A leader may take a process for alive so long after its end. */
+/** A leader may consider a process alive for this long after it has stopped. */
 const believedFor: Micros = 4 * second;
 
-/** The machines of the run, as far as a second process has to do with them. */
+/** The operations that are needed on the run's original machines. */
 export interface FirstProcesses {
   of(node: NodeId): Machine;
-  /** Its machine loses its power. */
+  /** Cuts the machine's power. */
   crash(node: NodeId): void;
   start(node: NodeId): void;
 }
 
-/** Nodes by whose names two processes run at once. */
+/** Manages the nodes whose id two processes use at the same time. */
 export class SecondProcesses implements TraceReader {
   readonly kinds: readonly TraceKind[] = ["append"];
   private readonly world: World<FaultSettings>;
   private readonly firsts: FirstProcesses;
   private readonly running = new Map<NodeId, SecondProcess>();
-  /** Those that are gone, and whose disks nobody has. */
+  /** Stopped duplicates whose disks are not in use. */
   private readonly gone = new Set<SecondProcess>();
-  /** The latest list of members that any leader has proposed, by group. */
+  /** The latest membership that any leader has proposed, by group. */
   private readonly proposed = new Map<GroupId, { readonly term: number; readonly index: number }>();
-  /** When the last one ended, by node. */
+  /** When each node's last duplicate stopped. */
   private readonly endedAt = new Map<NodeId, Micros>();
   private count = 0;
 
@@ -44,8 +44,9 @@ export class SecondProcesses implements TraceReader {
   }
 
   /**
-   * While the two run the first one is the node to all checkers. Where a leader heard nothing of it for long enough, it rightly gives the
-   * vote to the second one's directory: that one is the node from there on, also where its process has just ended.
+   * While both run, the checkers treat the first process as the node. A leader that has not heard from it for
+   * long enough legitimately gives the vote to the duplicate's directory. That directory is the node from
+   * then on, even if its process has just stopped.
    */
   onEvent(event: TraceEvent): void {
     if (event.kind !== "append") return;
@@ -72,13 +73,16 @@ export class SecondProcesses implements TraceReader {
     });
   }
 
-  /** Whether a leader may take the node's vote away, because it hears the other process better, or heard it last. */
+  /** Whether a leader may revoke the node's vote because it hears the duplicate better, or heard it last. */
   endangers(node: NodeId): boolean {
     const ended = this.endedAt.get(node) ?? Number.NEGATIVE_INFINITY;
     return this.running.has(node) || this.world.scheduler.now - ended < believedFor;
   }
 
-  /** @param disk is empty, or the one that the node had before. @returns whether there is such a disk, and no second process yet. */
+  /**
+   * @param disk an empty disk, or the node's former one. @returns false if there is no such disk, or a
+   * duplicate is already running.
+   */
   begin(node: NodeId, disk: "empty" | "former", reachedBy: readonly NodeId[]): boolean {
     if (this.running.has(node)) return false;
     const first = this.firsts.of(node);
@@ -92,7 +96,7 @@ export class SecondProcesses implements TraceReader {
     return true;
   }
 
-  /** One of the two is gone for good. Where that is the first one, the other one's disk is the node's from now on. */
+  /** Permanently stops one of the two. If that is the first, the node continues on the duplicate's disk. */
   end(node: NodeId, who: "first" | "second"): void {
     const other = this.running.get(node);
     if (other === undefined) return;
@@ -113,7 +117,7 @@ export class SecondProcesses implements TraceReader {
     this.firsts.start(node);
   }
 
-  /** The faults are over. */
+  /** The faults have ended. */
   endAll(): void {
     for (const node of [...this.running.keys()]) this.end(node, "second");
   }

@@ -3,8 +3,8 @@ import type { SimProcess } from "../world/process.ts";
 import type { World } from "../world/world.ts";
 
 /**
- * What an operator has added to the usual number of sessions for the present life of a node, or taken from it: each start reads
- * the node's configuration anew, and operators change it node by node.
+ * The offset from the usual session limit for this start of a node. Every start reads the configuration
+ * again, and operators change it one node at a time.
  */
 export function sessionsAside(world: World<FaultSettings>, process: SimProcess): number {
   const spread = world.settings["process.sessionsSpread"];

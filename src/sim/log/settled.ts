@@ -3,7 +3,7 @@ import type { NodeAtEnd } from "../checker/checker.ts";
 import type { ClusterModel, Member } from "../checker/cluster-model.ts";
 import type { Cluster } from "../cluster.ts";
 
-/** Whether the members of all groups have come to rest once the faults are over. */
+/** Determines whether all groups have converged after the faults. */
 export class Settled {
   private readonly model: ClusterModel;
   private readonly cluster: Cluster;
@@ -15,13 +15,15 @@ export class Settled {
     this.groups = model.groups.map(({ group }) => group);
   }
 
-  /** Without one that has given up for good: it is silent, and the others go on. Nor those that do not belong to the group now. */
+  /** The group's current members, except a failed node that is never restarted. */
   members(group: GroupId): readonly Member[] {
     const { lists, members } = this.model.group(group);
     return members.filter((member) => lists.has(member) && !this.isGivenUp(member));
   }
 
-  /** Nodes of which nothing is to be asked by name: they belong to no group now, or nobody comes to them. */
+  /**
+   * Nodes that clients must not address: they are not in a group now, or have failed and are not restarted.
+   */
   get outsiders(): readonly NodeId[] {
     const { nodes, operator } = this.cluster;
     const isOutside = (node: NodeId): boolean =>
@@ -50,7 +52,10 @@ export class Settled {
     );
   }
 
-  /** What is damaged is being mended, and a directory that took another's place gets its vote. */
+  /**
+   * Whether any member is still starting, failed, being repaired, or waiting for its new directory to get the
+   * vote.
+   */
   someoneIsOut(): boolean {
     return this.groups.some((group) =>
       this.members(group).some((member) => {
@@ -61,7 +66,7 @@ export class Settled {
     );
   }
 
-  /** Whether all have come to the same end, on their disks and in what readers get of them too. */
+  /** Whether all members have synced, committed and applied the same last index. */
   isSettled(): boolean {
     if (this.someoneIsOut()) return false;
     for (const group of this.groups) {

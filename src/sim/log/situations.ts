@@ -6,51 +6,51 @@ import type { TraceReader } from "../world/trace-sink.ts";
 import { memberSituations } from "./member-situations.ts";
 
 /**
- * Rare situations that a rehearsal must come through: code that is never reached proves nothing by not failing. A run
- * counts them; a run over many seeds prints the table and fails when one of a scenario's own is never reached.
+ * Rare situations that simulations must cover: code that is never reached proves nothing by not failing. Each
+ * run counts them. A batch of seeds prints the table, and fails if a situation that the scenario lists is
+ * never reached.
  */
 export const situations = {
-  "tail-truncated": "a follower cut entries that its leader does not have",
-  "leader-cut-own-entries":
-    "a deposed leader cut entries that it had appended itself and never saw committed",
-  "several-terms-cut": "what a follower cut was of several terms",
-  "torn-tail-cut": "recovery cut a torn tail",
-  "retry-deduplicated": "a retried append was answered with its first index",
-  "acknowledgement-lost": "an append landed, and its client never learned it",
+  "tail-truncated": "a follower truncated entries that its leader does not have",
+  "leader-cut-own-entries": "a deposed leader truncated its own uncommitted entries",
+  "several-terms-cut": "a follower truncated entries of several terms",
+  "torn-tail-cut": "recovery truncated a torn tail",
+  "retry-deduplicated": "a retried append returned its original index",
+  "acknowledgement-lost": "an append was stored, but its client never got the acknowledgement",
   "reads-aborted": "a leader stepped down before it confirmed linearizable reads",
-  "vote-refused-for-log": "a voter refused a candidate whose log was less complete",
-  "candidate-outrun": "a candidate came to follow a rival that had won its own term",
+  "vote-refused-for-log": "a voter rejected a candidate whose log was out of date",
+  "candidate-outrun": "a candidate followed a rival that had won the same term",
   "split-vote": "a candidate's term ended without a leader",
-  "stepped-down-without-quorum": "a leader heard no quorum and stepped down",
+  "stepped-down-without-quorum": "a leader lost its quorum and stepped down",
   "two-leaders": "a leader of an older term still led when a newer one was elected",
-  "transfer-done": "leadership was handed over",
-  "transfer-failed": "a hand-over was given up",
-  "session-evicted": "a full session table evicted the session that was used least recently",
-  "damage-mended": "a damaged record was mended from a peer",
-  "damage-cut": "damaged records were cut, for they conflicted with the leader's log",
-  "disk-failed": "a node gave up after its disk failed a write or a sync",
-  "failed-left-alone": "a node that had given up was left as it was to the end",
-  "wiped-voter-back": "a voter came back with an empty directory",
+  "transfer-done": "leadership was transferred",
+  "transfer-failed": "a leadership transfer was aborted",
+  "session-evicted": "a full session table evicted the least recently used session",
+  "damage-mended": "a corrupt record was repaired from a peer",
+  "damage-cut": "corrupt records were truncated because they conflicted with the leader's log",
+  "disk-failed": "a node entered the failed state after a write or a sync failed",
+  "failed-left-alone": "a failed node was not restarted for the rest of the run",
+  "wiped-voter-back": "a voter restarted with an empty directory",
   "leader-full": "the disk of a leader filled up",
-  "no-op-on-reserve": "a leader whose disk was full committed its no-op from the reserve",
-  "full-yielded": "a node whose disk was full gave way to a voter with room",
-  "full-handed-over": "a leader whose disk was full handed leadership over",
-  "majority-full-refused": "a leader of several refused appends, for the disks of a majority were full",
-  "pending-full-refused": "a node refused a call, for as many as it takes were waiting already",
-  "read-only-handed-over": "a read-only leader handed leadership over",
-  "read-only-yielded": "a read-only node gave way to a writable voter",
-  "read-only-led": "a read-only node led, for no writable voter's log was as complete",
-  "paused-leader-deposed": "a leader stood still, and went on when another led",
-  "queue-full": "a connection took no frame, for its send buffer was full",
+  "no-op-on-reserve": "a leader with a full disk committed its no-op in reserved space",
+  "full-yielded": "a node with a full disk yielded to a voter with free space",
+  "full-handed-over": "a leader with a full disk transferred leadership",
+  "majority-full-refused": "a leader rejected appends because a majority's disks were full",
+  "pending-full-refused": "a node rejected a call because its queue was full",
+  "read-only-handed-over": "a read-only leader transferred leadership",
+  "read-only-yielded": "a read-only node yielded to a writable voter",
+  "read-only-led": "a read-only node led because no writable voter's log was up to date",
+  "paused-leader-deposed": "a paused leader resumed after another had been elected",
+  "queue-full": "a connection rejected a frame because its send buffer was full",
   "crash-before-first-commit": "a leader crashed before the no-op of its term was committed",
-  "start-moved": "a log's start moved behind a snapshot",
+  "start-moved": "a log's first index advanced past a snapshot",
   "crash-in-snapshot": "a node crashed while it wrote a snapshot",
-  "started-from-snapshot": "a node started again from a snapshot",
-  "started-from-checkpoint": "a node started again, and read the end of its log only",
-  "start-outran-log": "a log ended before its group's began, and went on behind a leader's snapshot",
-  "vote-replaced": "a directory got the vote of another one that was lost",
-  "old-disk-back": "a directory got its vote back that it had lost to another one",
-  "changed-by-two-leaders": "one leader took a vote, and another one gave the next",
+  "started-from-snapshot": "a node restarted from a snapshot",
+  "started-from-checkpoint": "a node restarted from a checkpoint and read only the end of its log",
+  "start-outran-log": "a log ended before the group's first index, and was replaced by a leader's snapshot",
+  "vote-replaced": "a new directory got the vote of a lost one",
+  "old-disk-back": "a directory regained the vote that it had lost to another",
+  "changed-by-two-leaders": "one leader removed a vote, and a different leader granted the next",
   "member-added": "a node was added to a group",
   "member-removed": "a member was removed",
 } as const;
@@ -59,32 +59,34 @@ export type Situation = keyof typeof situations;
 
 export const situationNames: readonly Situation[] = Object.keys(situations) as Situation[];
 
-/** What is remembered of one member between two events. */
+/** The state tracked for one member. */
 interface Seen {
   readonly ledTerms: Set<number>;
-  /** Its term as leader; 0 when it does not lead. */
+  /** The term that it leads, or 0. */
   leads: number;
   /** Index of its no-op while that is not committed; -1 otherwise. */
   openNoOp: number;
-  /** A candidate, of whose term no leader is known yet. */
+  /** It is a candidate in a term with no known leader. */
   campaigning: boolean;
-  /** The term of its campaign while that is under way; 0 when none is. */
+  /** The term of its current campaign, or 0. */
   campaignTerm: number;
   intake: "open" | "read-only" | "full";
   /** It is writing a snapshot. */
   writes: boolean;
-  /** What becomes of its damage: `cut` when its log was cut since and nothing was mended after that. */
+  /** The state of its corruption: `cut` if its log was truncated since, with no later repair. */
   damage: "none" | "open" | "cut";
 }
 
-/** What a hand-over is, by what its leader took from clients. */
+/** The situation for a completed transfer, by the leader's write mode. */
 const handedOver = {
   open: "transfer-done",
   "read-only": "read-only-handed-over",
   full: "full-handed-over",
 } as const;
 
-/** Counts rare situations on the trace and in the clients' history. It reads each event before the model takes it in. */
+/**
+ * Counts rare situations in the trace and the client history. It receives each event before the model does.
+ */
 export class Situations implements TraceReader {
   readonly kinds: readonly TraceKind[] = [
     "truncate",
@@ -109,7 +111,7 @@ export class Situations implements TraceReader {
   private readonly counts = new Map<Situation, number>();
   private readonly seen = new Map<Member, Seen>();
   private readonly paused = new Set<NodeId | "">();
-  /** Leaders that stand still while another one leads. */
+  /** Leaders that are paused while another node leads. */
   private readonly deposedAsleep = new Set<NodeId | "">();
   private readonly wiped = new Set<NodeId | "">();
 
@@ -178,7 +180,7 @@ export class Situations implements TraceReader {
     }
   }
 
-  /** Events that are a situation by themselves, or nearly. */
+  /** Events that map almost directly to a situation. */
   private onPlain(event: TraceEvent, seen: Seen): void {
     switch (event.kind) {
       case "snapshot":
@@ -209,7 +211,7 @@ export class Situations implements TraceReader {
         return;
       case "standing":
         if (event.standing === "failed") this.count("disk-failed");
-        // Whole again, and not by mending: what was damaged is gone.
+        // Intact again without a repair, so the corrupt records were truncated.
         else if (event.standing !== "damaged" && seen.damage === "cut") this.count("damage-cut");
         seen.damage = event.standing === "damaged" ? "open" : "none";
         return;
@@ -238,7 +240,7 @@ export class Situations implements TraceReader {
   private onRole(event: Extract<TraceEvent, { kind: "role" }>, member: Member, seen: Seen): void {
     if (event.reason === "check-quorum") this.count("stepped-down-without-quorum");
     if (event.reason === "yields") this.count(seen.intake === "full" ? "full-yielded" : "read-only-yielded");
-    // Its election timer ran out in the term in which it had asked for votes.
+    // Its election timer expired in the term in which it had requested votes.
     if (event.role === "pre-candidate" && seen.campaigning) this.count("split-vote");
     if (event.role === "follower" && event.leader !== "" && seen.campaignTerm === event.term)
       this.count("candidate-outrun");
@@ -287,7 +289,7 @@ export class Situations implements TraceReader {
     }
   }
 
-  /** What the whole run tells, and the clients' history. */
+  /** Counts the situations that need the whole run or the client history. */
   atEnd(histories: readonly History[], logOf: (history: History) => KeyedLog): void {
     for (const { lists } of this.model.groups)
       for (const situation of memberSituations(lists.decidedLists)) this.count(situation);

@@ -2,14 +2,14 @@ import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { Standing, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { TraceReader } from "../world/trace-sink.ts";
 
-/** What each node says of itself in each group, from the trace. */
+/** The state that each node reports for each group, from the trace. */
 export class Standings implements TraceReader {
   readonly kinds: readonly TraceKind[] = ["recovered", "standing"];
   private readonly told = new Map<NodeId, Map<GroupId, Standing>>();
   private readonly members = new Set<NodeId>();
   private readonly failed: (node: NodeId) => void;
 
-  /** @param failed is told when a node gives a group up for the rest of its life. */
+  /** @param failed called when a node enters the failed state in a group. */
   constructor(failed: (node: NodeId) => void) {
     this.failed = failed;
   }
@@ -22,29 +22,29 @@ export class Standings implements TraceReader {
     if (event.standing === "failed") this.failed(event.node);
   }
 
-  /** Whether the node says so of any of its groups. */
+  /** Whether the node reports this state for any of its groups. */
   any(node: NodeId, standing: Standing): boolean {
     for (const told of this.told.get(node)?.values() ?? []) if (told === standing) return true;
     return false;
   }
 
-  /** Whether the node has told of itself in this life, and calls itself a member of all its groups. */
+  /** Whether the node has reported, since its last restart, that it is a member of all its groups. */
   isMember(node: NodeId): boolean {
     const told = [...(this.told.get(node)?.values() ?? [])];
     return told.length > 0 && told.every((standing) => standing === "member");
   }
 
-  /** Whether the node called itself a member of all its groups in any of its lives: they were formed then. */
+  /** Whether the node has ever been a member of all its groups, which means that they were formed. */
   wasMember(node: NodeId): boolean {
     return this.members.has(node);
   }
 
-  /** Whether the node has told that it is no member of one of its groups. */
+  /** Whether the node has reported that it is not a member of one of its groups. */
   isOut(node: NodeId): boolean {
     return this.told.has(node) && !this.isMember(node);
   }
 
-  /** The process is gone: what it could not read is looked at anew. */
+  /** The process has exited. The next one checks its logs again. */
   forget(node: NodeId): void {
     this.told.delete(node);
   }

@@ -1,19 +1,19 @@
 /**
- * A planted bug: an edit of one source file, kept beside the sources so that these stay clean. A simulator that cannot tell
- * the mutated program from the good one would not find that bug in earnest either.
+ * An injected bug: an edit to one source file, stored separately so that the sources stay clean. A simulator
+ * that cannot distinguish the mutated program from the correct one would miss the same bug in real code.
  */
 export interface Mutant {
   readonly name: string;
-  /** What part of the protocol it breaks; every one of the catalogue's says so. */
+  /** The part of the protocol that it breaks. Every mutant in the catalogue has one. */
   readonly area?: string;
   /** Relative to the root of the repository, with `/`. */
   readonly file: string;
-  /** Text that stands in the file exactly once. */
+  /** Text that occurs in the file exactly once. */
   readonly find: string;
   readonly replace: string;
   /** The rule that the edit breaks, as a sentence. */
   readonly breaks: string;
-  /** Where the bug was seen, or the rule is written. */
+  /** Where the bug was seen, or where the rule is documented. */
   readonly source: string;
   /** The scenario that is tried first. */
   readonly scenario?: string;
@@ -22,7 +22,7 @@ export interface Mutant {
 const namePattern = /^[a-z0-9][a-z0-9-]{0,63}$/;
 const filePattern = /^(src|scenarios)\/[A-Za-z0-9][A-Za-z0-9._/-]*\.ts$/;
 
-/** @returns the mutant, or the sentence that says what is wrong with the text. */
+/** @returns the mutant, or a description of what is wrong with the text. */
 export function parseMutant(text: string): Mutant | string {
   let value: unknown;
   try {
@@ -33,10 +33,10 @@ export function parseMutant(text: string): Mutant | string {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return "it is not a JSON object";
   const fields = value as Readonly<Record<string, unknown>>;
   for (const key of ["name", "file", "find", "replace", "breaks", "source"])
-    if (typeof fields[key] !== "string") return `"${key}" must be a text`;
+    if (typeof fields[key] !== "string") return `"${key}" must be a string`;
   for (const key of ["area", "scenario"])
     if (fields[key] !== undefined && typeof fields[key] !== "string")
-      return `"${key}" must be a text, or be left out`;
+      return `"${key}" must be a string, or be omitted`;
   const mutant = value as Mutant;
   if (!namePattern.test(mutant.name)) return '"name" must consist of lower-case letters, digits and hyphens';
   if (!filePattern.test(mutant.file) || mutant.file.includes(".."))
@@ -52,7 +52,7 @@ export function applyMutant(mutant: Mutant, text: string): string | undefined {
   return text.slice(0, at) + mutant.replace + text.slice(at + mutant.find.length);
 }
 
-/** How often the text is found, overlapping matches too. */
+/** Counts the matches of `find`, including overlapping ones. */
 export function matches(mutant: Mutant, text: string): number {
   let count = 0;
   for (let at = text.indexOf(mutant.find); at >= 0; at = text.indexOf(mutant.find, at + 1)) count += 1;

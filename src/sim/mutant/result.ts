@@ -1,30 +1,33 @@
-/** What became of one mutant. */
+/** The result for one mutant. */
 export interface MutantResult {
   readonly name: string;
   readonly found: boolean;
   /** Where it was found; null when it was not. */
   readonly scenario: string | null;
-  /** Runs made, up to and with the one that found it. */
+  /** The number of runs, including the one that found it. */
   readonly seeds: number;
   /** The checker, or the assertion, that fired; null when none did. */
   readonly checker: string | null;
   /** The verdict of the run that found it, else "survived", "hung", "died" or "invalid". */
   readonly verdict: string;
-  /** Of wall time. */
+  /** Wall time. */
   readonly seconds: number;
-  /** The run that found it, made smaller; null when that did not work, left out when nobody asked for it. */
+  /**
+   * The result of shrinking the run that found it. Null if shrinking failed, and absent if it was not
+   * requested.
+   */
   readonly shrunk?: ShrunkResult | null;
 }
 
-/** What a run that found a mutant came to when it was made smaller. */
+/** The result of shrinking a run that found a mutant. */
 export interface ShrunkResult {
   readonly faults: number;
   readonly machines: number;
-  /** Whether it passes without any one of its faults. */
+  /** Whether removing any single fault makes it pass. */
   readonly minimal: boolean;
-  /** What the smaller run breaks when it is replayed. */
+  /** The checker that fails when the shrunk run is replayed. */
   readonly checker: string;
-  /** Of the processor's time. */
+  /** CPU time. */
   readonly seconds: number;
 }
 
@@ -34,7 +37,7 @@ export interface MutantsReport {
   readonly survived: number;
 }
 
-/** Whatever was not found survived, an invalid mutant too: it proved nothing. */
+/** Every mutant that was not found counts as survived, including an invalid one, which proved nothing. */
 export function reportOf(mutants: readonly MutantResult[]): MutantsReport {
   const found = mutants.filter((mutant) => mutant.found).length;
   return { mutants, found, survived: mutants.length - found };
@@ -65,7 +68,7 @@ export function shrunkText({ faults, machines, checker, seconds }: ShrunkResult)
 export const columns: readonly string[] = ["mutant", "scenario", "runs", "checker", "seconds"];
 export const shrunkColumns: readonly string[] = ["faults", "machines", "breaks", "seconds"];
 
-/** The middle one of the counts of faults that are left, and the longest time that it took; undefined when no run was made smaller. */
+/** The median number of remaining faults, and the longest shrinking time. Undefined if no run was shrunk. */
 export function shrunkMedian(
   mutants: readonly MutantResult[],
 ): { readonly runs: number; readonly faults: number; readonly secondsMax: number } | undefined {

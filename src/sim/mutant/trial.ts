@@ -8,49 +8,52 @@ export interface TrialRun {
 
 /**
  * How a run of the mutated program ended.
- * - `detected`: a checker fired, or an assertion with a name; `checker` is its name.
- * - `unnoticed`: the run passed, or it broke in a way that names nothing.
- * - `hung`, `died`: the process had to be stopped, or stopped by itself. Neither is a detection.
+ * - `detected`: a checker or a named assertion fired; `checker` is its name.
+ * - `unnoticed`: the run passed, or failed without naming a property.
+ * - `hung`, `died`: the process had to be killed, or exited unexpectedly. Neither is a detection.
  */
 export interface TrialOutcome {
   readonly kind: "detected" | "unnoticed" | "hung" | "died";
   readonly checker: string;
   readonly verdict: string;
-  /** What the checker said of a detection. */
+  /** The checker's message for a detection. */
   readonly message?: string;
 }
 
 export interface Detection {
   readonly run: TrialRun;
-  /** Runs up to and with this one. */
+  /** The number of runs, including this one. */
   readonly runs: number;
   readonly checker: string;
   readonly verdict: string;
   readonly message: string;
 }
 
-/** A mutant that hangs or kills its process this often is given up: no checker will ever fire in it. */
+/** A mutant that hangs or kills its process this often is abandoned: no checker will ever fire. */
 const brokenRunsMax = 3;
 
-/** A round of a search has so many seeds of the mutant's own scenario, about half of its runs, and one of each other. */
+/**
+ * Each round has this many seeds of the mutant's own scenario, about half of its runs, and one seed of every
+ * other.
+ */
 const ownSeedsPerRound = 12;
 
 /**
- * The search for a detection: seed 1 of every scenario, then seed 2, and so on, core's assertions off; then all of it
- * again with them on. The mutant's own scenario comes first, and twelve seeds of it each time. Several workers may take
- * runs at once; the first detection in this order wins, however the runs end.
+ * The search for a detection: seed 1 of every scenario, then seed 2, and so on, with core's assertions off,
+ * and then again with them on. Each round starts with twelve seeds of the mutant's own scenario. Several
+ * workers may execute runs in parallel. The first detection in this order wins, whichever run finishes first.
  */
 export class Trial {
-  /** Its first half: the other is the same with assertions. */
+  /** The first half of the order. The second half repeats it with assertions. */
   private readonly order: readonly Omit<TrialRun, "assertions">[];
   private nextRun = 0;
   private readonly outcomes: (TrialOutcome | undefined)[] = [];
-  /** All runs before this one ended, unnoticed. */
+  /** All runs before this one have finished without a detection. */
   private settled = 0;
   private broken = 0;
   private detectedAhead = false;
   detection: Detection | undefined;
-  /** Why the search was given up; empty while it was not. */
+  /** Why the search was abandoned, or "". */
   givenUp: "" | "hung" | "died" = "";
 
   constructor(scenarios: readonly string[], first: string | undefined, seedMax: number) {
@@ -70,13 +73,13 @@ export class Trial {
     return this.detection !== undefined || this.givenUp !== "" || this.settled === this.runsMax;
   }
 
-  /** Whether there is a run that nobody has taken and that may still matter. */
+  /** Whether there is an unassigned run that may still matter. */
   get canTake(): boolean {
-    // A detection may still be beaten by a run before it that has not ended, but by no later one.
+    // An unfinished earlier run may still take precedence over a detection, but a later run cannot.
     return !this.decided && !this.detectedAhead && this.nextRun < this.runsMax;
   }
 
-  /** The next run that nobody has taken, with its number. */
+  /** Takes the next unassigned run, with its number. */
   take(): { readonly number: number; readonly run: TrialRun } | undefined {
     if (!this.canTake) return undefined;
     const number = this.nextRun;

@@ -5,13 +5,13 @@ import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
 /**
- * Moments after which a crash hurts most:
- * - `campaign`: a node changed its term or role; term and vote are on their way to the disk.
- * - `first-append`: a leader's first entry of its term is in its log and nowhere durable.
- * - `acknowledged`: a follower has just told its leader that it holds an entry.
- * - `committed`: a leader has just committed, and its followers do not know.
- * - `truncation`: a node is cutting its log.
- * - `transfer`: leadership is on its way from one node to another.
+ * The points at which a crash is most dangerous:
+ * - `campaign`: a node changed its term or role, and is writing its term and vote.
+ * - `first-append`: a leader's first entry of its term is in its log but not durable anywhere.
+ * - `acknowledged`: a follower has just acknowledged an entry.
+ * - `committed`: a leader has just committed, and its followers do not know yet.
+ * - `truncation`: a node is truncating its log.
+ * - `transfer`: a leadership transfer is in progress.
  */
 export type Danger = "campaign" | "first-append" | "acknowledged" | "committed" | "truncation" | "transfer";
 
@@ -33,12 +33,14 @@ const kindsOf: { readonly [danger in Danger]: readonly TraceKind[] } = {
   transfer: ["transfer"],
 };
 
-/** The crash falls within this many turns of the process after the moment. */
+/** The crash occurs within this many turns of the process after the crash point. */
 const turnsMax = 8;
-/** Half of the aimed crashes come back quickly, before the others have gone on without the node. */
+/** After half of the crashes the node restarts quickly, before the others have moved on without it. */
 const soonDownMax = 100_000;
 
-/** Crashes nodes at the moments at which it hurts most, and starts them again: `every` says how often the next one of a drawn kind is waited for. */
+/**
+ * Crashes nodes at dangerous points and restarts them. `every` sets how often a random crash point is armed.
+ */
 export function aimedCrash(
   world: FaultControls,
   every: Every,
@@ -60,7 +62,7 @@ export function aimedCrash(
   });
 }
 
-/** Whom to crash, if the event is the moment that is waited for. */
+/** Returns the node to crash if the event is the armed crash point. */
 function victimOf(
   world: FaultControls,
   event: TraceEvent,

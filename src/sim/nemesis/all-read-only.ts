@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every, Lasting } from "./names.ts";
 import { lasting, lastsFor, within } from "./names.ts";
 
-/** Every node is made read-only, one after the other: somebody has to lead for the readers. */
+/** Makes every node read-only, one after another. One of them must still lead, to serve reads. */
 export function allReadOnly(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
   const name = "all-read-only";
   world.repeat(name, every, (n) => {

@@ -5,16 +5,16 @@ import type { Every } from "./names.ts";
 import { pick } from "./names.ts";
 
 /**
- * Operators let a group grow to all nodes, and shrink again to as many as it began with, not always the same ones: a leader may be
- * removed too, and one that was removed comes back.
- * @param first those that the groups begin with.
+ * Grows a group to all nodes and shrinks it back to its initial size, not always with the same members. The
+ * leader may be removed, and a removed node may rejoin.
+ * @param first the initial number of members.
  */
 export function changeMembers(world: FaultControls, every: Every, first: number): void {
   const name = "changeMembers";
   const { nodes } = world;
   const members = new Map<GroupId, readonly NodeId[]>();
   const growing = new Map<GroupId, boolean>();
-  /** What was asked for and is not known to be done: it is asked for again before anything else. */
+  /** Requested changes that are not known to have completed. They are retried before any other change. */
   const asked = new Map<GroupId, string>();
   const busy = new Set<GroupId>();
   world.repeat(name, every, (n) => {

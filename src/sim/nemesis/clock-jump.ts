@@ -2,7 +2,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick } from "./names.ts";
 
-/** A wall clock jumps, forwards or back, by up to the knob; a monotonic clock never does. */
+/** A wall clock jumps forwards or backwards by up to `clock.jumpMax`. Monotonic clocks never jump. */
 export function clockJump(world: FaultControls, every: Every): void {
   const name = "clock-jump";
   world.repeat(name, every, (n) => {

@@ -2,7 +2,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every, Lasting } from "./names.ts";
 import { lasting, lastsFor, nodeNamed, shuffled } from "./names.ts";
 
-/** One direction between two nodes is held up for a while; nothing is lost. */
+/** Delays all frames in one direction between two nodes for a while. Nothing is lost. */
 export function clog(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
   const name = "clog";
   world.repeat(name, every, (n) => {

@@ -5,20 +5,21 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
-/** A life in which nothing, or little, is appended: long enough to start, and to be greeted by the others. */
+/** An uptime in which little or nothing is appended: just long enough to start and be contacted by peers. */
 const lifeMin = 80 * millisecond;
 const lifeMax = 300 * millisecond;
 const downMax = 500 * millisecond;
 
 /**
- * A node is stopped in good order, half of the time soon after a crash, and the last batch of its log rots while it is down.
- * Nothing was appended behind that batch; what proves that it was synced is the mark that a log leaves when it is closed.
+ * Shuts a node down gracefully, in half of the cases soon after a crash, and corrupts the last batch of its
+ * log while it is down. No batch follows it, so only the sync marker written on close proves that it was
+ * synced.
  */
 export function closedRot(world: FaultControls, every: Every): void {
   const name = "closed-rot";
   const closing = new Map<NodeId, number>();
   const close = (node: NodeId, n: number): void => {
-    // A log that was not opened yet leaves no mark.
+    // A log that has not been opened writes no sync marker.
     if (!world.hasStarted(node) || world.isPaused(node) || !world.isMember(node)) return;
     closing.set(node, n);
     world.shutDown(node, within(world, { stream: `${name}.down`, key: n }, { low: 0, high: downMax }));
@@ -40,7 +41,7 @@ export function closedRot(world: FaultControls, every: Every): void {
   });
   world.watch(["fault", "disk"], (event) => {
     if (event.kind === "disk") {
-      // It may have failed to write its mark.
+      // The node may have failed to write its sync marker.
       closing.delete(event.node);
       return;
     }

@@ -4,7 +4,10 @@ import { nodeNamed, within } from "./names.ts";
 
 const downMax = 100_000;
 
-/** Crashes a node that has just done something to a file, within `high` more turns of its process. @returns whether it will. */
+/**
+ * Crashes a node within `high` more turns of its process, typically after a file operation. @returns whether
+ * a crash was scheduled.
+ */
 export function crashAt(
   world: FaultControls,
   {

@@ -4,7 +4,7 @@ import type { Every } from "./names.ts";
 
 const name = "crash-leader";
 
-/** Whoever leads crashes, again and again; or only once, at about the first of these distances. */
+/** Crashes the current leader repeatedly, or with `once` only after the first interval. */
 export function crashLeader(
   world: FaultControls,
   every: Every,
@@ -13,7 +13,7 @@ export function crashLeader(
   let done = false;
   crashRepeatedly(world, {
     name,
-    // The distances after the first pass the end of the run.
+    // Later intervals extend past the end of the run.
     every: once ? { min: every.min, max: every.max } : every,
     choose: (n) => {
       if (done) return undefined;

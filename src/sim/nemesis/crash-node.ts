@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { pick } from "./names.ts";
 
-/** Any node crashes, again and again. */
+/** Crashes a random node repeatedly. */
 export function crashNode(world: FaultControls, every: Every): void {
   crashRepeatedly(world, {
     name: "crash-node",

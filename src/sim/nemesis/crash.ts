@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, within } from "./names.ts";
 
-/** A crash comes up to this many turns after its moment, so that it falls between any two events of a burst. */
+/** A crash is delayed by up to this many turns, so that it can fall between any two events of a burst. */
 const turnsMax = 24;
 
 /** How long a node stays down after occurrence `n`. */
@@ -16,7 +16,7 @@ export function downFor(world: FaultControls, name: string, n: number): number {
   );
 }
 
-/** Crashes one node; it starts again after the drawn down-time. */
+/** Crashes one node, which restarts after a random downtime. */
 function crashOne(
   world: FaultControls,
   node: NodeId,
@@ -26,7 +26,7 @@ function crashOne(
   world.crash(node, { how: at.how, afterTurns, downFor: downFor(world, at.name, at.n) });
 }
 
-/** Whether a crash is of the machine; the setting says how often. */
+/** Picks a process kill or a power loss, according to `process.powerLoss`. */
 function crashKind(world: FaultControls, name: string, n: number): "kill" | "power" {
   return world.draw(`${name}.how`, n) < world.settings["process.powerLoss"] * 0x1_0000_0000
     ? "power"

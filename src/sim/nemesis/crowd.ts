@@ -4,14 +4,17 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, nodeNamed, within } from "./names.ts";
 
-/** The crash falls within so many turns of the leader's process behind a commit: the answers are on their way, or not yet. */
+/**
+ * The crash occurs within this many turns of the leader after a commit, so the responses may or may not have
+ * been sent.
+ */
 const turnsMax = 3;
 const downMin = 300 * millisecond;
 const downMax = 1_500 * millisecond;
 
 /**
- * A leader crashes just when it has committed, and clients that nobody has seen before come for its successor: they open more
- * sessions than the nodes keep before those whose answers were lost with the leader can ask again.
+ * Crashes the leader just after a commit, and sends many new clients to its successor. They open more
+ * sessions than the nodes retain, before the clients whose responses were lost can retry.
  */
 export function crowd(world: FaultControls, every: Every): void {
   const name = "crowd";

@@ -4,18 +4,18 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { cutOff, runningLeader, within } from "./names.ts";
 
-/** Long enough for several batches that nobody else gets, and for another leader. */
+/** Long enough for several unreplicated batches and for a new election. */
 const aloneMin = 600 * millisecond;
 const aloneMax = 1_500 * millisecond;
-/** The old leader's disk is slow while it cuts, so that the crash finds any part of the cut done. */
+/** The old leader's disk is slow during the truncation, so that the crash can interrupt any step of it. */
 const slownessMax = 20;
-/** A cut is two syncs and a write or two. */
+/** A truncation takes two syncs and one or two writes. */
 const cutMax = 30 * millisecond;
 const downMax = 200 * millisecond;
 
 /**
- * The leader is cut off from the other nodes, but not from its clients: it goes on appending, in vain. When it is back and
- * cuts that tail, its machine loses its power in the middle of the cut.
+ * Isolates the leader from the other nodes but not from its clients, so it appends entries that cannot
+ * commit. When it rejoins and truncates them, its machine loses power in the middle of the truncation.
  */
 export function cutTail(world: FaultControls, every: Every): void {
   const name = "cut-tail";

@@ -4,8 +4,8 @@ import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
 /**
- * Moments at which a failed operation is the most dangerous: a term and a vote are on their way to the disk, entries are,
- * a cut is.
+ * The points at which an I/O error is most dangerous: while writing the term and vote, appending or
+ * truncating.
  */
 type Moment = "campaign" | "append" | "cut" | "any";
 const moments: readonly Moment[] = ["campaign", "append", "append", "cut", "any"];
@@ -24,7 +24,9 @@ function isMoment(moment: Moment, event: TraceEvent): boolean {
   }
 }
 
-/** The next write or sync of a disk fails, at a moment that is drawn; after the failure the machine may lose its power. */
+/**
+ * Fails a disk's next write or sync at a random one of those points. The machine may lose power afterwards.
+ */
 export function diskError(world: FaultControls, every: Every): void {
   const name = "disk-error";
   let wanted: { readonly moment: Moment; readonly n: number } | undefined;
@@ -48,7 +50,7 @@ export function diskError(world: FaultControls, every: Every): void {
   crashFailed(world);
 }
 
-/** A node that has given up is started anew by the cluster's operator; sometimes its machine loses power before. */
+/** The operator restarts a failed node. Sometimes the node crashes or loses power before that. */
 function crashFailed(world: FaultControls): void {
   let failures = 0;
   world.watch(["standing"], (event) => {

@@ -1,62 +1,63 @@
 /**
- * Every disturbance and what it does, each under one name: a scenario gives it a pace, the knob `nemesis.NAME` holds the pace
- * that is in effect, and `plan.ts` starts it. A new one stands at the end, so that the seeds that were there before it draw
- * what they drew.
+ * The catalogue of nemesis faults. A scenario gives a fault an interval, the knob `nemesis.NAME` holds the
+ * effective interval, and `plan.ts` starts it. Add new faults at the end, so that existing seeds keep their
+ * random values.
  */
 export const disturbances = {
   crashLeader: "the leader crashes",
   crashNode: "any node crashes",
-  orderlyRestart: "a node is stopped in good order and started again",
-  powerLoss: "all nodes lose their power within a moment",
-  aimedCrash: "a node crashes at a moment at which it hurts most",
-  partition: "the network falls apart",
-  clog: "one direction between two nodes is held up",
-  loneAppend: "a leader's first entry reaches one slow disk only, and the leader loses its power",
-  lateTransfer: "an order to campaign arrives when the transfer was given up",
+  orderlyRestart: "a node is shut down gracefully and restarted",
+  powerLoss: "all nodes lose power at almost the same time",
+  aimedCrash: "a node crashes at an especially dangerous point",
+  partition: "the network is partitioned",
+  clog: "frames in one direction between two nodes are delayed",
+  loneAppend: "a leader's first entry reaches only one slow disk, and the leader loses power",
+  lateTransfer: "a request to campaign arrives after the leadership transfer was aborted",
   freezeLeader:
-    "the leader stands still, cut off, and finds its clients' calls before it hears of its successor",
-  pause: "a process stands still",
+    "the leader is paused and isolated, then receives client calls before it learns of its successor",
+  pause: "a process is paused",
   slowDisk: "a disk becomes many times slower",
-  diskError: "the next write or sync of a disk fails, often in the middle of a campaign, an append or a cut",
-  rot: "part of a node's log rots, mostly as it crashes",
-  wipe: "a voter's directory is emptied",
+  diskError: "a disk's next write or sync fails, often during a campaign, an append or a truncation",
+  rot: "part of a node's log is corrupted, usually as it crashes",
+  wipe: "a voter's directory is wiped",
   clockJump: "a wall clock jumps",
   readOnly: "a node is made read-only",
   allReadOnly: "all nodes are made read-only",
   fullDisk: "disks fill up: one, a majority or all",
-  outrun: "a candidate's questions are held up, so that a rival wins its term",
-  mendingError: "a sync fails just when damage was mended",
-  cutTail: "the power fails while an old leader cuts the tail that nobody else has",
+  outrun: "a candidate's vote requests are delayed, so that a rival wins its term",
+  mendingError: "a sync fails just after corruption was repaired",
+  cutTail: "the power fails while an old leader truncates its unreplicated entries",
   rollCrash:
-    "a process is killed while it makes a segment; its power fails when the log rolls into that segment",
-  rotTail: "what an old leader alone has appended rots as it crashes",
-  laneLag: "between two nodes entries are held up while heartbeats and answers pass, or the other way round",
-  firstEntriesLag: "a new leader's entries are held up on their way to all others",
-  closedRot: "the last batch of a log that was closed in good order rots",
-  heldAnswers:
-    "the answers to a leader's last heartbeats reach it behind its clients' calls, when it has stood still",
-  formerAnswers: "answers of a leader's former term reach it when it leads again, its tail cut meanwhile",
-  crowd: "the leader crashes when it has committed, and more new clients come than sessions are kept",
+    "a process is killed while creating a segment, then loses power when the log rolls into that segment",
+  rotTail: "an old leader's unreplicated entries are corrupted as it crashes",
+  laneLag: "entries between two nodes are delayed while heartbeats and responses pass, or vice versa",
+  firstEntriesLag: "a new leader's entries to all followers are delayed",
+  closedRot: "the last batch of a cleanly closed log is corrupted",
+  heldAnswers: "a paused leader receives responses to its last heartbeats after newer client calls",
+  formerAnswers:
+    "a re-elected leader receives responses from its former term, about entries that it has since truncated",
+  crowd: "the leader crashes after a commit, and new clients open more sessions than the nodes retain",
   lostMending:
-    "a process ends before what it mended is synced, and the power fails once the next one has recovered",
+    "a process exits before a repair is synced, and the power fails once the next process has recovered",
   rivalTails:
-    "two leaders by turns append what nobody else gets; part of the first one's several terms cannot be read, for a while or at all, as the second one's entries cut it",
-  lostCut: "a process ends before a cut is synced, and the power fails once the next one has recovered",
-  removalCrash: "a process ends while a cut takes segments away",
-  loadError: "a leader's next read fails as a follower comes back that may have missed much",
-  hungDisk: "the leader's disk hangs just when its clients append much at once",
-  snapshotCrash: "a process ends while it writes or fetches a snapshot, or removes what is before it",
-  foundingCrash: "processes end while a new group is made, up to three times",
-  muteHeir: "the node that is to take leadership over campaigns, and nobody hears it for a while",
-  readOutage: "a disk gives nothing back for a while, and then all of it",
-  nearlyFull: "the leader's disk fills up as a segment is begun, and clients make large appends",
-  lull: "all clients fall silent for some seconds",
-  secondProcess: "another process starts by the name of a node that runs, with a directory of its own",
+    "two leaders take turns appending unreplicated entries; part of the first one's suffix, which spans several terms, is temporarily or permanently unreadable while the second one's entries replace it",
+  lostCut:
+    "a process exits before a truncation is synced, and the power fails once the next process has recovered",
+  removalCrash: "a process crashes while a truncation deletes segments",
+  loadError: "a leader's next read fails just as a lagging follower rejoins",
+  hungDisk: "the leader's disk hangs during a burst of appends",
+  snapshotCrash: "a process crashes while it writes or fetches a snapshot, or deletes the entries before it",
+  foundingCrash: "processes crash up to three times while a new group bootstraps",
+  muteHeir: "the target of a leadership transfer campaigns, but its messages are delayed",
+  readOutage: "all reads from a disk fail for a while",
+  nearlyFull: "the leader's disk fills up just after a segment roll, and clients make large appends",
+  lull: "all clients are idle for a few seconds",
+  secondProcess: "a second process starts with the id of a running node and a different directory",
 } as const;
 
 export type Disturbance = keyof typeof disturbances;
 
-/** The groups that a disturbance has a part for, where that is not every one. */
+/** The group sizes that a fault applies to, where that is not every size. */
 const sizes: { readonly [name in Disturbance]?: { readonly min: number; readonly max?: number } } = {
   partition: { min: 2 },
   clog: { min: 2 },
@@ -68,15 +69,15 @@ const sizes: { readonly [name in Disturbance]?: { readonly min: number; readonly
   rotTail: { min: 3 },
   heldAnswers: { min: 3 },
   muteHeir: { min: 2 },
-  // Alone it would commit nothing.
+  // The other nodes must be able to commit without the leader.
   hungDisk: { min: 3 },
-  // Of more nodes the rest would elect a third leader.
+  // With more nodes, the rest would elect a third leader.
   rivalTails: { min: 3, max: 3 },
   formerAnswers: { min: 5 },
   secondProcess: { min: 3 },
 };
 
-/** Those that strike any machine, a node of the log or not. */
+/** Faults that apply to any machine, not only to the log's nodes. */
 const strikesAnyone: ReadonlySet<Disturbance> = new Set([
   "crashNode",
   "orderlyRestart",
@@ -94,7 +95,7 @@ const strikesAnyone: ReadonlySet<Disturbance> = new Set([
   "readOutage",
 ] as const);
 
-/** Whether a disturbance can do anything to a group of so many nodes, among so many machines. */
+/** Whether a fault can have any effect with this many nodes and machines. */
 export function hasPartFor(name: Disturbance, nodes: number, machines: number = nodes): boolean {
   const count = strikesAnyone.has(name) ? machines : nodes;
   const { min, max = count } = sizes[name] ?? { min: 1 };

@@ -3,11 +3,14 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, within } from "./names.ts";
 
-/** After a leader's first entry: as long as its heartbeats take to be answered and a client to be told. */
+/** The delay of a leader's first entries: long enough for heartbeat responses and a reply to a client. */
 const firstMin = 100 * millisecond;
 const firstMax = 800 * millisecond;
 
-/** A new leader's entries are held up on their way to all others, whose logs it knows nothing of; its heartbeats arrive. */
+/**
+ * Delays a new leader's entries to all followers, whose logs it knows nothing about yet. Its heartbeats still
+ * arrive.
+ */
 export function firstEntriesLag(world: FaultControls, every: Every): void {
   const name = "first-lag";
   const takeDue = dueOf(world, name, every);

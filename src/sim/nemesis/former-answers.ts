@@ -7,16 +7,19 @@ import type { Cut, FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
-/** So long the witness's answers are on their way: time for a successor to be elected, to fail, and to be succeeded. */
+/**
+ * How long the witness's responses are delayed: enough for a successor to be elected, to crash and to be
+ * replaced.
+ */
 const heldMin = 1_500 * millisecond;
 const heldMax = 2_800 * millisecond;
-/** The others' entries come so much later still. */
+/** Entries to the other nodes are delayed by this much longer. */
 const behind = 100 * millisecond;
-/** Nobody but the old leader can ask for votes for so long. */
+/** For this long, only the old leader can request votes. */
 const muteFor = 800 * millisecond;
 const catchUpMax = 40 * millisecond;
 
-/** One plot at work. */
+/** The state of one occurrence. */
 interface Plot {
   readonly n: number;
   readonly group: GroupId;
@@ -30,9 +33,12 @@ interface Plot {
 }
 
 /**
- * A leader and one witness are cut off from the others; the leader goes on appending, and what the witness answers is held up.
- * The others elect a successor, which has the old leader cut its tail and crashes; the old leader leads again, in another
- * term, and its entries reach too few. Then the witness's answers arrive: they tell of entries that are there no more.
+ * Delivers responses from a former term to a re-elected leader:
+ * 1. The leader and one witness are partitioned from the rest. The leader keeps appending, and the witness's
+ *    responses are delayed.
+ * 2. The rest elect a successor, which makes the old leader truncate its log and then crashes.
+ * 3. The old leader is elected in a new term, but its entries reach less than a majority.
+ * 4. The witness's responses arrive. They acknowledge entries that no longer exist.
  */
 export function formerAnswers(world: FaultControls, every: Every): void {
   let plot: Plot | undefined;
@@ -106,7 +112,7 @@ function goOn(world: FaultControls, plot: Plot, event: TraceEvent): void {
     starve(world, plot);
 }
 
-/** The successor crashes, and of the others only the old leader can ask for votes. */
+/** Crashes the successor, and lets only the old leader request votes. */
 function depose(world: FaultControls, { witness, rest, successor, stage }: Plot): void {
   if (stage !== "cut" || successor === undefined) return;
   if (world.isUp(successor)) world.crash(successor, { how: "kill", downFor: second });
@@ -116,7 +122,7 @@ function depose(world: FaultControls, { witness, rest, successor, stage }: Plot)
   }
 }
 
-/** The old leader's entries reach one node less than make a majority with it, and not the witness. */
+/** Lets the old leader's entries reach one node fewer than it needs for a majority, and not the witness. */
 function starve(world: FaultControls, plot: Plot): void {
   plot.stage = "over";
   world.struck();

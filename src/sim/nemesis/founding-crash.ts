@@ -3,10 +3,13 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { pick, within } from "./names.ts";
 
-/** A group is made within a few dozen round trips and syncs: this many crashes leave it the time for that. */
+/** Bootstrap takes a few dozen round trips and syncs. This limit leaves it time to finish. */
 const crashesMax = 3;
 
-/** Processes end while a new group is made, in which every machine has a part. Pace: from one crash to the next. */
+/**
+ * Crashes processes while a new group bootstraps, which involves every machine. The interval is the time
+ * between crashes.
+ */
 export function foundingCrash(world: FaultControls, { min, max }: Every): void {
   const name = "founding-crash";
   const next = (n: number): void => {

@@ -6,13 +6,13 @@ import { cutOff, runningLeader, within } from "./names.ts";
 /** Long enough for the others to elect a new leader and to acknowledge something. */
 const frozenMin = 500 * millisecond;
 const frozenMax = 2_000 * millisecond;
-/** After it runs again it hears nobody for so long, but its clients. */
+/** After it resumes, the leader can reach only its clients for this long. */
 const deafMin = 20 * millisecond;
 const deafMax = 600 * millisecond;
 
 /**
- * The leader stands still and is cut off from the other nodes at the same moment, then runs again and finds the calls of
- * its clients waiting before it can hear that another leads: whatever it answers from what it knew is stale.
+ * Pauses the leader and isolates it from the other nodes. When it resumes, it finds client calls waiting
+ * before it can learn of its successor, so any response from its local state is stale.
  */
 export function freezeLeader(world: FaultControls, every: Every): void {
   const name = "freeze-leader";

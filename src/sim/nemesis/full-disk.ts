@@ -2,10 +2,13 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every, Lasting } from "./names.ts";
 import { lasting, lastsFor, nodeNamed, within } from "./names.ts";
 
-/** Room that is left on a disk when others have filled it, at most. */
+/** The most free space that a filled disk has left. */
 export const roomMax: number = 80 * 1_024;
 
-/** Disks fill up and are freed again: mostly one of them, the leader's as often as not; else a majority, or all. */
+/**
+ * Fills disks and frees them again: usually one disk, which is the leader's half of the time, and otherwise a
+ * majority or all.
+ */
 export function fullDisk(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
   const name = "full-disk";
   world.repeat(name, every, (n) => {

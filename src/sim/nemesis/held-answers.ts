@@ -3,20 +3,23 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { runningLeader, within } from "./names.ts";
 
-/** So long the answers are held up before the leader stands still: those to a heartbeat or two are among them. */
+/** Responses are held for this long before the leader is paused, which covers one or two heartbeats. */
 const beforeMin = 30 * millisecond;
 const beforeMax = 160 * millisecond;
 /** Long enough for the others to elect a new leader and to acknowledge something. */
 const frozenMin = 700 * millisecond;
 const frozenMax = 2_000 * millisecond;
-/** Each other node's frames arrive so long before the leader goes on, behind the calls that came until then. */
+/**
+ * Each peer's frames arrive up to this long before the leader resumes, and queue after the calls received
+ * until then.
+ */
 const earlyMax = 400 * millisecond;
 const deafMax = 300 * millisecond;
 
 /**
- * What the others last answered a leader is held up on its way, and the leader stands still. It finds that in its queue
- * behind calls that its clients made later, when another leader may have acknowledged more: the answers to rounds that were
- * begun before these calls prove nothing about them.
+ * Delays the followers' last responses to the leader, and pauses it. On resuming, the leader finds those
+ * responses queued after newer client calls, while a successor may have acknowledged more. Responses to
+ * rounds that began before a call prove nothing about that call.
  */
 export function heldAnswers(world: FaultControls, every: Every): void {
   const name = "held-answers";

@@ -3,15 +3,15 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { drawsOf, nodeNamed } from "./names.ts";
 
-/** So many times slower a disk ends hardly anything while it hangs. */
+/** At this slowdown, a disk completes almost nothing while it hangs. */
 const slowerMin = 100;
 const slowerMax = 200;
 const hangsMin = 300 * millisecond;
 const hangsMax = 2_000 * millisecond;
 
 /**
- * The leader's disk hangs just when its clients bring more than may wait for a disk: the others commit without it, and what it has
- * yet to write piles up in its memory.
+ * Hangs the leader's disk just as clients append more than its write queue may hold. The followers commit
+ * without it, and its unwritten entries accumulate in memory.
  */
 export function hungDisk(world: FaultControls, every: Every): void {
   const name = "hung-disk";

@@ -7,9 +7,10 @@ const lagMin = 50 * millisecond;
 const lagMax = 1_500 * millisecond;
 
 /**
- * The two connections between nodes run apart: entries arrive late where heartbeats, acknowledgements and the answers to
- * questions pass, or, less often, the other way round. A follower then hears from a leader whose entries it does not have
- * yet, is told what to read up to before it has it, and vouches for what its log held before the entries came.
+ * Delays one of the two connections between nodes: usually entries arrive late while heartbeats,
+ * acknowledgements and responses pass, and sometimes the reverse. A follower then hears from a leader whose
+ * entries it lacks, receives a read index beyond its log, and acknowledges what its log held before those
+ * entries arrived.
  */
 export function laneLag(world: FaultControls, every: Every): void {
   const name = "lane-lag";

@@ -3,13 +3,16 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, within } from "./names.ts";
 
-/** Longer than a leader waits for a transfer, so that it has gone on appending when the order to campaign arrives. */
+/**
+ * Longer than the transfer timeout, so that the leader has resumed appending when the request to campaign
+ * arrives.
+ */
 const lateMin = 1_100 * millisecond;
 const lateMax = 2_500 * millisecond;
 
 /**
- * A leader's order to campaign is held up on its way: it arrives after the leader has given the transfer up and gone on, at a
- * node that is behind by then. Only the voters' own look at the logs keeps that node from leading.
+ * Delays a leader's request to campaign until the leader has aborted the transfer and appended more. The
+ * transferee is then out of date, and only the voters' log comparison keeps it from being elected.
  */
 export function lateTransfer(world: FaultControls, every: Every): void {
   const name = "late-transfer";

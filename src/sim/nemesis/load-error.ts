@@ -2,7 +2,10 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, nodeNamed } from "./names.ts";
 
-/** What a follower needs that was away cannot be read at first: the leader's next read fails as the other comes back. */
+/**
+ * Fails the leader's next read just as a follower rejoins, so the first attempt to load the missed entries
+ * fails.
+ */
 export function loadError(world: FaultControls, every: Every): void {
   const name = "load-error";
   const takeDue = dueOf(world, name, every);

@@ -9,8 +9,8 @@ const slowMin = 500 * millisecond;
 const slowMax = 2_000 * millisecond;
 
 /**
- * A new leader's first entry reaches one follower only, whose disk is slow just then, and the leader loses it with its
- * power: the follower still writes it when the next leader cuts it and commits its own.
+ * A new leader's first entry reaches only one follower, whose disk is slow, and the leader loses the entry in
+ * a power loss. The follower is still writing it when the next leader truncates it and commits its own.
  */
 export function loneAppend(world: FaultControls, every: Every): void {
   const name = "lone-append";

@@ -5,7 +5,10 @@ import type { Every } from "./names.ts";
 import { cutOff, drawsOf, runningLeader } from "./names.ts";
 import { endsUnsynced } from "./unsynced.ts";
 
-/** While its disk is slow a leader gathers one large batch, part of which it has sent when it is cut off. */
+/**
+ * While its disk is slow, the leader accumulates one large batch. It has sent part of that batch when it is
+ * isolated.
+ */
 const slownessMin = 10;
 const slownessMax = 60;
 const gathersMin = 5 * millisecond;
@@ -14,9 +17,10 @@ const aloneMin = 400 * millisecond;
 const aloneMax = 1_200 * millisecond;
 
 /**
- * A cut goes through a batch, and is not synced: the batch has another header in the page cache than on the disk, and dead
- * records stand there where zeros are read. The next process appends to what it reads, and then the power fails: whatever it
- * did not write again is as it was before the cut. What comes of that may show only when the log is opened once more.
+ * Loses an unsynced truncation in the middle of a batch. The batch header in the page cache differs from the
+ * one on disk, and the disk still holds truncated records where reads return zeros. The next process appends
+ * to what it reads, and then the power fails, so everything that it did not rewrite reverts to its state
+ * before the truncation. The effect may appear only when the log is opened once more.
  */
 export function lostCut(world: FaultControls, every: Every): void {
   const name = "lost-cut";
@@ -39,7 +43,7 @@ export function lostCut(world: FaultControls, every: Every): void {
   });
 }
 
-/** The leader is cut off from the other nodes in the middle of a batch, and comes back when another one leads. */
+/** Isolates the leader in the middle of a batch, and reconnects it once another node leads. */
 function leaveHalfSent(world: FaultControls, name: string, n: number): void {
   const leader = runningLeader(world, name, n, true);
   if (leader === undefined) return;

@@ -8,13 +8,13 @@ import { nodeNamed, pick, within } from "./names.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 1_500 * millisecond;
-/** When the old disk is tried: the new one has its vote by then, mostly, or is about to get it. */
+/** When the old disk is remounted. By then the new one usually has the vote, or is about to get it. */
 const oldDiskMin = 1 * second;
 const oldDiskMax = 7 * second;
 
 /**
- * A voter loses its disk for good, and the next one does as soon as that has its vote back. After a third of the losses the old disk is
- * mounted again once another has taken its place.
+ * A voter permanently loses its disk, and the next voter does as soon as the first has its vote back. After a
+ * third of the losses, the old disk is remounted once it has been replaced.
  */
 export function lostDisk(world: FaultControls, every: Every): void {
   const name = "lostDisk";
@@ -29,7 +29,7 @@ export function lostDisk(world: FaultControls, every: Every): void {
     );
     const node = nodeNamed(world, value);
     if (node === undefined) return;
-    // What was not synced is lost with the disk.
+    // Unsynced data is lost with the disk.
     world.crash(node, { how: "power" });
     if (!world.wipe(node)) return world.restart(node);
     lost.add(node);
@@ -49,8 +49,8 @@ const cutMin = 400 * millisecond;
 const cutMax = 2_500 * millisecond;
 
 /**
- * A leader has just appended a list of members. It crashes within the next turns of its process, or when the list is committed; or the
- * list stays with it alone, since it is cut off from all others; or it does not get to one of them.
+ * Injects a fault just after a leader appends a membership entry. The leader either crashes within its next
+ * turns, possibly after the entry commits, or is partitioned from all other nodes or from one of them.
  */
 export function strikeBetweenLists(world: FaultControls): void {
   const name = "betweenLists";

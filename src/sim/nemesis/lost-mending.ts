@@ -4,9 +4,9 @@ import type { Every } from "./names.ts";
 import { endsUnsynced } from "./unsynced.ts";
 
 /**
- * A process ends when it has written a copy in place of a damaged record, and not synced it: the sync fails, or the process is
- * killed. The next one is started at once, and reads the copy from the page cache; soon after it has recovered the power
- * fails, and whatever it did not write again is as damaged as it was.
+ * Loses an unsynced repair. A process overwrites a corrupt record with a good copy, and then its sync fails
+ * or it is killed. The next process starts immediately and reads the copy from the page cache. Soon after it
+ * has recovered, the power fails, and everything that it did not rewrite is corrupt again.
  */
 export function lostMending(world: FaultControls, every: Every): void {
   const name = "lost-mending";
@@ -25,7 +25,10 @@ export function lostMending(world: FaultControls, every: Every): void {
   });
 }
 
-/** The logs that are known to be damaged, each `node group`: what is written in place of something there is a copy, or a cut. */
+/**
+ * Tracks the logs that are known to be corrupt, keyed by `node group`. An overwrite in such a log is a repair
+ * or a truncation.
+ */
 function watchDamaged(world: FaultControls): ReadonlySet<string> {
   const damaged = new Set<string>();
   const keyOf = (at: { readonly node: NodeId; readonly group: GroupId }): string => `${at.node} ${at.group}`;

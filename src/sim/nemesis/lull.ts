@@ -6,7 +6,10 @@ import { within } from "./names.ts";
 const lullMin = 1 * second;
 const lullMax = 8 * second;
 
-/** All clients fall silent for a while: an idle group has to keep its leader, and to notice by itself what is missing. */
+/**
+ * Pauses all clients for a while. An idle group must keep its leader, and must detect missing entries without
+ * new appends.
+ */
 export function lull(world: FaultControls, every: Every): void {
   const name = "lull";
   world.repeat(name, every, (n) => {

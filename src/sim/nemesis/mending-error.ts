@@ -2,7 +2,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, nodeNamed } from "./names.ts";
 
-/** A sync fails just when damage was mended: in the middle of mending what is left of it, or soon after. */
+/** Fails a sync just after corruption was repaired: while the rest is being repaired, or soon after. */
 export function mendingError(world: FaultControls, every: Every): void {
   const name = "mending-error";
   const takeDue = dueOf(world, name, every);

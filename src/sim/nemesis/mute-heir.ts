@@ -3,13 +3,13 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf, within } from "./names.ts";
 
-/** Longer than a leader waits for a hand-over, or just as long as a campaign. */
+/** Ranges from the length of one campaign to longer than the transfer timeout. */
 const muteMin = 200 * millisecond;
 const muteMax = 3_000 * millisecond;
 
 /**
- * The node that is ordered to campaign does so, and nobody hears it for a while: neither the voters that it asks, nor the leader that
- * waits for its successor.
+ * The transferee campaigns, but its messages are delayed for a while: both to the voters and to the leader
+ * that waits for it.
  */
 export function muteHeir(world: FaultControls, every: Every): void {
   const name = "mute-heir";

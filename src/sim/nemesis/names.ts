@@ -2,34 +2,35 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
 
-/** When an action comes again and again. */
+/** The schedule of a repeating action. */
 export interface Every {
   readonly first?: number;
   readonly min: number;
   readonly max: number;
 }
 
-/** Bounds of how long something lasts. */
+/** Bounds on a duration. */
 export interface Span {
   readonly min: number;
   readonly max: number;
 }
 
-/** How long a state lasts that comes and goes, unless the scenario says otherwise. */
+/** How long a temporary fault lasts, unless the scenario overrides it. */
 export const lasting: Span = { min: 300 * millisecond, max: 3_000 * millisecond };
 
 export interface Lasting {
   readonly last?: Span;
 }
 
-/** How long occurrence `n` of such a state lasts. */
+/** The duration of occurrence `n` of a temporary fault. */
 export function lastsFor(world: FaultControls, name: string, n: number, last: Span): number {
   return within(world, { stream: `${name}.for`, key: n }, { low: last.min, high: last.max });
 }
 
 /**
- * For a disturbance that waits for its moment: occurrences fall due at these distances, and of those that wait the latest counts.
- * @returns what takes its number, once; undefined while none waits.
+ * For a fault that waits for a trigger. Occurrences become due at these intervals, and only the latest due
+ * one counts.
+ * @returns a function that takes the due occurrence's number, or returns undefined if none is due.
  */
 export function dueOf(world: FaultControls, name: string, every: Every): () => number | undefined {
   let due: number | undefined;
@@ -43,7 +44,7 @@ export function dueOf(world: FaultControls, name: string, every: Every): () => n
   };
 }
 
-/** One of `list`, by the draw (stream, key). */
+/** Picks a random element of `list`, determined by (stream, key). */
 export function pick<T>(
   world: FaultControls,
   at: { readonly stream: string; readonly key: number },
@@ -52,7 +53,7 @@ export function pick<T>(
   return list.length === 0 ? undefined : list[world.draw(at.stream, at.key) % list.length];
 }
 
-/** An integer of [low, high], by the draw (stream, key). */
+/** Picks a random integer in [low, high], determined by (stream, key). */
 export function within(
   world: FaultControls,
   at: { readonly stream: string; readonly key: number },
@@ -62,7 +63,10 @@ export function within(
   return high <= low ? low : low + (world.draw(at.stream, at.key) % (high - low + 1));
 }
 
-/** Draws what occurrence `key` of a disturbance needs, each of a stream of its own: an integer of [low, high]. */
+/**
+ * Returns a function that picks integers in [low, high] for occurrence `key` of a fault, each from its own
+ * stream.
+ */
 export function drawsOf(
   world: FaultControls,
   name: string,
@@ -87,8 +91,8 @@ export function shuffled<T>(
 }
 
 /**
- * The leader at occurrence `n` of a disturbance, as it was decided; undefined when none runs.
- * @param prepares what is done to it now is no strike yet.
+ * Decides on the leader as the target of occurrence `n` of a fault. Undefined if no leader is running.
+ * @param prepares true if this only prepares the fault and does not count as an injection yet.
  */
 export function runningLeader(
   world: FaultControls,
@@ -103,7 +107,10 @@ export function runningLeader(
   return leader !== undefined && world.isUp(leader) ? leader : undefined;
 }
 
-/** Cuts a node off from all other machines, both ways. @returns what heals it. */
+/**
+ * Partitions a node from all other machines, in both directions. @returns a function that heals the
+ * partition.
+ */
 export function cutOff(world: FaultControls, node: NodeId): () => void {
   const others = world.machines.filter((other) => other !== node);
   const cuts = [world.cut([node], others), world.cut(others, [node])];

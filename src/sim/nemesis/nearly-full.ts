@@ -3,7 +3,10 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { drawsOf, dueOf, nodeNamed } from "./names.ts";
 
-/** The next segment is begun as soon as one is in use: that one is almost empty then. */
+/**
+ * The next segment is preallocated as soon as one comes into use, so the current one is almost empty at that
+ * point.
+ */
 const nextSegment = /\/segment-\d+\.new$/;
 const roomMax = 8 * 1_024;
 const burstMin = 20 * millisecond;
@@ -12,8 +15,8 @@ const fullMin = 500 * millisecond;
 const fullMax = 3_000 * millisecond;
 
 /**
- * The leader's disk fills up as it has just begun a segment, and its clients bring large appends: there is room for small ones still,
- * so the disk does not count as full, and the large ones would take what is kept for elections.
+ * Fills the leader's disk just after a segment roll, then sends large appends. Small appends still fit, so
+ * the disk does not count as full, but the large ones would use the space reserved for elections.
  */
 export function nearlyFull(world: FaultControls, every: Every): void {
   const name = "nearly-full";

@@ -15,7 +15,7 @@ import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
 import type { Cut, FaultControls, PeerLane } from "./fault-controls.ts";
 
-/** Knows who leads a group, from the trace: the leader of the highest term that was not seen to step down. */
+/** Tracks a group's leader from the trace: the leader with the highest term that has not stepped down. */
 class LeaderWatch implements TraceReader {
   readonly kinds: readonly TraceKind[] = ["role"];
   private readonly terms = new Map<NodeId, number>();
@@ -47,7 +47,7 @@ class LeaderWatch implements TraceReader {
   }
 }
 
-/** What a scenario's nemesis can do, until `end`. */
+/** Implements the fault controls, which work until `end` is called. */
 export class Nemesis implements FaultControls {
   readonly duration: Micros;
   readonly nodes: readonly NodeId[];
@@ -60,11 +60,14 @@ export class Nemesis implements FaultControls {
   private readonly leaders: readonly LeaderWatch[];
   private readonly budgetOf: (node: NodeId) => DiskBudget;
   private ended = false;
-  /** Made once somebody changes members. */
+  /** Created at the first membership change. */
   private administrators: Administrators | undefined;
-  /** Until when clients are silent: Infinity when the run has them go on. An object, for each disturbance has a world derived from this. */
+  /**
+   * When clients resume, or Infinity if the run resumes them itself. It is an object so that the per-fault
+   * views, which use this instance as their prototype, share it.
+   */
   private readonly hushed: { until: Micros } = { until: 0 };
-  /** Set by whoever has clients. */
+  /** Set by the owner of the workload. */
   clients: Pick<WorkloadPort, "burst" | "crowd" | "pause"> | undefined;
 
   constructor(
@@ -84,7 +87,7 @@ export class Nemesis implements FaultControls {
     for (const watch of this.leaders) world.trace.add(watch);
   }
 
-  /** The faults are over: nothing repeats any more, and what is still planned does nothing. */
+  /** Ends the faults: nothing repeats, and actions that are still scheduled do nothing. */
   end(): void {
     const { until } = this.hushed;
     if (this.now() < until && until < Number.POSITIVE_INFINITY) this.clients?.pause?.(false);
@@ -168,7 +171,7 @@ export class Nemesis implements FaultControls {
     return this.world.decisions.decide({ kind: fault.kind, key: fault.key }, draw);
   }
 
-  /** Whoever starts the disturbances counts them. */
+  /** Overridden in `plan.ts`, which counts injections for each fault. */
   struck(): void {}
 
   leader(at?: { readonly stream: string; readonly key: number }): NodeId | undefined {
@@ -231,7 +234,7 @@ export class Nemesis implements FaultControls {
   }
 
   resume(node: NodeId): void {
-    // At the end everybody goes on, but for those that are missing then.
+    // After the end, healing resumes all nodes except the unhealed minority.
     if (!this.ended) this.cluster.resume(node);
   }
 
@@ -280,9 +283,9 @@ export class Nemesis implements FaultControls {
 
   startSecond(node: NodeId, disk: "empty" | "former", reachedBy: readonly NodeId[]): boolean {
     const budget = this.budgetOf(node);
-    // The group still counts on the disk before: it is the voter, not a second one.
+    // The group still counts on the former disk, so it would be the voter and not a duplicate.
     if (disk === "former" && budget.isHarmed(node)) return false;
-    // The leader may take the one for the other, and the node's vote away.
+    // The leader may mistake one process for the other and revoke the node's vote.
     if (this.ended || !budget.mayLose(node)) return false;
     return this.cluster.seconds.begin(node, disk, reachedBy);
   }
@@ -341,7 +344,7 @@ export class Nemesis implements FaultControls {
   }
 
   failReads(node: NodeId, fail: boolean): void {
-    // At the end everything is given back.
+    // Healing has already restored reads.
     if (this.ended) return;
     if (fail) this.world.count("read-outage");
     this.world.trace.fault(node, fail ? "read-outage" : "readable", "");

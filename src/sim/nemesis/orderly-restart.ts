@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick } from "./names.ts";
 
-/** A node is stopped in good order, as by an operator, and started again. */
+/** Shuts a node down gracefully, as an operator would, and restarts it. */
 export function orderlyRestart(world: FaultControls, every: Every): void {
   const name = "orderly-restart";
   world.repeat(name, every, (n) => {

@@ -8,8 +8,9 @@ const heldMin = 300 * millisecond;
 const heldMax = 1_200 * millisecond;
 
 /**
- * A candidate's questions are held up on their way, so that a rival campaigns in the same term and wins it: the candidate
- * comes to follow a leader of its own term, whose log may lack what it holds, and votes arrive that were asked for long ago.
+ * Delays a candidate's vote requests, so that a rival campaigns in the same term and wins. The candidate then
+ * follows a leader of its own term, whose log may lack entries that it has, and receives votes that it
+ * requested long ago.
  */
 export function outrun(world: FaultControls, every: Every): void {
   const name = "outrun";

@@ -5,17 +5,18 @@ import type { Every, Span } from "./names.ts";
 import { lasting, lastsFor, nodeNamed, pick, shuffled, within } from "./names.ts";
 
 /**
- * - `halves`: two sides that do not hear each other, one of them a majority where there is one.
- * - `old-leader`: the leader with as many others as stay a minority, against the rest.
- * - `one-way`: what one node says reaches nobody, though it hears all.
- * - `deaf`: one node hears nobody, though all hear it.
- * - `ring`: each node hears only its neighbours in some order, so that everyone is reached and no majority agrees on who.
+ * - `halves`: two sides that cannot communicate. One is a majority, if the group size allows.
+ * - `old-leader`: the leader and a minority, against the rest.
+ * - `one-way`: one node can receive but not send.
+ * - `deaf`: one node can send but not receive.
+ * - `ring`: each node reaches only its two neighbours in a random order, so no two nodes see the same set of
+ *   peers.
  */
 export type PartitionKind = "halves" | "old-leader" | "one-way" | "deaf" | "ring";
 
 const partitionKinds: readonly PartitionKind[] = ["old-leader", "halves", "one-way", "deaf", "ring"];
 
-/** Partitions come and go; they may overlap when they last longer than the distance between them. */
+/** Creates and heals partitions. They overlap if they last longer than the interval between them. */
 export function partition(
   world: FaultControls,
   every: Every,

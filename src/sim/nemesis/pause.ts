@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
-/** A process stands still for a while: nothing of it runs, and what comes for it waits. Half of the time the leader. */
+/** Pauses a process, which is the leader half of the time. It runs nothing, and its input queues up. */
 export function pause(world: FaultControls, every: Every): void {
   const name = "pause";
   world.repeat(name, every, (n) => {

@@ -51,16 +51,16 @@ import { slowDisk } from "./slow-disk.ts";
 import { snapshotCrash } from "./snapshot-crash.ts";
 import { wipe } from "./wipe.ts";
 
-/** In about half of the runs, and there from twice as often to half as often as `about`. */
+/** Enabled in about half of the runs, with a mean interval between half and twice `about`. */
 export interface Sometimes {
   readonly first?: Micros;
   readonly about: Micros;
 }
 
-/** When a disturbance comes: always at these distances, or in a share of the runs at a drawn pace. */
+/** The schedule of a fault: in every run at these intervals, or in some runs at a random interval. */
 export type Pace = Every | Sometimes;
 
-/** What may be said of a disturbance besides its pace. What is left out is as various as it can be. */
+/** Options of a fault besides its schedule. An omitted option varies as widely as possible. */
 interface Details {
   readonly crashLeader: { readonly once?: boolean };
   readonly aimedCrash: { readonly dangers?: readonly Danger[] };
@@ -73,7 +73,7 @@ interface Details {
 
 type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[Name] : object;
 
-/** Who takes part in a scenario's runs, at what pace. */
+/** The faults of a scenario, and their schedules. */
 export type NemesisPlan = { readonly [name in Disturbance]?: Pace & DetailsOf<name> };
 
 type Start<Name extends Disturbance> = (world: FaultControls, every: Every, details: DetailsOf<Name>) => void;
@@ -124,7 +124,7 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   secondProcess,
 };
 
-/** The knobs `nemesis.NAME` of a run: the mean distance between two of each disturbance that takes part; 0 for those left out. */
+/** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */
 export function drawPaces(plan: NemesisPlan, random: SeededRandom): Partial<FaultSettings> {
   const paces: Partial<FaultSettings> = {};
   disturbanceNames.forEach((name, i) => {
@@ -143,8 +143,8 @@ function drawMean(about: Micros, draw: number): Micros {
 }
 
 /**
- * Starts every disturbance whose knob is on: the plan's in its order, then those that an override adds.
- * @param struck is told each time that one of them strikes.
+ * Starts every fault whose knob is nonzero: first the plan's, in order, then those that an override adds.
+ * @param struck called for each injection.
  */
 export function startDisturbances(
   world: FaultControls,
@@ -159,7 +159,7 @@ export function startDisturbances(
     );
 }
 
-/** The world as one disturbance has it: its strikes are told. */
+/** A view of the controls for one fault, which reports that fault's injections. */
 function telling(world: FaultControls, struck: () => void): FaultControls {
   const own: FaultControls = Object.create(world);
   own.struck = struck;
@@ -182,7 +182,9 @@ function startOne<Name extends Disturbance>(
   start(world, everyOf(planned ?? { about: mean }, mean), planned ?? ({} as DetailsOf<Name>));
 }
 
-/** The distances whose mean is `mean`, spread as the pace says: threefold where it says nothing. */
+/**
+ * The interval range with mean `mean` and the same spread as `pace`. The default spread is a factor of three.
+ */
 function everyOf(pace: Pace, mean: Micros): Every {
   const [low, high] = "about" in pace ? [1, 3] : [pace.min, pace.max];
   const spread = (end: number): Micros => Math.floor((end * 2 * mean) / (low + high));

@@ -3,7 +3,7 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { within } from "./names.ts";
 
-/** All nodes lose their power within a moment, and come back one by one. */
+/** All nodes lose power at almost the same time, and restart one by one. */
 export function powerLoss(world: FaultControls, every: Every): void {
   const name = "power-loss";
   world.repeat(name, every, (n) => {

@@ -4,8 +4,8 @@ import type { Every, Lasting } from "./names.ts";
 import { lasting, lastsFor, nodeNamed, pick } from "./names.ts";
 
 /**
- * An operator makes a node read-only for a while, half of the time the one that leads. A third of the time the node is
- * stopped and comes back so, as one that was started read-only.
+ * Makes a node read-only for a while, half of the time the leader. A third of the time the node is also
+ * restarted, so that it starts in read-only mode.
  */
 export function readOnly(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
   const name = "read-only";

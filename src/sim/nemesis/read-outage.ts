@@ -3,11 +3,11 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
-/** Shorter than a node waits before it calls what it cannot read lost. */
+/** Shorter than the time for which a node retries a read before it gives up. */
 const outageMin = 200 * millisecond;
 const outageMax = 2_500 * millisecond;
 
-/** A disk gives nothing back for a while, as one does that is reset: every read fails, and then none does. */
+/** Fails every read of a disk for a while, as during a device reset. */
 export function readOutage(world: FaultControls, every: Every): void {
   const name = "read-outage";
   world.repeat(name, every, (n) => {

@@ -3,12 +3,17 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf } from "./names.ts";
 
-/** Of the two or three that a cut takes away, each takes three turns: close, remove, sync the directory. */
+/**
+ * A truncation deletes two or three segments, and each takes three turns: close, remove, sync the directory.
+ */
 const removingTurnsMax = 6;
-/** Not the one that is being made, which goes at every start. */
+/** Excludes the segment that is being preallocated, which is deleted at every start. */
 const segmentName = /\/segment-\d+$/;
 
-/** A cut through several segments takes one after the other away: the process ends before it has come to the last. */
+/**
+ * A truncation across several segments deletes them one by one. Crashes the process before it has deleted the
+ * last.
+ */
 export function removalCrash(world: FaultControls, every: Every): void {
   const name = "removal-crash";
   const takeDue = dueOf(world, name, every);

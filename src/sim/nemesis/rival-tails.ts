@@ -6,13 +6,16 @@ import type { Every } from "./names.ts";
 import { cutOff, drawsOf, nodeNamed, pick } from "./names.ts";
 
 const kinds: readonly HarmKind[] = ["headers", "headers", "header", "record", "body", "sector"];
-/** Long enough for some batches that nobody else gets. */
+/** Long enough for a few unreplicated batches. */
 const aloneMin = 100 * millisecond;
 const aloneMax = 700 * millisecond;
 const downMax = 200 * millisecond;
-/** Started again, the first one is alone with its damage for so long. */
+/** After its restart, the first leader stays isolated with its corrupt log for up to this long. */
 const lonelyMax = 150 * millisecond;
-/** What passes does so as early as while the log is opened, or when the second one's entries have come. */
+/**
+ * A transient read fault may end as early as during recovery, or after the second leader's entries have
+ * arrived.
+ */
 const hiddenMax = 800 * millisecond;
 const giveUpAfter = 6 * second;
 
@@ -24,10 +27,13 @@ interface Rivals {
 }
 
 /**
- * The figure in which a leader's entries of an old term are on several nodes and yet are cut: a leader appends alone, a second
- * one in a later term too, the first one leads again and appends alone, and the second one's entries win. So the first one's tail
- * has several terms, and its rival's terms lie between them. Part of that tail is not given by its disk when it starts.
- * Source: Raft §5.4.2, figure 8, without the step that must not happen.
+ * Builds two divergent log suffixes with interleaved terms:
+ * 1. The first leader appends while isolated.
+ * 2. A second leader does the same in a later term.
+ * 3. The first is re-elected and again appends while isolated, so its suffix spans several terms.
+ * 4. The first restarts and cannot read part of that suffix. The second leader's entries replace it.
+ *
+ * Source: Raft §5.4.2, figure 8, without the unsafe commit.
  */
 export function rivalTails(world: FaultControls, every: Every): void {
   const name = "rival-tails";
@@ -76,7 +82,9 @@ export function rivalTails(world: FaultControls, every: Every): void {
   });
 }
 
-/** The first one starts with a tail of several terms, part of which cannot be read, while the second one comes to lead. */
+/**
+ * Restarts the first leader with a partly unreadable suffix of several terms, while the second takes over.
+ */
 function strike(world: FaultControls, name: string, { n, first, heal }: Rivals): void {
   const draw = drawsOf(world, name, n);
   const kind = pick(world, { stream: `${name}.kind`, key: n }, kinds);

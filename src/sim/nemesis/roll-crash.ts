@@ -4,20 +4,26 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf } from "./names.ts";
 
-/** A segment is begun, and its first zeros are synced, within about so many turns; the rest follows as the log fills up. */
+/**
+ * Creating a segment and syncing its first zeros takes about this many turns. The rest is written as the log
+ * fills.
+ */
 const makingTurnsMax = 12;
-/** It gets its name, and that is synced, within about so many. */
+/** Renaming the segment and syncing the directory takes about this many turns. */
 const namingTurnsMax = 6;
-/** The next one is begun when the log goes on in this one: until its name is synced too, this one's may not be. */
+/**
+ * The next segment is created when the log rolls into this one. Until that directory sync, this one's name
+ * may not be durable.
+ */
 const rollTurnsMax = 8;
 
 /**
- * A process is killed while it makes the segment that is written ahead, or as that gets its name; when the log rolls into that
- * segment in the next life, the machine loses its power: the segment's name was never synced, unless the start saw to it.
+ * Kills a process while it preallocates or renames a segment. When the log rolls into that segment after the
+ * restart, the machine loses power. The segment's directory entry is lost unless recovery synced it.
  */
 export function rollCrash(world: FaultControls, every: Every): void {
   const name = "roll-crash";
-  /** By the log whose segment it is: a node has one for each group. */
+  /** Keyed by log: a node has one log for each group. */
   const halfMade = new Map<string, number>();
   const takeDue = dueOf(world, name, every);
   const prepare = (node: NodeId, path: string, high: number): void => {

@@ -6,16 +6,17 @@ import type { Every } from "./names.ts";
 import { cutOff, drawsOf, nodeNamed, pick } from "./names.ts";
 
 const kinds: readonly HarmKind[] = ["headers", "header", "record", "body", "sector"];
-/** Long enough for several batches that nobody else gets, and for another leader. */
+/** Long enough for several unreplicated batches and for a new election. */
 const aloneMin = 600 * millisecond;
 const aloneMax = 1_500 * millisecond;
 const downMax = 200 * millisecond;
-/** Started again, it is alone with its damage for so long. */
+/** After its restart, the node stays isolated with its corrupt log for up to this long. */
 const lonelyMax = 100 * millisecond;
 
 /**
- * The leader is cut off from the other nodes, but not from its clients, and what it appends in vain rots as it crashes: no
- * peer has what is damaged, so nobody can mend it, and it is only gone when the next leader's entries cut it.
+ * Isolates the leader from the other nodes but not from its clients, then crashes it and corrupts its
+ * unreplicated entries. No peer has those entries, so they cannot be repaired. The corruption disappears only
+ * when the next leader truncates them.
  */
 export function rotTail(world: FaultControls, every: Every): void {
   const name = "rot-tail";

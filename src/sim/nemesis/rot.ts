@@ -6,18 +6,20 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { nodeNamed, pick, within } from "./names.ts";
 
-/** Several batches at a change of term are where a node must not guess. */
+/**
+ * `headers` is doubled: when several batches at a term change are corrupt, a node must not guess their terms.
+ */
 const kinds: readonly HarmKind[] = ["headers", "headers", "header", "record", "body", "sector", "slot"];
-/** The node is started again before the others have gone far on without it, or after they have. */
+/** The node restarts either before or after the others have moved far ahead. */
 const soonMax = 60 * millisecond;
 const lateMax = 2_000 * millisecond;
-/** While a node mends its log, leadership moves, or it crashes again. */
+/** Within this time, while the node repairs its log, the leader or the node itself may crash. */
 const mendingMax = 150 * millisecond;
 const turnsMax = 16;
 
 /**
- * Part of a node's log rots, most of the time near its end, and mostly the node crashes right then, so that recovery finds
- * it; sometimes the leader crashes while it is being mended, or the node once more.
+ * Corrupts part of a node's log, usually near the end. Usually the node crashes at the same time, so that
+ * recovery finds the corruption. Sometimes the leader or the node crashes again during the repair.
  */
 export function rot(world: FaultControls, every: Every): void {
   const name = "rot";
@@ -52,7 +54,7 @@ function strike(
   const draw = (what: string, low: number, high: number): number =>
     within(world, { stream: `rot.${what}`, key: n }, { low, high });
   const then = draw("then", 0, 7);
-  // Cold data of a node that runs on: a reader finds it, or the next restart.
+  // Corrupt cold data on a running node. A read or the next restart finds it.
   if (then < 2) {
     if (world.damage(node, kind, where)) world.struck();
     return;

@@ -3,13 +3,13 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { drawsOf, nodeNamed, pick } from "./names.ts";
 
-/** From less to much more than a leader takes to believe that a process is gone. */
+/** From less to much more than the time after which a leader considers a process dead. */
 const lastsMin = 500 * millisecond;
 const lastsMax = 14 * second;
 
 /**
- * A second process starts by the name of a node that still runs, with an empty disk or the one that the node lost before. Some of the others
- * reach it at the node's address. Later one of the two is gone.
+ * Starts a second process with the id of a running node, on an empty disk or on the disk that the node lost
+ * earlier. Some peers reach it at the node's address. Later, one of the two processes stops.
  */
 export function secondProcess(world: FaultControls, every: Every): void {
   const name = "secondProcess";

@@ -4,19 +4,23 @@ import type { FaultControls } from "./fault-controls.ts";
 import type { Every } from "./names.ts";
 import { dueOf } from "./names.ts";
 
-/** A small snapshot is written, synced and named within about so many turns, and the segments before it go within as many more. */
+/**
+ * Covers writing, syncing and renaming a small snapshot. Deleting the segments before it takes about as many
+ * turns again.
+ */
 const turnsMax = 24;
-/** A log is replaced within about so many of the snapshot's getting its name. */
+/** A log is replaced within about this many turns after the snapshot is renamed. */
 const switchTurnsMax = 12;
 
 /**
- * A process ends while it writes a snapshot or fetches one from a peer, or while what that makes needless goes. A fetched one is on
- * its way for long; a log that does not lead to it is replaced once it has its name.
+ * Crashes a process while it writes a snapshot, fetches one from a peer, or deletes the data that the
+ * snapshot covers. A fetch takes a long time, and a log that does not match the fetched snapshot is replaced
+ * after the rename.
  */
 export function snapshotCrash(world: FaultControls, every: Every): void {
   const name = "snapshot-crash";
   const takeDue = dueOf(world, name, every);
-  /** By the node that fetches it: a snapshot that is to have its name first. */
+  /** By fetching node: the crashes that wait for the snapshot to be renamed. */
   const named = new Map<NodeId, number>();
   const strike = (node: NodeId, n: number, high = turnsMax): void => {
     const how = world.draw(`${name}.how`, n) % 2 === 0 ? "kill" : "power";

@@ -3,28 +3,29 @@ import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import { nodeNamed, within } from "./names.ts";
 
-/** A write and its sync take few turns of a process. */
+/** A write and its sync take only a few turns. */
 const turnsMax = 6;
 const downMax = 20 * millisecond;
-/** So long the next process vouches for what it found, before its machine loses the power. */
+/** How long the next process runs, and acknowledges what it recovered, before the power fails. */
 const aliveMin = 10 * millisecond;
 const aliveMax = 500 * millisecond;
-/** After the power loss, and what it takes to start. */
+/** Measured from the power loss, and includes the time to start. */
 const againMin = 200 * millisecond;
 const againMax = 1_500 * millisecond;
 
 /**
- * For what a process is just writing into a file: the process ends before that is synced, by a kill or because the sync fails. The
- * next one is started at once, reads it from the page cache and goes on from it; soon after that the power fails.
- * @param opensOnceMore the one after that is killed too.
- * @returns the strike; `n` numbers them.
+ * Loses a write that is in progress. The process exits before the write is synced, because it is killed or
+ * the sync fails. The next process starts immediately, reads the data from the page cache and builds on it.
+ * Soon after that, the power fails.
+ * @param opensOnceMore also kill the process that starts after the power loss.
+ * @returns a function that injects occurrence `n`.
  */
 export function endsUnsynced(
   world: FaultControls,
   name: string,
   { opensOnceMore = false }: { readonly opensOnceMore?: boolean } = {},
 ): (n: number, at: NodeId, path: string) => void {
-  /** Processes whose sync is to fail, and those that came after one which ended so. */
+  /** Nodes whose sync is set to fail, and nodes that were restarted with an unsynced write. */
   const failing = new Map<NodeId, number>();
   const unsynced = new Map<NodeId, number>();
   const range = (stream: string, n: number, low: number, high: number): number =>

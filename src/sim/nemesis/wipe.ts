@@ -7,15 +7,15 @@ const downMin = 10 * millisecond;
 const downMax = 3_000 * millisecond;
 
 /**
- * A voter's directory is emptied while its process is down, as by a disk that was replaced; it starts again with nothing.
- * Half of the time it is the leader's. The budget allows a minority of the voters, each as often as it comes.
+ * Wipes a voter's directory while its process is down, as a disk replacement would. Half of the time it is
+ * the leader's. The budget allows a minority of the voters, each any number of times.
  */
 export function wipe(world: FaultControls, every: Every): void {
   const name = "wipe";
   const wiped = new Set<string>();
   world.repeat(name, every, (n) => {
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
-      // A directory that no voter remembers may be made anew: only members have anything to lose.
+      // A directory that no voter knows can simply be recreated: only members have anything to lose.
       const voters = world.machines.filter(
         (node) => world.mayHarm(node) && (world.isMember(node) || wiped.has(node)),
       );

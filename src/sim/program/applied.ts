@@ -3,21 +3,23 @@ import { sameBytes } from "../../core/base/bytes.ts";
 import type { Application, Command } from "../../core/commitlog/application.ts";
 import type { Report } from "../checker/checker.ts";
 
-/** A command that was carried out somewhere, and what came of it there first. */
+/** A command that some node has applied, and its first outcome. */
 export interface Carried {
   readonly body: Uint8Array;
   readonly outcome: Uint8Array;
   readonly by: NodeId;
 }
 
-/** The program on one node, in one life of its process. */
+/** The program instance of one node's current process. */
 export interface Running<P> {
   readonly program: P;
-  /** The last command that it has carried out, or that its snapshot held. */
+  /** The last command that it has applied, or that its snapshot covered. */
   lastIndex: number;
 }
 
-/** What all nodes made of all commands: whoever comes to a command again must come to the same outcome. */
+/**
+ * Records the outcome of every command. Every node that applies a command again must get the same outcome.
+ */
 export class AppliedCommands<P extends Application> {
   readonly byIndex: Map<number, Carried> = new Map();
   readonly running: Map<NodeId, Running<P>> = new Map();
@@ -27,7 +29,7 @@ export class AppliedCommands<P extends Application> {
     this.report = report;
   }
 
-  /** The program of a node that starts, under watch. */
+  /** Wraps the program of a starting node, so that its commands are checked. */
   watch(node: NodeId, program: P): Application {
     const running: Running<P> = { program, lastIndex: -1 };
     this.running.set(node, running);
@@ -63,12 +65,12 @@ export class AppliedCommands<P extends Application> {
     const first = this.byIndex.get(command.index);
     if (first === undefined) this.byIndex.set(command.index, { body, outcome, by });
     else if (!sameBytes(first.outcome, outcome)) {
-      const earlier = first.by === by ? " before it started again" : "";
-      const told = `${first.by} came to ${textOf(first.outcome)}${earlier}, ${by} to ${textOf(outcome)}`;
+      const earlier = first.by === by ? " before its restart" : "";
+      const told = `${first.by} returned ${textOf(first.outcome)}${earlier}, and ${by} returned ${textOf(outcome)}`;
       this.broken(
         "same-outcomes",
-        `nodes differ in what command ${command.index} does`,
-        `${textOf(body)}: ${told}. The program looks at more than its commands and what its snapshots hold.`,
+        `nodes disagree on the outcome of command ${command.index}`,
+        `${textOf(body)}: ${told}. The program depends on more than its commands and its snapshots.`,
       );
     }
     return outcome;
@@ -79,11 +81,12 @@ export class AppliedCommands<P extends Application> {
   }
 }
 
-/** A program's snapshot behind the index of the last command in it. */
+/** A program's snapshot, prefixed with the index of its last command. */
 function* withIndex({ program, lastIndex }: Running<Application>): Generator<Uint8Array, void> {
   const chunks = program.snapshot();
   try {
-    // A generator looks at nothing before its first step, and commands follow after this one's.
+    // A generator reads no state before its first step, and more commands are applied after this step, so
+    // start it now.
     let next = chunks.next();
     yield new TextEncoder().encode(String(lastIndex));
     for (; next.done !== true; next = chunks.next()) yield next.value;
@@ -92,7 +95,7 @@ function* withIndex({ program, lastIndex }: Running<Application>): Generator<Uin
   }
 }
 
-/** Commands and outcomes are mostly text; a long one is cut. */
+/** Commands and outcomes are usually text. Long ones are truncated. */
 export function textOf(bytes: Uint8Array): string {
   const text = new TextDecoder().decode(bytes.subarray(0, 200));
   return bytes.length > 200 ? `${text}...` : text;

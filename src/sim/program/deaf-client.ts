@@ -5,14 +5,14 @@ import type { ClientHost } from "../scenario.ts";
 
 const hearingMin = 2 * second;
 const hearingMax = 8 * second;
-/** Long enough for snapshots to be taken, and for nodes to start again from them. */
+/** Long enough for nodes to take snapshots and to restart from them. */
 const deafMin = 300 * millisecond;
 const deafMax = 6 * second;
 
 /**
- * The network of a client that hears nothing for some seconds, again and again, while the nodes hear it: what it asked for is done,
- * and it asks again, maybe somebody who knows of it from a snapshot only.
- * @param ended once it is true, the client hears everything.
+ * A client network that repeatedly drops responses for a few seconds while requests still arrive. The
+ * commands are applied and the client retries them, possibly on a node that knows them only from a snapshot.
+ * @param ended once it returns true, nothing more is dropped.
  */
 export function deafAtTimes({ clock, network, random }: ClientHost, ended: () => boolean): Network {
   let deafUntil: Micros = 0;
@@ -37,7 +37,7 @@ export function deafAtTimes({ clock, network, random }: ClientHost, ended: () =>
         frame: (frame) => {
           if (state === "up" && (ended() || clock.monotonic() >= deafUntil)) return events.frame(frame);
           if (state !== "up") return;
-          // Frames come in order, or the connection ends.
+          // Frames arrive in order, so dropping one must break the connection.
           state = "deaf";
           clock.at(deafUntil, () => {
             if (state !== "deaf") return;

@@ -18,27 +18,27 @@ import { deafAtTimes } from "./deaf-client.ts";
 
 const group: GroupId = groupId("program");
 const clients = 4;
-/** Commands that a client proposes at once. */
+/** The most commands that a client proposes at the same time. */
 const callsMax = 3;
-/** Between two turns of a client. */
+/** The delay between two turns of a client. */
 const pause = 30 * millisecond;
 const timeout = 10 * second;
 
-/** A program, and what its clients want of it. */
+/** A program and its workload. */
 export interface ProgramPlan<P extends Application> {
-  /** Makes the program, at each start of each node. */
+  /** Creates the program, at every start of every node. */
   readonly application: () => P;
-  /** A client's next command. `draw(n)` gives a whole number from 0 to n - 1, as the seed decides. */
+  /** Returns a client's next command. `draw(n)` returns a seeded random integer from 0 to n - 1. */
   readonly command: (draw: (below: number) => number) => CommandOf<P>;
-  /** Says what is wrong with the state, if anything is. Asked again and again, on every node. */
+  /** Returns what is wrong with the state, or undefined. Called repeatedly on every node. */
   readonly wrong?: (program: P) => string | undefined;
 }
 
 /**
- * A scenario in which a program lives on three or five nodes that crash, stall and lose each other, while clients propose
- * commands. It finds nodes that differ, commands that are carried out twice or never, retries that get another outcome, and reads
- * that miss what was acknowledged.
- * @param more what is to be otherwise than usual.
+ * Creates a scenario that runs a program on three or five nodes, with crashes, pauses and partitions, while
+ * clients propose commands. It detects nodes that diverge, commands that are applied twice or never, retries
+ * that get a different outcome, and reads that miss acknowledged commands.
+ * @param overrides the scenario's name and summary, and any other fields to replace.
  */
 export function rehearseProgram<P extends Application>(
   plan: ProgramPlan<P>,
@@ -74,7 +74,7 @@ export function rehearseProgram<P extends Application>(
   };
 }
 
-/** How often a command was proposed, and how often it is known to have been carried out. */
+/** How often a command was acknowledged, and how often its outcome was unknown. */
 interface Asked {
   acked: number;
   uncertain: number;
@@ -87,7 +87,7 @@ class ProgramService<P extends Application> implements SimService {
   private readonly plan: ProgramPlan<P>;
   private readonly applied: AppliedCommands<P>;
   private readonly asked = new Map<string, Asked>();
-  /** The highest command that a client knows to have been carried out. */
+  /** The highest command index that was acknowledged to a client. */
   private lastAcked = -1;
   private pending = 0;
   private ended = false;
@@ -120,7 +120,7 @@ class ProgramService<P extends Application> implements SimService {
       if (this.ended) return;
       const { node } = peers[draw(peers.length)] as { node: NodeId };
       const reads = draw(4) === 0;
-      // Several at once go in one message, and are answered in one.
+      // Commands proposed together share one request and one response.
       let open = reads ? 1 : 1 + draw(callsMax);
       this.pending += open;
       const over = (): void => {
@@ -155,19 +155,19 @@ class ProgramService<P extends Application> implements SimService {
     if (carried === undefined || !sameBytes(carried.body, body))
       return this.broken(
         "acknowledged-commands",
-        `command ${index} was acknowledged and not carried out`,
+        `command ${index} was acknowledged but not applied`,
         textOf(body),
       );
     if (sameBytes(carried.outcome, outcome)) return;
-    const told = `a client was told ${textOf(outcome)}, and it came to ${textOf(carried.outcome)}`;
+    const told = `a client received ${textOf(outcome)}, but the program returned ${textOf(carried.outcome)}`;
     this.broken(
       "first-outcome",
-      `the outcome of command ${index} is another one`,
+      `a client received the wrong outcome for command ${index}`,
       `${textOf(body)}: ${told}`,
     );
   }
 
-  /** What was acknowledged before a read shows in it, on every node. */
+  /** A read on any node reflects every command that was acknowledged before it. */
   private read(client: Client, node: NodeId, over: () => void): void {
     const before = this.lastAcked;
     const running = this.applied.running.get(node);
@@ -175,11 +175,11 @@ class ProgramService<P extends Application> implements SimService {
       over();
       if (error !== undefined || running === undefined || running !== this.applied.running.get(node)) return;
       if (index < before || running.lastIndex < before) {
-        const seen = `${node} has carried out those up to ${running.lastIndex}, and gave ${index} as its read index`;
+        const seen = `${node} has applied up to ${running.lastIndex}, and returned ${index} as its read index`;
         this.broken("fresh-reads", `a read misses command ${before}, which was acknowledged before`, seen);
       }
       const wrong = this.plan.wrong?.(running.program);
-      if (wrong !== undefined) this.broken("program-state", wrong, `It is so on ${node}.`);
+      if (wrong !== undefined) this.broken("program-state", wrong, `Observed on ${node}.`);
     });
   }
 
@@ -192,10 +192,10 @@ class ProgramService<P extends Application> implements SimService {
   }
 
   waitingFor(): string | undefined {
-    return this.pending === 0 ? undefined : `${this.pending} calls of clients have no answer`;
+    return this.pending === 0 ? undefined : `${this.pending} client calls have no response`;
   }
 
-  /** Each command was carried out as often as it was acknowledged, or as it may have been. */
+  /** Each command was applied once per acknowledgement, plus at most once per unknown outcome. */
   checkEnd(): void {
     const carried = new Map<string, number>();
     for (const { body } of this.applied.byIndex.values()) {
@@ -207,7 +207,7 @@ class ProgramService<P extends Application> implements SimService {
       if (times >= acked && times <= acked + uncertain) continue;
       const text = textOf(Uint8Array.from(key.split(",").map(Number)));
       const told = `${acked} were acknowledged, and ${uncertain} ended with an unknown outcome`;
-      this.broken("once-each", `a command was carried out ${times} times`, `${text}: ${told}`);
+      this.broken("once-each", `a command was applied ${times} times`, `${text}: ${told}`);
     }
   }
 }

@@ -5,7 +5,7 @@ import type { FaultSettings, KnobPath } from "../settings.ts";
 import { calmSettings, isDisturbance, knobPaths } from "../settings.ts";
 import type { Decision } from "../world/decisions.ts";
 
-/** A run that can be had again: a list says what goes wrong, and the seed all the rest. */
+/** A reproducible run: the decisions determine the faults, and the seed determines the rest. */
 export interface Candidate {
   readonly seed: number;
   /** The size of the log's group. */
@@ -19,42 +19,44 @@ export interface Candidate {
 
 export interface Shrunk {
   readonly smallest: Candidate;
-  /** Whether the run passed, with every seed that was tried, when any one of its faults was taken out. */
+  /** Whether removing any single fault made the run pass, with every seed that was tried. */
   readonly minimal: boolean;
 }
 
-/** How a run broke the property: when, and what had gone wrong by then. */
+/** When a run violated the property, and the decisions made until then. */
 export interface Broke {
   readonly at: Micros;
   readonly decisions: readonly Decision[];
 }
 
-/** What is changed in a candidate. */
+/** A change to a candidate. */
 type Change = Partial<Omit<Candidate, "seed">>;
 
 /**
- * A fault that is taken out moves everything behind it, and with it the moment at which a bug shows. So a smaller run is tried with
- * several seeds before it counts as sound: the smaller it is, the less each costs.
+ * Removing a fault shifts everything after it, including the moment at which a bug appears. A smaller run is
+ * therefore tried with several seeds before it counts as passing. The smaller the run, the less each seed
+ * costs.
  */
 const seedsForAll = 12;
 const seedsForSome = 4;
 const seedsForOne = 6;
 
-/** What else may be tried. */
+/** The search space. */
 export interface Room {
-  /** Seeds beside the one that failed. */
+  /** Seeds to try besides the one that failed. */
   readonly seeds: readonly number[];
   /** Sizes of the log's group. */
   readonly nodes: readonly number[];
-  /** How few machines of its kinds a service works with. */
+  /** The fewest machines of each kind that the service works with. */
   readonly rolesMin?: MachineCounts;
-  /** Told of each smaller run that fails: whoever stops early has the last one. */
+  /** Called with each smaller failing run, so that a caller that stops early has the best one so far. */
   readonly progress?: (smallest: Candidate) => void;
 }
 
 /**
- * Makes a failing run smaller: shorter, calmer, with fewer faults, nodes and clients, as long as it breaks the same property.
- * It yields each run to try, and is told how that run broke the property; undefined when it did not.
+ * Shrinks a failing run while it still violates the same property: shorter, with more default settings, and
+ * with fewer faults, nodes and clients. Yields each candidate, and expects its failure back, or undefined if
+ * it did not fail that way.
  */
 export function* shrink(
   found: Candidate,
@@ -88,7 +90,10 @@ class Shrinking {
     return { smallest: this.smallest, minimal };
   }
 
-  /** Whether the run still fails when it is changed so, with one of some seeds; that run is the smallest then. */
+  /**
+   * Whether the run still fails after this change, with any of several seeds. If so, it becomes the smallest
+   * run.
+   */
   private *failsWith(change: Change, seeds: number): Trying<boolean> {
     const { seed: first } = this.smallest;
     const others = this.room.seeds.filter((seed) => seed !== first);
@@ -96,7 +101,7 @@ class Shrinking {
       const candidate = { ...this.smallest, ...change, seed };
       const broke = yield candidate;
       if (broke === undefined) continue;
-      // What the list holds and never came about goes for nothing.
+      // Decisions that never took effect can be dropped for free.
       this.smallest = { ...candidate, decisions: broke.decisions };
       this.brokeAt = broke.at;
       this.room.progress?.(this.smallest);
@@ -105,16 +110,16 @@ class Shrinking {
     return false;
   }
 
-  /** Nothing that goes wrong behind the failure explains it. */
+  /** Faults after the failure cannot have caused it. */
   private *shorten(): Trying<void> {
     const { duration } = this.smallest;
     if (this.brokeAt < duration) yield* this.failsWith({ duration: this.brokeAt + millisecond }, 1);
-    // What shows only when all is healed needs no long time of faults.
+    // A failure that appears only after healing may not need a long fault phase.
     else if (duration > 100 * millisecond && (yield* this.failsWith({ duration: duration >>> 1 }, 2)))
       yield* this.shorten();
   }
 
-  /** What one seed shows late another may show soon, and every later step costs as much less. */
+  /** Another seed may show the bug sooner, which makes every later step cheaper. */
   private *hurry(): Trying<void> {
     const { duration } = this.smallest;
     for (const parts of [8, 4, 2]) {
@@ -123,7 +128,7 @@ class Shrinking {
     }
   }
 
-  /** Most bugs need few faults, and many need none: the largest parts are tried first. */
+  /** Most bugs need few faults, and many need none, so try removing the largest sets first. */
   private *dropFaults(): Trying<void> {
     const { decisions } = this.smallest;
     if (decisions.length === 0 || (yield* this.failsWith({ decisions: [] }, seedsForAll))) return;
@@ -132,7 +137,7 @@ class Shrinking {
     yield* this.dropParts();
   }
 
-  /** All faults of one kind at a time. */
+  /** Removes all faults of one kind at a time. */
   private *dropKinds(): Trying<void> {
     const kinds = new Set(this.smallest.decisions.map(({ kind }) => kind));
     for (const kind of kinds) {
@@ -141,19 +146,22 @@ class Shrinking {
     }
   }
 
-  /** Half of them, a quarter, and so on. */
+  /** Removes half of the faults at a time, then a quarter, and so on. */
   private *dropParts(): Trying<void> {
     for (let size = this.smallest.decisions.length >>> 1; size > 1; size >>>= 1)
       yield* this.dropEach(size, seedsForSome);
   }
 
-  /** Until none can go any more. @returns whether that was found out. */
+  /** Removes single faults until none can be removed. @returns true: the result is minimal. */
   private *dropOneByOne(): Trying<boolean> {
     while (yield* this.dropEach(1, seedsForOne));
     return true;
   }
 
-  /** Takes parts of `size` faults out, the last first: what comes late explains least. @returns whether any went. */
+  /**
+   * Removes groups of `size` faults, latest first, since those are least likely to matter. @returns whether
+   * any were removed.
+   */
   private *dropEach(size: number, seeds: number): Trying<boolean> {
     let dropped = false;
     for (let end = this.smallest.decisions.length; end > 0; end -= size) {
@@ -181,7 +189,10 @@ class Shrinking {
       if (yield* this.failsWith({ roles: { ...roles, [kind]: count } }, seedsForSome)) return;
   }
 
-  /** Ordinary latencies, disks and clocks: all at once, or those of one kind. The paces of disturbances say when the faults come. */
+  /**
+   * Resets latencies, disks and clocks to their defaults: all together, or one kind at a time. Nemesis
+   * intervals are kept, because they determine when the faults occur.
+   */
   private *calm(): Trying<void> {
     const part = (path: KnobPath): string => path.split(".")[0] ?? "";
     const paths = knobPaths.filter((path) => !isDisturbance(path) && path !== "load.clients");
@@ -201,7 +212,7 @@ class Shrinking {
   }
 }
 
-/** Whether a decision is the strike of a disturbance, and not one of the many small faults of wires and disks. */
+/** Whether a decision is a nemesis fault, and not one of the many small network and disk faults. */
 function isStrike({ kind, key }: Decision): boolean {
   return key.startsWith(`${kind}#`);
 }

@@ -6,7 +6,7 @@ import type { Random } from "../../core/io/random.ts";
 import { between } from "../../core/io/random.ts";
 import type { Burst } from "../scenario.ts";
 
-/** More than nodes take of each kind at a time, see `simulatedLimits`. */
+/** Each exceeds what a node accepts at a time; see `simulatedLimits`. */
 const readsMin = 10;
 const readsMax = 24;
 const tailsMin = 5;
@@ -18,21 +18,24 @@ const appendBytesMin = 24 * kibibyte;
 const appendBytesMax = 88 * kibibyte;
 /** Reads, tails, large appends. */
 const kinds = 3;
-/** Reads of a burst ask so far beyond the end that the answer needs a read index. */
+/** A burst reads this far beyond the end of the log, so that each response needs a read index. */
 const beyondEnd = 1_000;
 
-/** What a burst asks of its client. */
+/** The operations that a burst needs from its client. */
 export interface BurstClient {
   highestIndex(): number;
   nodeAt(draw: number): NodeId;
   get(index: number, target: Target): void;
   append(bytes: number): void;
-  /** @returns what ends the tail. */
+  /** @returns a function that closes the tail. */
   tail(from: number, target: Target): () => void;
   after(delay: Micros, act: () => void): void;
 }
 
-/** Now and then a client asks for far more at once than a node takes: what is refused comes again by itself. */
+/**
+ * Occasionally sends far more requests than a node accepts at a time. The client retries the rejected ones
+ * automatically.
+ */
 export class Bursts {
   private readonly random: Random;
   private readonly every: Micros;
@@ -55,14 +58,14 @@ export class Bursts {
     return between(this.draw(0), Math.floor(this.every / 2), Math.floor(this.every * 1.5));
   }
 
-  /** Asks for a burst if it is time for one. */
+  /** Sends a burst if one is due. */
   take(now: Micros): void {
     if (now < this.nextAt) return;
     this.ask(this.draw(2) % kinds);
     this.nextAt = now + this.gap();
   }
 
-  /** Makes one now, whenever the next would have been. */
+  /** Sends a burst now, regardless of the schedule. */
   now(what: Burst): void {
     this.ask(what === "reads" ? 0 : 2);
   }
@@ -84,7 +87,7 @@ export class Bursts {
     this.burst += 1;
   }
 
-  /** Half of them wait at the end of the log, the others read all of it. */
+  /** Half of the bursts tail from the end of the log, and the others from a random index. */
   private tails(end: number, target: Target): void {
     const { client } = this;
     const count = between(this.draw(3), tailsMin, tailsMax);

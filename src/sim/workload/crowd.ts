@@ -6,7 +6,10 @@ import { encodePayload, payloadKeyOf } from "../history/payload.ts";
 import type { Recorder } from "../history/recorder.ts";
 import type { ClientHost } from "../scenario.ts";
 
-/** With those who are there already, more than the sessions that any node keeps: see `simulatedLimits` and `process.sessionsSpread`. */
+/**
+ * Together with the regular clients, more sessions than any node retains; see `simulatedLimits` and
+ * `process.sessionsSpread`.
+ */
 const strangersCount = 12;
 const appendsEach = 3;
 const bodyBytes = 24;
@@ -17,14 +20,14 @@ interface Stranger {
   payloads: number;
 }
 
-/** Clients that come all at once, each with a session of its own for a few appends, and go. */
+/** Clients that connect at the same time, each open a session for a few appends, and disconnect. */
 export class Strangers {
   private readonly recorder: Recorder;
   private readonly host: () => ClientHost;
   private readonly connect: (host: ClientHost) => Client;
   private readonly now: () => Micros;
   private readonly strangers: Stranger[] = [];
-  /** Calls under way. */
+  /** Calls in flight. */
   inFlight = 0;
 
   constructor(
@@ -37,7 +40,7 @@ export class Strangers {
     this.now = () => world.now();
   }
 
-  /** Those of the last time are the first to come again, once they have gone. */
+  /** Starts a storm, unless the previous one is still running. Client hosts are reused. */
   come(): void {
     if (this.inFlight > 0) return;
     while (this.strangers.length < strangersCount) this.strangers.push({ host: this.host(), payloads: 0 });

@@ -9,7 +9,8 @@ import type { Recorder } from "../history/recorder.ts";
 const readIndexTimeout: Micros = 30 * second;
 
 /**
- * Reads a group's whole log back, as any client can: a read-index tells how far it goes, a tail from the first index gives it. What it saw goes into the history as one more tail.
+ * Reads a group's whole log back as an ordinary client: a read-index call finds its end, and a tail from the
+ * first index delivers it. The result goes into the history as one more tail.
  */
 export class FinalRead {
   private readonly client: Client;
@@ -21,7 +22,7 @@ export class FinalRead {
   private next = 0;
   private ended = false;
 
-  /** @param target of whom the tail asks. */
+  /** @param target the node that the tail reads from. */
   constructor(client: Client, number: number, recorder: Recorder, now: () => Micros, target: Target) {
     this.client = client;
     this.number = number;
@@ -42,7 +43,7 @@ export class FinalRead {
     });
   }
 
-  /** A tail tells of clients' entries only: it is over at the last one of those, which the log's own may follow. */
+  /** A tail delivers only client entries, so it ends at the last of those. Internal entries may follow it. */
   private findEnd(index: number, done: Done<void>): void {
     this.end = index;
     this.recorder.end = index;
@@ -58,10 +59,10 @@ export class FinalRead {
   }
 
   waitingFor(): string {
-    if (this.end < 0) return `${this.recorder.group}: the last read-index`;
+    if (this.end < 0) return `${this.recorder.group}: the final read-index`;
     return this.ended
       ? `${this.recorder.group}: nothing`
-      : `${this.recorder.group}: the last tail, at index ${this.next} of ${this.end}`;
+      : `${this.recorder.group}: the final tail, at index ${this.next} of ${this.end}`;
   }
 
   private tail(done: Done<void>, from: number | "first" = "first"): void {
@@ -82,10 +83,10 @@ export class FinalRead {
         },
         failed: (error) => {
           if (this.ended) return;
-          // It began at a node that is out of date, and the log begins behind all that this one had.
+          // The tail began on an out-of-date node, and the log now begins after everything that node had.
           if (error instanceof LogError && error.code === "index-below-start" && this.next > 0) {
             this.next = 0;
-            // Asked for the first one again, that node would answer again.
+            // Restart at an explicit index: a request for "first" could be served by that node again.
             return this.tail(done, error.firstIndex);
           }
           this.ended = true;

@@ -14,32 +14,40 @@ import type { BurstClient } from "./burst.ts";
 import { Bursts } from "./burst.ts";
 import { payloadBytes } from "./payload-bytes.ts";
 
-/** Every call gets this long; one in `hurriedOf` only `hurriedTimeout`, so that an outcome stays unknown now and then. */
+/**
+ * The timeout of most calls. One in `shortTimeoutOneIn` gets `shortTimeout`, so that some outcomes stay
+ * unknown.
+ */
 const patientTimeout: Micros = 10 * second;
 const hurriedTimeout: Micros = 150 * millisecond;
 const hurriedOf = 32;
-/** One turn in `burstOf` makes up to `burstCallsMax` append calls at once. */
+/** One turn in `burstOneIn` makes up to `burstCallsMax` append calls together. */
 const burstOf = 4;
 const burstCallsMax = 8;
-/** Calls of one client without an answer; at the limit it skips its turn, as a caller with backpressure would. */
+/**
+ * The most calls that one client has in flight. At the limit it skips its turn, like a caller with
+ * backpressure.
+ */
 const inFlightCallsMax = 128;
-/** One tail in `farTailOf` begins anywhere, the others within so many entries of the end. */
+/** One tail in `farTailOneIn` begins anywhere. The others begin within `nearTailEntries` of the end. */
 const farTailOf = 6;
 const nearTailEntries = 200;
-/** A tail is followed for this long, then begun anew somewhere else. */
+/** A tail is followed for this long, then restarted at another index. */
 const tailSpan: Micros = 4 * second;
 
 /**
- * In half of the runs one client is narrow: it has room for less than a burst, gives up on a call in `narrowHurriedOf`, and
- * keeps its session to the end, so that whatever was left in a bad state stays so.
+ * In half of the runs one client is "narrow": its queue is smaller than a burst, it uses the short timeout
+ * more often, and it keeps its session to the end, so that any bad state persists.
  */
 const narrowAppendsMax = 6;
 const narrowHurriedOf = 6;
 
-/** In half of the runs, one acknowledged append in `echoOf` is read back at once, on any node. */
+/**
+ * In half of the runs, one acknowledged append in `readBackOneIn` is read back immediately, from any node.
+ */
 const echoOf = 3;
 
-/** Places of a turn's draws, so that no draw ever shifts another. */
+/** Each random value of a turn has a fixed key, so that none affects another. */
 const place = {
   gap: 0,
   kind: 1,
@@ -58,13 +66,16 @@ const placesPerTurn = 1_024;
 export interface LoadWorld {
   now(): Micros;
   at(at: Micros, act: () => void): void;
-  /** @param pendingAppendsMax the client's room for appends; undefined for the default, which is never reached. */
+  /**
+   * @param pendingAppendsMax the size of the client's append queue. Undefined for the default, which is never
+   * reached.
+   */
   connect(host: ClientHost, pendingAppendsMax: number | undefined, drained: () => void): Client;
-  /** A node that is asked for by name. */
+  /** Picks a node to address explicitly. */
   nodeAt(draw: number): NodeId;
 }
 
-/** One client under load: it calls at drawn moments, keeps several calls in flight, and writes down what came of each. */
+/** One workload client. It makes calls at random times, keeps several in flight, and records each result. */
 export class LoadClient {
   readonly host: ClientHost;
   private readonly recorder: Recorder;
@@ -84,15 +95,17 @@ export class LoadClient {
   private churnAt: Micros = Number.POSITIVE_INFINITY;
   private readonly eager: boolean;
   private echoes = 0;
-  /** Undefined for a client that always has room. */
+  /** The size of the append queue. Undefined if it never fills. */
   private readonly room: number | undefined;
-  /** Appends since the client connected whose outcome it left unknown. */
+  /** Appends with an unknown outcome since the client connected. */
   private unknown = 0;
-  /** The client had no room for an append; told when it has some again, before which nothing is appended. */
+  /**
+   * Set while the append queue is full, and called when it has space again. Nothing is appended in between.
+   */
   private crowdEnds: ((now: Micros) => void) | undefined;
-  /** Calls under way. */
+  /** Calls in flight. */
   readonly calls: Set<Operation> = new Set();
-  /** How many they are, by kind: for the question what is being waited for. */
+  /** Their number by kind, for liveness reports. */
   readonly waiting = { append: 0, get: 0, "read-index": 0 };
 
   constructor(
@@ -136,7 +149,7 @@ export class LoadClient {
     this.plan();
   }
 
-  /** No new calls; the tail ends. */
+  /** Stops making calls, and closes the tail. */
   stop(): void {
     this.stopped = true;
     this.endTail?.();
@@ -170,19 +183,19 @@ export class LoadClient {
 
   private call(): void {
     const { getsPerSecond, readIndexesPerSecond } = this.options;
-    // In hundredths of a call a second, so that a share below one counts too.
+    // In hundredths of a call per second, so that rates below one count too.
     const appends = Math.round(appendCalls(this.options) * 100);
     const gets = Math.round(getsPerSecond * 100);
     const all = appends + gets + Math.round(readIndexesPerSecond * 100);
     const kind = this.draw(place.kind) % Math.max(1, all);
     if (kind < appends) {
-      // As a caller would that waits until it is told of room.
+      // Like a caller that waits for the queue to drain.
       if (this.crowdEnds === undefined) this.appends();
     } else if (kind < appends + gets) this.get();
     else this.readIndex();
   }
 
-  /** Reads go to every kind of node, most often to whoever the client takes for the leader. */
+  /** Reads go to every kind of target, most often the node that the client considers the leader. */
   private target(): Target {
     const draw = this.draw(place.target);
     const kind = draw % 8;
@@ -232,7 +245,10 @@ export class LoadClient {
     );
   }
 
-  /** Asks for what was just acknowledged: a node that has not heard of it yet must find out before it answers. */
+  /**
+   * Reads back what was just acknowledged. A node that has not received it yet must catch up before it
+   * responds.
+   */
   private echo(index: number): void {
     if (!this.eager || this.stopped || this.paused || this.inFlight >= inFlightCallsMax) return;
     this.echoes += 1;
@@ -244,7 +260,7 @@ export class LoadClient {
   }
 
   private get(): void {
-    // One beyond what is known too: "not there yet" is an observation like any other.
+    // Also read beyond the known end: "not there yet" is an observation like any other.
     this.getAt(this.draw(place.index) % (this.recorder.highestIndex + 3), this.target());
   }
 
@@ -275,7 +291,7 @@ export class LoadClient {
     );
   }
 
-  /** Makes the call; one that is refused at once never began. */
+  /** Makes the call. One that is rejected synchronously never began. */
   private begin(operation: Operation, call: () => unknown): void {
     if (operation.kind === "tail") return;
     this.waiting[operation.kind] += 1;
@@ -290,9 +306,9 @@ export class LoadClient {
 
   private crowded(): void {
     const { room } = this;
-    // A burst may be refused several times; the client tells once that there is room again.
+    // A burst may be rejected several times, but the client reports only once that its queue has drained.
     if (room === undefined || this.crowdEnds !== undefined) return;
-    // The one that was refused has been counted.
+    // The rejected call has already been counted.
     const underWay = this.waiting.append - 1 + this.unknown;
     this.crowdEnds = this.recorder.crowded({
       client: this.host.client,
@@ -317,13 +333,13 @@ export class LoadClient {
     this.endTail?.();
     this.tailUntil = this.world.now() + tailSpan;
     const end = this.tail(this.tailFrom(), this.target(), () => {
-      // Begun anew at the next turn, unless another tail took its place already.
+      // Restart it on the next turn, unless another tail has already replaced it.
       if (this.endTail === end) this.forgetTail();
     });
     this.endTail = end;
   }
 
-  /** @returns what ends the tail. */
+  /** @returns a function that closes the tail. */
   private tail(first: number, target: Target, failed: () => void): () => void {
     const { client } = this.host;
     const tail = this.recorder.newTail();
@@ -371,7 +387,9 @@ export class LoadClient {
     this.tailUntil = 0;
   }
 
-  /** Leaves as a process would that ends, calls in flight and all, and comes back with a new session. */
+  /**
+   * Disconnects like an exiting process, abandoning its calls in flight, and reconnects with a new session.
+   */
   private churn(): void {
     this.endTail?.();
     this.forgetTail();
@@ -390,7 +408,9 @@ export class LoadClient {
   }
 }
 
-/** Append calls a second that make up the wanted entries, with batches and bursts as they are drawn. */
+/**
+ * The append calls per second that produce the requested entry rate, given the mean batch and burst sizes.
+ */
 function appendCalls(options: WorkloadOptions): number {
   const entriesPerCall = (1 + Math.min(options.batchMax, 60)) / 2;
   const callsPerTurn = 1 + (1 / burstOf) * ((2 + burstCallsMax) / 2 - 1);

@@ -1,7 +1,7 @@
 import { second } from "../../core/base/units.ts";
 import type { WorkloadOptions } from "../scenario.ts";
 
-/** Nothing is asked of the cluster. */
+/** No client requests at all. */
 export const nothingAsked: WorkloadOptions = {
   clients: 0,
   appendsPerSecond: 0,
@@ -13,7 +13,7 @@ export const nothingAsked: WorkloadOptions = {
   batchMax: 1,
 };
 
-/** What most scenarios ask of a cluster: mostly small appends, alone and in batches, beside every kind of read. */
+/** The workload of most scenarios: mostly small appends, single and batched, plus every kind of read. */
 export const ordinaryLoad: WorkloadOptions = {
   clients: 4,
   appendsPerSecond: 30,
@@ -25,7 +25,7 @@ export const ordinaryLoad: WorkloadOptions = {
   batchMax: 6,
 };
 
-/** The same from clients that come and go, while operators move the leadership about. */
+/** The same, with clients that reconnect, leadership transfers and bursts. */
 export const restlessLoad: WorkloadOptions = {
   ...ordinaryLoad,
   sessionSpan: 12 * second,

@@ -4,8 +4,8 @@ import type { Recorder } from "../history/recorder.ts";
 import type { ClientHost } from "../scenario.ts";
 
 /**
- * Follows a group's log from the first index as long as the run lasts, and asks for nothing else: whatever becomes of the
- * node that it sits at, nothing but the tail itself can take it elsewhere.
+ * Tails a group's log from the first index for the whole run, and makes no other calls. If its node fails,
+ * only the tail's own failover can move it to another.
  */
 export class Watcher {
   private readonly host: ClientHost;
@@ -41,7 +41,8 @@ export class Watcher {
           from = next;
         },
         failed: ({ firstIndex }) => {
-          // The log's start has passed it. Of any other end is told when it does not come to the log's.
+          // Retention overtook the tail. Any other error is reported when the tail fails to reach the end of
+          // the log.
           if (firstIndex !== undefined) this.follow(this.recorder.watchesAnew(tail), firstIndex);
         },
       },

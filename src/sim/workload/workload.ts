@@ -16,7 +16,7 @@ import type { LoadWorld } from "./load-client.ts";
 import { LoadClient } from "./load-client.ts";
 import { Watcher } from "./watcher.ts";
 
-/** The seed scales the scenario's rates by a drawn part of these hundredths. */
+/** The seed scales the scenario's rates by a percentage in this range. */
 const ratePercentMin = 50;
 const ratePercentMax = 150;
 const pollInterval: Micros = 20 * millisecond;
@@ -32,7 +32,7 @@ interface GroupLoad {
   readonly watchers: readonly Watcher[];
 }
 
-/** Clients on hosts of their own that append, read and tail every group of the cluster. */
+/** Clients, each on its own host, that append to, read and tail every group of the cluster. */
 export class Workload implements WorkloadPort {
   private readonly world: WorkloadWorld;
   private readonly options: WorkloadOptions;
@@ -41,7 +41,7 @@ export class Workload implements WorkloadPort {
   private stopped = false;
   private paused = false;
   private transfers = 0;
-  /** Those of which clients ask by name. */
+  /** The nodes that clients may address explicitly. */
   private named: readonly NodeId[];
   private reading: readonly FinalRead[] = [];
 
@@ -105,7 +105,7 @@ export class Workload implements WorkloadPort {
     let left = this.loads.length;
     this.reading = this.loads.map(({ group, recorder, watchers }) => {
       const client = this.asker.clients.get(group) as Client;
-      // Where tails are watched this one is their measure: it does not sit where one of them may be stuck.
+      // Watched tails are compared with this read, so it must avoid a node on which one of them may be stuck.
       const target = watchers.length > 0 ? "leader" : "any";
       return new FinalRead(client, this.asker.host.client, recorder, () => this.world.now(), target);
     });
@@ -126,7 +126,7 @@ export class Workload implements WorkloadPort {
       for (const { host, calls } of clients) {
         for (const { kind, invokedAt } of calls) {
           if (invokedAt >= since && invokedAt < before)
-            return `${host.name} made a call (${kind}) on ${group} at ${invokedAt} us and has had no answer`;
+            return `${host.name} made a call (${kind}) on ${group} at ${invokedAt} us and has had no response`;
         }
       }
     }
@@ -143,7 +143,7 @@ export class Workload implements WorkloadPort {
           gets += waiting.get;
           readIndexes += waiting["read-index"];
         }
-        return `${group}: ${appends} appends, ${gets} gets and ${readIndexes} read-indexes without an answer`;
+        return `${group}: ${appends} appends, ${gets} gets and ${readIndexes} read-indexes without a response`;
       })
       .join("; ");
   }
@@ -190,7 +190,7 @@ export class Workload implements WorkloadPort {
     return { group, recorder, clients, world, strangers, watchers };
   }
 
-  /** Asks for a change of leaders now and then. Whether it happens is the cluster's affair. */
+  /** Requests a leadership transfer periodically. It does not have to succeed. */
   private planTransfer(): void {
     const { transferEvery } = this.options;
     if (transferEvery === undefined || transferEvery === 0) return;
@@ -232,7 +232,7 @@ function connect(world: WorkloadWorld, group: GroupId, host: ClientHost, room?: 
     group,
     peers: world.nodes,
     name: host.name,
-    // No more in flight than the simulated nodes remember of a session.
+    // No more in flight than the simulated nodes remember per session.
     inFlightMax: simulatedLimits.sessionInFlightMax,
     appendEntriesMax: simulatedLimits.sessionInFlightMax,
     ...(room?.pendingAppendsMax === undefined ? {} : { pendingAppendsMax: room.pendingAppendsMax }),
@@ -251,7 +251,7 @@ function scaled(options: WorkloadOptions, world: WorkloadWorld): WorkloadOptions
   };
 }
 
-/** A transfer may fail for many good reasons; only a bug is news. */
+/** A transfer may legitimately fail. Only unexpected errors are rethrown. */
 function ignoreRefusal(error: Error | undefined): void {
   if (error !== undefined && !(error instanceof LogError)) throw error;
 }

@@ -3,7 +3,7 @@ import type { Cluster } from "../cluster.ts";
 import type { WorkloadWorld } from "../scenario.ts";
 import type { World } from "../world/world.ts";
 
-/** The world as the load of a run sees it. */
+/** The workload's view of the world. */
 export function workloadWorld(world: World, cluster: Cluster, report: Report): WorkloadWorld {
   return {
     nodes: cluster.addresses,

@@ -1,19 +1,22 @@
 import type { Contents, Loose } from "./contents.ts";
 
 export const chunkBytes: number = 64 * 1_024;
-/** A shorter piece of a chunk is copied out: that is cheaper than a copy of the chunk at its next change. */
+/** Shorter views are copied: that is cheaper than copying the whole chunk on its next write. */
 const lentBytesMin = 4 * 1_024;
-/** Where a longer part of a write begins and ends, the same bytes may begin and end on other disks. */
+/**
+ * Both ends of a write at least this long become deduplication boundaries: other disks may hold the same
+ * bytes.
+ */
 const seamBytesMin = 4 * 1_024;
 const noSeams: number[] = [];
 const zeroChunk = new Uint8Array(chunkBytes);
 
-/** Part of a file: its bytes, or a list of pieces that it may share with other disks. */
+/** Part of a file: either its bytes, or a list of deduplicated pieces that it may share with other disks. */
 class Chunk implements Loose {
   private readonly contents: Contents;
   private bytes: Uint8Array | undefined = new Uint8Array(chunkBytes);
   private list = -1;
-  /** Somebody has a view of the bytes: they never change again, a change goes into a copy. */
+  /** A reader holds a view of the bytes, so the next write must copy them first. */
   private lent = false;
   private seams = noSeams;
 
@@ -26,7 +29,7 @@ class Chunk implements Loose {
     return this.bytes !== undefined;
   }
 
-  /** The bytes, to be changed. */
+  /** Returns the bytes for modification. */
   writable(): Uint8Array {
     let { bytes } = this;
     if (bytes === undefined) {
@@ -70,7 +73,7 @@ class Chunk implements Loose {
   }
 }
 
-/** The bytes of one file. Sparse: a chunk that was never written to is all zeros and costs nothing. */
+/** The bytes of one file. Sparse: a chunk that was never written reads as zeros and uses no memory. */
 export class Chunks {
   private readonly contents: Contents;
   private readonly chunks: (Chunk | undefined)[] = [];
@@ -83,21 +86,21 @@ export class Chunks {
     return this.chunks[index] !== undefined;
   }
 
-  /** Chunks that are there: not all zeros, or once not. */
+  /** The number of allocated chunks. */
   get count(): number {
     let count = 0;
     for (const chunk of this.chunks) if (chunk !== undefined) count += 1;
     return count;
   }
 
-  /** Those whose bytes are not shared with anybody. */
+  /** The number of chunks that have not been deduplicated. */
   get looseCount(): number {
     let count = 0;
     for (const chunk of this.chunks) if (chunk?.isLoose === true) count += 1;
     return count;
   }
 
-  /** The bytes of [from, to) as they are now and stay. Nobody may change them. */
+  /** Returns a snapshot of [from, to). The caller must not modify it. */
   view(from: number, to: number): Uint8Array {
     const first = Math.floor(from / chunkBytes);
     const start = first * chunkBytes;
@@ -117,7 +120,7 @@ export class Chunks {
     return out;
   }
 
-  /** The whole chunk, to be changed. */
+  /** Returns the whole chunk for modification. */
   writable(index: number): Uint8Array {
     let chunk = this.chunks[index];
     if (chunk === undefined) {
@@ -127,7 +130,7 @@ export class Chunks {
     return chunk.writable();
   }
 
-  /** A part of a write stands in [from, to) of a chunk that is there. */
+  /** Records that one part of a write occupies [from, to) of an allocated chunk. */
   written(index: number, from: number, to: number): void {
     if (to - from < seamBytesMin) return;
     const chunk = this.chunks[index];
@@ -135,7 +138,7 @@ export class Chunks {
     chunk?.seam(to);
   }
 
-  /** Zeros from `length` on. */
+  /** Zeroes everything from `length` on. */
   cut(length: number): void {
     const first = Math.floor(length / chunkBytes);
     for (let n = first; n < this.chunks.length; n++) {

@@ -26,21 +26,21 @@ class SimTimer implements Timer {
 }
 
 export interface ClockStart {
-  /** The monotonic clock's value at the start of the process; each life has another. */
+  /** The monotonic clock's value when the process starts. It differs on every restart. */
   readonly monotonic: Micros;
   readonly wall: Micros;
   /** How much faster (or, negative, slower) than true time it runs, in parts per million. */
   readonly driftPpm: number;
 }
 
-/** A process's clock for one life. Its timers wait in a heap of their own; the scheduler knows only the earliest. */
+/** The clock of one run of a process. It keeps its own timer heap, and schedules only the earliest timer. */
 export class SimClock implements Clock, EventTarget {
   private readonly scheduler: Scheduler;
   private readonly host: SimProcess;
   private readonly life: number;
   private readonly timers = new EventHeap<SimTimer>();
   private armings = 0;
-  /** The deadline that the scheduler knows, and its event. */
+  /** The deadline that is currently scheduled, and its event. */
   private armedFor: Micros = Number.POSITIVE_INFINITY;
   private armed: HeapHandle = noHandle;
   private firing = false;
@@ -87,17 +87,19 @@ export class SimClock implements Clock, EventTarget {
     this.wallOffset += by;
   }
 
-  /** From now on the clock runs at another rate. */
+  /** Changes the clock's rate from now on. */
   setDrift(driftPpm: number): void {
     this.base = this.monotonic();
     this.anchor = this.scheduler.now;
     this.rate = parts + driftPpm;
-    // The earliest timer stays the same; when it is due does not.
+    // The earliest timer is the same, but its due time has changed.
     this.armedFor = Number.NaN;
     this.arm();
   }
 
-  /** The scheduler's call: the earliest timer is due. Fires one, so each has a turn of its own. */
+  /**
+   * Called by the scheduler when the earliest timer is due. Fires one timer, so that each gets its own turn.
+   */
   fire(_event: SimEvent): void {
     this.armed = noHandle;
     this.armedFor = Number.POSITIVE_INFINITY;

@@ -35,19 +35,19 @@ class FrameQueue {
 }
 
 /**
- * One end of a connection. Its own frames go out over `link`; what arrives for it is delivered to it as the target of
- * the event. On the client service frames arrive in order and once or the connection breaks; on the peer services each
- * frame travels by itself.
+ * One end of a connection. It sends frames over `link`, and is the event target for incoming frames. On the
+ * client service, frames arrive in order and exactly once, or the connection breaks. On the peer services,
+ * each frame travels independently.
  */
 export class SimConnection implements Connection, EventTarget {
   readonly host: SimProcess;
   readonly link: Link;
-  /** One of the log's services, or the name of a foreign protocol. */
+  /** One of the log's services, or the name of another wire protocol. */
   readonly service: string;
   events: ConnectionEvents | undefined;
-  /** What the process dialled; undefined at the end that was accepted. */
+  /** The address that the process dialled. Undefined at the accepting end. */
   dialled: Address | undefined;
-  /** No callback is made on an ended end any more. */
+  /** Once set, no more callbacks are made. */
   ended = false;
   private readonly world: NetworkWorld;
   private readonly life: number;
@@ -61,17 +61,23 @@ export class SimConnection implements Connection, EventTarget {
   private wantsDrained = false;
   /** Frames sent before the connection was up. */
   private early: Uint8Array[] = [];
-  /** What a stream has sent and not delivered. An arrival delivers its first frame, so the order cannot change. */
+  /**
+   * Frames that a stream has sent but not delivered. Each arrival delivers the first one, which preserves
+   * order.
+   */
   private readonly wire = new FrameQueue();
-  /** Arrivals of a stream that a cut holds back. */
+  /** Stream arrivals that a partition holds back. */
   private held = 0;
-  /** Whether the process reads nothing now, and the arrivals that wait for it. They fill the sender's buffer. */
+  /**
+   * Whether the process has stopped reading, and the arrivals that wait for it. They fill the sender's
+   * buffer.
+   */
   private deaf = false;
   private unread = 0;
-  /** Its process is done with it, and what was sent is still on its way. */
+  /** The process has abandoned this end, but frames are still in flight. */
   private leaving = false;
   private lastArrival: Micros = 0;
-  /** Since when frames go unanswered; -1 while all arrive. */
+  /** When frames stopped getting through, or -1 while all arrive. */
   private silentSince: Micros = -1;
 
   constructor(world: NetworkWorld, host: SimProcess, link: Link, service: string) {
@@ -85,7 +91,7 @@ export class SimConnection implements Connection, EventTarget {
     world.ends(host).add(this);
   }
 
-  /** Whether the process that holds this end still lives. */
+  /** Whether the process that owns this end is still running. */
   get alive(): boolean {
     return this.host.up && this.host.life === this.life;
   }
@@ -96,7 +102,7 @@ export class SimConnection implements Connection, EventTarget {
 
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
     if (this.ended || this.closing) return true;
-    // Simulated processes share no memory: each receiver gets bytes of its own.
+    // Simulated processes share no memory: each receiver gets its own copy.
     const frame = rest.length === 0 ? first : joined([first, ...rest]);
     const { settings } = this.world;
     if (frame.length > frameBytesMax) {
@@ -106,7 +112,7 @@ export class SimConnection implements Connection, EventTarget {
     const full =
       this.frames >= settings["network.bufferFrames"] ||
       this.bytes + frame.length > settings["network.bufferBytes"];
-    // A frame larger than the buffer passes alone, or it never would.
+    // A frame larger than the buffer is accepted when the buffer is empty. Otherwise it could never be sent.
     if (full && this.frames > 0) {
       if (!this.wantsDrained) this.world.queueFull(this.host, this.service);
       this.wantsDrained = true;
@@ -126,7 +132,7 @@ export class SimConnection implements Connection, EventTarget {
     this.tellOther("closed");
   }
 
-  /** Stops the arrivals of a stream, or lets those that waited arrive now. */
+  /** Pauses or resumes reading from a stream. Resuming delivers the waiting frames. */
   hear(listening: boolean): void {
     this.deaf = !listening;
     if (this.deaf) return;
@@ -136,7 +142,7 @@ export class SimConnection implements Connection, EventTarget {
     for (let i = 0; i < unread; i++) this.schedule(now, eventKinds.frame, undefined, 0, -1);
   }
 
-  /** Ends this end without a word to the other one, once what was sent has arrived. */
+  /** Closes this end without notifying the peer, once the frames in flight have arrived. */
   leave(): void {
     this.leaving = true;
     if (this.frames > 0 || this.ended) return;
@@ -144,12 +150,12 @@ export class SimConnection implements Connection, EventTarget {
     this.world.ends(this.host).delete(this);
   }
 
-  /** Something on the way ends the connection: both ends learn of it. */
+  /** The network breaks the connection, and both ends are notified. */
   lose(): void {
     if (!this.ended) this.breakBoth("reset");
   }
 
-  /** Breaks the connection; this end hears no more of it. */
+  /** Resets the connection. This end gets no more callbacks. */
   reset(): void {
     if (this.ended) return;
     this.ended = true;
@@ -157,7 +163,7 @@ export class SimConnection implements Connection, EventTarget {
     this.tellOther("reset");
   }
 
-  /** The dialled end and the accepted one belong together; the dialled one learns it at `opensAt`. */
+  /** Pairs the dialling end with the accepting end. The dialling end opens at `opensAt`. */
   join(accepted: SimConnection, opensAt: Micros): void {
     assert(this.other === undefined, "a connection has two ends");
     this.other = accepted;
@@ -167,23 +173,23 @@ export class SimConnection implements Connection, EventTarget {
     this.schedule(opensAt, eventKinds.opened, undefined, 0, this.life);
   }
 
-  /** Ends this end at `at` and tells its process. */
+  /** Closes this end at `at` and notifies its process. */
   endLater(at: Micros, reason: CloseReason): void {
     this.schedule(at, eventKinds.closed, reason, hashText(reason), this.life);
   }
 
-  /** Tells the other end that this one is gone, if the network lets it. */
+  /** Notifies the peer that this end has closed, if the network allows. */
   tellOther(reason: CloseReason): void {
     const { other } = this;
     if (other === undefined || other.ended) return;
     const delay = this.world.breakDelay(this.link, reason);
     if (delay === undefined) return;
     const { now } = this.world.scheduler;
-    // A close stands behind the frames that were sent before it; a reset overtakes them.
+    // A close arrives after the frames that were sent before it. A reset overtakes them.
     other.endLater(Math.max(now + delay, reason === "closed" ? this.lastArrival : 0), reason);
   }
 
-  /** A cut was healed: what it held back leaves now. */
+  /** Sends the frames that were held back by a partition that has now healed. */
   releaseHeld(): void {
     const { held } = this;
     this.held = 0;
@@ -261,7 +267,7 @@ export class SimConnection implements Connection, EventTarget {
     // Frames never overtake the opening of their connection.
     const at = this.arrivalAfter(delay);
     const other = this.otherEnd();
-    // The wire outlives the process at its end, so the event carries no life.
+    // A frame in flight outlives the receiving process, so the event is not bound to one of its runs.
     other.schedule(at, eventKinds.frame, frame, frameDigest(frame), -1);
     if (!chance.duplicate.chance(n, settings["network.duplicate"])) return;
     const again = chance.latency.between(n, settings["network.latencyMin"], settings["network.latencyMax"]);
@@ -278,7 +284,7 @@ export class SimConnection implements Connection, EventTarget {
     this.departStream(frameDigest(frame), delay + stall);
   }
 
-  /** When a frame arrives that leaves now: once a clog lets it go, and not before those that arrive in order. */
+  /** The arrival time of a frame sent now: after any clog ends, and not before earlier in-order frames. */
   private arrivalAfter(delay: Micros): Micros {
     const leaves = Math.max(this.world.scheduler.now, this.link.heldUntil(this.service));
     return Math.max(leaves + delay, this.lastArrival);
@@ -291,13 +297,13 @@ export class SimConnection implements Connection, EventTarget {
   }
 
   private otherEnd(): SimConnection {
-    return required(this.other, "frames leave on a connection that was joined");
+    return required(this.other, "frames are sent only on a paired connection");
   }
 
   private arriveDatagram(frame: Uint8Array, counted: boolean): void {
     const sender = this.otherEnd();
     if (counted) sender.freed(frame.length);
-    // The link may have been cut while the frame was on its way.
+    // A partition may have begun while the frame was in flight.
     if (sender.link.cuts > 0) sender.fellSilent();
     else this.take(frame, sender);
   }
@@ -325,7 +331,7 @@ export class SimConnection implements Connection, EventTarget {
       this.events?.frame(frame);
       return;
     }
-    // A machine that runs refuses what is for a process that is gone; one that is off is silent.
+    // A running machine resets connections to a process that has exited. A machine that is off stays silent.
     if (!this.host.machineUp) sender.fellSilent();
     else if (!sender.ended) this.tellOther("reset");
   }
@@ -375,7 +381,7 @@ export class SimConnection implements Connection, EventTarget {
     this.events?.closed(reason);
   }
 
-  /** Both ends learn of a break, this one in a turn of its own. */
+  /** Notifies both ends of a break. This end is notified in a separate turn. */
   private breakBoth(reason: CloseReason): void {
     if (this.closing) return;
     this.closing = true;

@@ -1,30 +1,30 @@
 import { crcStart, crcUpdate } from "../../core/base/crc32c.ts";
 
-/** Chunks that stay as they are, over all disks of a run; of those made before, equal pieces are kept once. */
+/** How many chunks stay unpacked, across all disks of a run. Older chunks are deduplicated. */
 const looseMax = 512;
 const pieceBytesMin = 512;
 const pieceBytesMax = 16 * 1_024;
-/** A piece ends where this many bits of the hash are set: on average 4 KiB behind its least size. */
+/** A piece ends where this many bits of the hash are set: on average 4 KiB after its minimum size. */
 const cutBits = 12;
 const slabBytes = 1_024 * 1_024;
 
-/** A position and a length in one number, as lists keep them; position 0 stands for zeros, which are not stored. */
+/** Lists pack a position and a length into one number. Position 0 means zeros, which are not stored. */
 const lengthRange = 65_536;
 const listsPerSlab = 32_768;
 
-/** What may be kept as pieces once it has not been touched for long. */
+/** Data that can be deduplicated once it has not been modified for a while. */
 export interface Loose {
   pack(): void;
 }
 
 /**
- * Every node writes the same records, so over a long run the disks of a group hold the same bytes several times, each
- * between headers of its own. Here they are kept once: content is cut into pieces where the content itself says so,
- * hence at the same places wherever it stands, and equal pieces share their bytes. What was stored is not given back.
+ * A deduplicating store. Every node writes the same records, so in a long run the disks of a group hold the
+ * same bytes several times, with different headers. Content-defined chunking splits equal content at the same
+ * points wherever it lies, and equal pieces share their bytes. Stored pieces are never freed.
  */
 export class Contents {
   private readonly slabs: Uint8Array[] = [];
-  /** Where the next piece goes. */
+  /** The position of the next piece. */
   private end = 0;
   private index = new PieceIndex(256);
   private readonly lists: Float64Array[] = [];
@@ -32,12 +32,12 @@ export class Contents {
   private loose: Loose[] = [];
   private oldest = 0;
 
-  /** What is kept of pieces, in bytes. */
+  /** Memory used for pieces, in bytes. */
   get storedBytes(): number {
     return this.slabs.length * slabBytes;
   }
 
-  /** `loose` was made or changed; when that was long ago it is asked to pack itself. */
+  /** Records that a chunk was created or modified, and packs the oldest one if too many are unpacked. */
   touched(loose: Loose): void {
     this.loose.push(loose);
     if (this.loose.length - this.oldest <= looseMax) return;
@@ -49,9 +49,9 @@ export class Contents {
   }
 
   /**
-   * Keeps a chunk, which is one byte at least and 64 KiB at most, as pieces.
-   * @param seams offsets at which something begins or ends that may stand elsewhere too.
-   * @returns what `copy` needs to find them.
+   * Stores a chunk of 1 byte to 64 KiB as pieces.
+   * @param boundaries offsets at which content begins or ends that may also occur elsewhere.
+   * @returns a handle for `copy`.
    */
   store(bytes: Uint8Array, seams: readonly number[]): number {
     const values: number[] = [];
@@ -68,7 +68,7 @@ export class Contents {
     return this.keep(values);
   }
 
-  /** Copies `size` bytes from `offset` of what `store` kept, over zeros. */
+  /** Copies `size` bytes from `offset` of a stored chunk. The destination must be zeroed. */
   copy(list: number, offset: number, to: Uint8Array, at: number, size: number): void {
     const values = this.lists[Math.floor(list / listsPerSlab)] as Float64Array;
     let behind = 0;
@@ -122,7 +122,7 @@ export class Contents {
   private append(bytes: Uint8Array, from: number, to: number): number {
     const length = to - from;
     if (this.slabs.length * slabBytes - this.end < length) {
-      // Position 0 is never a piece's.
+      // Position 0 is reserved.
       this.end = this.slabs.length === 0 ? 1 : this.slabs.length * slabBytes;
       this.slabs.push(new Uint8Array(slabBytes));
     }
@@ -133,7 +133,10 @@ export class Contents {
   }
 }
 
-/** Positions of pieces by hash, 0 where there is none: open addressing in typed arrays, which cost the heap nothing. */
+/**
+ * Maps hashes to piece positions, with 0 for an empty slot. Open addressing in typed arrays keeps it off the
+ * heap.
+ */
 class PieceIndex {
   readonly hashes: Int32Array;
   readonly positions: Float64Array;
@@ -155,7 +158,9 @@ class PieceIndex {
     return (slot + 1) & this.mask;
   }
 
-  /** @param slot an empty one, at which a search for the hash ended. @returns the index to go on with. */
+  /**
+   * @param slot the empty slot at which the search for the hash ended. @returns the index to use from now on.
+   */
   put(slot: number, hash: number, position: number): PieceIndex {
     this.hashes[slot] = hash;
     this.positions[slot] = position;
@@ -184,8 +189,8 @@ const gear: Int32Array = Int32Array.from({ length: 256 }, (_, n) => {
 });
 
 /**
- * The end of the piece that begins at `from`: where the last 32 bytes hash to a certain value, so that the same content
- * is cut at the same places however far it was moved.
+ * Returns the end of the piece that begins at `from`: the point where the last 32 bytes hash to a certain
+ * value. Equal content is therefore split at the same points, whatever its offset.
  * Source: "gear" hash of Xia et al., FastCDC, USENIX ATC 2016.
  */
 function cutBehind(bytes: Uint8Array, from: number, to: number): number {
@@ -198,7 +203,7 @@ function cutBehind(bytes: Uint8Array, from: number, to: number): number {
   return end;
 }
 
-/** The length of a run of zeros that is worth a piece of its own; 0 when there is none. */
+/** The length of a run of zeros that is long enough to be a separate piece, or 0. */
 function zerosAt(bytes: Uint8Array, from: number, to: number): number {
   let at = from;
   while (at < to && bytes[at] === 0) at += 1;

@@ -2,8 +2,8 @@ import type { Micros } from "../../core/base/units.ts";
 import type { RandomStream } from "./random.ts";
 
 /**
- * One thing that chance decided against the default: message 17 from n1 to n3 was lost, n2 crashed. `kind` and `key`
- * name it for ever; `value` says how where there is more than one way. `at` is for the reader, replay ignores it.
+ * One random departure from the default: message 17 from n1 to n3 was lost, n2 crashed. `kind` and `key`
+ * identify it stably. `value` holds its parameters, if any. `at` is informational, and replay ignores it.
  */
 export interface Decision {
   readonly kind: string;
@@ -12,12 +12,12 @@ export interface Decision {
   readonly at?: Micros;
 }
 
-/** Told of every decision when it is made. */
+/** Called for every decision as it is made. */
 export type DecisionListener = (decision: Decision, node: string) => void;
 
 /**
- * Every fault of a run passes through here, so that the list of decisions is the run. In a replay the list decides and
- * chance does not: an entry taken out of the list simply does not happen, and no other decision moves.
+ * Every fault of a run passes through here, so the list of decisions defines the run. In a replay the list
+ * replaces randomness: a decision removed from the list does not happen, and no other decision changes.
  */
 export class Decisions {
   readonly made: Decision[] = [];
@@ -29,7 +29,7 @@ export class Decisions {
   constructor(options: {
     readonly now: () => Micros;
     readonly listener: DecisionListener;
-    /** Keeps the list in `made`. */
+    /** Whether to record the list in `made`. */
     readonly recording: boolean;
     readonly replay: readonly Decision[] | undefined;
   }) {
@@ -43,14 +43,14 @@ export class Decisions {
     return this.replayed !== undefined;
   }
 
-  /** Decisions of one kind about one subject (a link, a node's disk), told apart by number. */
+  /** Numbered decisions of one kind about one subject, such as a link or a node's disk. */
   site(kind: string, subject: string, node: string, stream: RandomStream): Site {
     return new Site(this, { kind, subject, node }, stream, this.replayed?.get(kind));
   }
 
   /**
-   * A decision of its own: `draw` gives the value, or undefined for the default. What comes of it is told to the trace
-   * by whoever carries it out.
+   * Makes a single decision. `draw` returns its value, or undefined for the default. The caller that injects
+   * the fault also writes it to the trace.
    */
   decide(
     fault: { readonly kind: string; readonly key: string },
@@ -102,25 +102,28 @@ export class Site {
   }
 
   /**
-   * Whether decision `n` of this site goes against the default.
-   * @param probability in [0, 1]; compared as an integer of 32 bits.
+   * Whether decision `n` of this site departs from the default.
+   * @param probability in [0, 1], compared as a 32-bit integer.
    */
   chance(n: number, probability: number): boolean {
     if (!this.decisions.replaying) {
-      // The text of the key is built only for what happens.
+      // Build the key only for faults that occur.
       if (probability <= 0 || this.stream.draw(n) >= probability * 0x1_0000_0000) return false;
     } else if (this.replayed?.has(`${this.name.subject}#${n}`) !== true) return false;
     this.decisions.record(this.name.kind, `${this.name.subject}#${n}`, 1, this.name.node);
     return true;
   }
 
-  /** What `value` would say, without deciding anything: whether it is worth looking if the fault is possible now. */
+  /**
+   * Predicts whether `value` would be nonzero, without recording a decision. Lets callers skip costly
+   * precondition checks.
+   */
   would(n: number, probability: number): boolean {
     if (this.decisions.replaying) return this.replayed?.has(`${this.name.subject}#${n}`) === true;
     return probability > 0 && this.stream.draw(n * 2) < probability * 0x1_0000_0000;
   }
 
-  /** Like `chance`, with a value of [1, high] when it happens; 0 when it does not. */
+  /** Like `occurs`, but returns a value in [1, high] if the fault occurs, and 0 otherwise. */
   value(n: number, probability: number, high: number): number {
     let value: number;
     if (!this.decisions.replaying) {

@@ -1,9 +1,9 @@
 import type { WorldKnob } from "./settings.ts";
 
-/** What a disk is asked to do. */
+/** The kinds of disk operation. */
 export type Work = "read" | "write" | "sync";
 
-/** How long each takes, and how often it fails. */
+/** The knobs for the latency and the error rate of each operation. */
 export const spans: { readonly [work in Work]: { readonly min: WorldKnob; readonly max: WorldKnob } } = {
   read: { min: "disk.readMin", max: "disk.readMax" },
   write: { min: "disk.writeMin", max: "disk.writeMax" },

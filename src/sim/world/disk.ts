@@ -19,7 +19,7 @@ import { DirectoryTree } from "./sim-directory.ts";
 import { SimFile } from "./sim-file.ts";
 import type { TraceSink } from "./trace-sink.ts";
 
-/** A write, in case that it went astray. */
+/** A record of a write, kept so that the write can be treated as misdirected. */
 export interface Stray {
   /** The write's number. */
   readonly n: number;
@@ -30,31 +30,31 @@ export interface Stray {
   readonly content: Uint8Array;
 }
 
-/** Who may make what the disk reads and writes something else than it should be. */
+/** Hooks that corrupt what the disk reads and writes. */
 export interface DiskHarm {
-  /** May put older content, or that of another place, into what read number `n` gives. */
+  /** May replace parts of the result of read number `n` with stale or misdirected content. */
   read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): void;
   written(disk: DiskWorld, stray: Stray): void;
-  /** A write is about to change a file here: what was not given back of it is gone. */
+  /** A write is about to change this range, which clears any read fault in it. */
   overwritten(file: SimFile, offset: number, length: number): void;
-  /** Whether some of this file is not given back now. */
+  /** Whether reads currently return wrong content for some part of this file. */
   hides(file: SimFile): boolean;
 }
 
-/** Bytes that a disk moves in a microsecond, on top of an operation's own time. */
+/** Transfer rate in bytes per microsecond, added to an operation's base latency. */
 const bytesPerMicro = 1_000;
-/** Larger writes make new segments, all zeros: where those land nobody would see. */
+/** Larger writes zero-fill new segments, so misdirecting them would have no visible effect. */
 const strayBytesMax = 48 * 1_024;
 
-/** A process hears so late that files were taken from it. */
+/** How long a process takes to notice that its files were deleted. */
 const noticedAfter: Micros = 2 * second;
 
-/** One node's disk: it outlives the lives of its process. */
+/** One node's disk. It persists across restarts of the process. */
 export class DiskWorld {
   readonly scheduler: Scheduler;
   readonly host: SimProcess;
   readonly tree: DirectoryTree = new DirectoryTree();
-  /** Operations take this many times as long. */
+  /** Latency multiplier. */
   slowness = 1;
   /** Counts completions; a sync covers what was completed when it was submitted. */
   stamp = 0;
@@ -62,27 +62,27 @@ export class DiskWorld {
   readonly contents: Contents;
   private readonly latency: RandomStream;
   private readonly slow: Site;
-  /** Faults of every kind of operation, and of one. */
+  /** Error decisions for operations of any kind, and for each kind. */
   private readonly errors: Site;
   private readonly errorsOf: { readonly [work in Work]: Site };
   private readonly stall: Site;
   private readonly survive: Site;
   private filledTo = Number.POSITIVE_INFINITY;
   readonly trace: TraceSink;
-  /** Told of every file that is about to be made. */
+  /** Called before a file is created. */
   onNewFile: ((path: string) => void) | undefined;
-  /** Told of every write in place of something that was written before. */
+  /** Called for every write that overwrites earlier data. */
   onOverwrite: ((path: string) => void) | undefined;
   onRemoval: ((path: string) => void) | undefined;
-  /** Told of every name that a file is about to get in place of its own. */
+  /** Called with the new name before a file is renamed. */
   onRename: ((path: string) => void) | undefined;
-  /** Set by whoever is to harm what the disk holds. */
+  /** Set to inject corruption. */
   harm: DiskHarm | undefined;
-  /** Work that fails the next time that it is asked for, by order. */
+  /** The next operation of this kind fails. */
   failNext: Work | undefined;
-  /** The file whose next sync fails, by order. */
+  /** The next sync of this file fails. */
   failSyncOf: string | undefined;
-  /** No read succeeds, until somebody has it end or the process is started anew. */
+  /** All reads fail until this is cleared or the process restarts. */
   readsFail = false;
   private stalledUntil: Micros = 0;
   private reads = 0;
@@ -91,11 +91,11 @@ export class DiskWorld {
   private powerKeys = 0;
   private files = 0;
   private readonly locks = new Set<string>();
-  /** What its process opened and did not close. */
+  /** Files that the process has open. */
   readonly open: Map<OpenFile, SimFile> = new Map();
   readonly refused: RefusedRoom = new RefusedRoom();
   private lost: ((fault: DiskFault) => void) | undefined;
-  /** Somebody took names away under the running process. */
+  /** Files were deleted from outside while the process was running. */
   robbed = false;
 
   constructor(
@@ -130,8 +130,8 @@ export class DiskWorld {
   }
 
   /**
-   * Completes an operation after its time. `carryOut` runs at the completion, unless the disk fails it, and may throw a
-   * DiskFault itself. A failure of the disk is told to the trace when the process hears of it.
+   * Completes an operation after its latency. `execute` runs at completion, is passed the injected error if
+   * there is one, and may throw a DiskFault itself. An injected error is traced when the process receives it.
    */
   submit<T>(
     work: Work,
@@ -139,7 +139,7 @@ export class DiskWorld {
     done: Done<T>,
     carryOut: (failed: DiskFault | undefined) => T,
   ): void {
-    // A promise of a process that was killed in its last turn may still ask.
+    // A pending promise of a process that was killed in its last turn may still submit operations.
     if (!this.host.up) return;
     const n = this.operations++;
     const { path } = on;
@@ -161,7 +161,7 @@ export class DiskWorld {
           if (failed !== undefined) throw failed;
         } catch (error) {
           if (!(error instanceof DiskFault)) throw error;
-          // What the trace told is what the process hears, on a full disk too.
+          // The process must receive the error that the trace shows, even on a full disk.
           done(failed ?? error, undefined as T);
           return;
         }
@@ -180,7 +180,7 @@ export class DiskWorld {
     return this.errorsOf[work].chance(n, settings[errorKnobs[work]]) || any || ordered;
   }
 
-  /** Whatever stands still goes on. */
+  /** Ends any stall and cancels injected errors. */
   recover(): void {
     this.stalledUntil = 0;
     this.failNext = undefined;
@@ -188,7 +188,7 @@ export class DiskWorld {
     this.readsFail = false;
   }
 
-  /** What a read gives: where chance says so, in places something stale or misplaced. */
+  /** Returns the result of a read, which may contain stale or misdirected content. */
   readBack(file: SimFile, offset: number, length: number): Uint8Array {
     const bytes = file.read(offset, length);
     if (this.harm === undefined) return bytes;
@@ -220,7 +220,7 @@ export class DiskWorld {
     this.locks.delete(directory);
   }
 
-  /** Somebody else fills the disk up to so many bytes of room; Infinity gives all of it back. */
+  /** Fills the disk from outside until only this many bytes are free. Infinity frees the space again. */
   fill(room: number): void {
     const isFree = room === Number.POSITIVE_INFINITY;
     this.filledTo = isFree ? room : this.used + room;
@@ -233,7 +233,7 @@ export class DiskWorld {
     return used;
   }
 
-  /** @throws DiskFault full when the disk has no room for `more` bytes. */
+  /** @throws DiskFault full if the disk has no space for `more` bytes. */
   reserve(more: number): void {
     const setting = this.settings["disk.capacityBytes"];
     const capacity = Math.min(this.filledTo, setting === 0 ? Number.POSITIVE_INFINITY : setting);
@@ -246,7 +246,7 @@ export class DiskWorld {
     this.lost = lost;
   }
 
-  /** Somebody removes a directory with all that is in it, whoever has files of it open. The process hears of it later. */
+  /** Deletes a directory recursively from outside, even if its files are open. The process notices later. */
   takeAway(directory: string): void {
     const named = [...this.open].filter(([, file]) => this.tree.names(file));
     this.tree.takeAway(directory);
@@ -267,7 +267,9 @@ export class DiskWorld {
     this.scheduler.schedule(at, callEvent(eventKinds.disk, turnInput, this.host, 0, tell));
   }
 
-  /** The process is gone; completions under way never come. After a power loss so is what was not synced. */
+  /**
+   * The process has exited, so operations in flight never complete. A power loss also drops unsynced data.
+   */
   processGone(how: "kill" | "power"): void {
     this.locks.clear();
     this.readsFail = false;
@@ -286,7 +288,7 @@ export class DiskWorld {
     for (const file of this.tree.files()) file.powerLoss(this.survive, nextKey, probability);
   }
 
-  /** Flips a bit of some file, whatever comes of it. @returns whether there was one. */
+  /** Flips a bit in an arbitrary file, regardless of the consequences. @returns whether there was a file. */
   flipAnywhere(value: number): boolean {
     const files = this.tree.files().filter((file) => file.length > 0);
     const file = files[value % Math.max(1, files.length)];
@@ -299,15 +301,16 @@ export class DiskWorld {
     const { min, max } = spans[work];
     const ordinary =
       this.latency.between(n, settings[min], settings[max]) + Math.floor(bytes / bytesPerMicro);
-    // Not both at once: an operation of many seconds would outlast the healing of all faults.
+    // Add the two slowdowns, do not multiply them: an operation of many seconds would outlast the healing of
+    // all faults.
     return ordinary * this.slowness + this.slow.value(n, settings["disk.slow"], settings["disk.slowMax"]);
   }
 }
 
-/** The disk port of one node for one life. */
+/** The disk port for one run of a node's process. */
 export class SimDisk implements Disk {
   private readonly world: DiskWorld;
-  /** Files that this life has made or had open before. */
+  /** Files that this process has created or opened. */
   private readonly known = new Set<string>();
 
   constructor(world: DiskWorld) {
@@ -327,7 +330,7 @@ export class SimDisk implements Disk {
   open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void {
     const { world } = this;
     if (mode === "new") world.onNewFile?.(path);
-    // To open one again changes nothing: a failure tells no more of what is in it than that of a read.
+    // Reopening a file changes nothing, so a failure here counts as a read error.
     const work = mode === "existing" && this.known.has(path) ? "read" : "write";
     this.known.add(path);
     world.submit(work, { path, bytes: 0 }, done, (failed) => {

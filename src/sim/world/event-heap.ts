@@ -2,7 +2,7 @@ import { assert } from "../../core/base/assert.ts";
 
 const slotsMax = 1 << 22;
 
-/** Names one pushed value; a stale handle never touches the value that took its slot. */
+/** Identifies one pushed value. A stale handle never affects a later value in the same slot. */
 export type HeapHandle = number;
 export const noHandle: HeapHandle = -1;
 
@@ -21,7 +21,7 @@ export class EventHeap<T> {
   private readonly free: number[] = [];
   private length = 0;
   private emptied = 0;
-  /** Time and order of the value that `pop` gave last. */
+  /** Time and order of the value that `pop` last returned. */
   poppedTime = 0;
   poppedOrder = 0;
 
@@ -51,13 +51,13 @@ export class EventHeap<T> {
     return true;
   }
 
-  /** @returns Infinity when nothing waits. */
+  /** @returns Infinity if the heap is empty. */
   nextTime(): number {
     this.dropEmptied();
     return this.length === 0 ? Number.POSITIVE_INFINITY : (this.times[0] as number);
   }
 
-  /** The first value without taking it. */
+  /** Returns the first value without removing it. */
   peek(): T | undefined {
     this.dropEmptied();
     return this.length === 0 ? undefined : this.values[this.slots[0] as number];

@@ -4,17 +4,17 @@ import type { SimProcess } from "./process.ts";
 import type { RandomStream, SeededRandom } from "./random.ts";
 import type { WorldSettings } from "./settings.ts";
 
-/** Everything chance decides about the frames of one service from one process to another. */
+/** The random decisions about one service's frames from one process to another. */
 export interface LinkService {
   readonly latency: RandomStream;
   readonly loss: Site;
   readonly duplicate: Site;
-  /** How late second copies are. */
+  /** The delay of duplicates. */
   readonly echo: RandomStream;
   readonly reset: Site;
   readonly stall: Site;
   readonly slow: Site;
-  /** Frames so far, over the whole run: the stable number of a frame. */
+  /** Frames sent so far in the whole run. Gives each frame a stable number. */
   frames: number;
 }
 
@@ -22,7 +22,7 @@ export interface LinkService {
 export class Link {
   readonly from: SimProcess;
   readonly to: SimProcess;
-  /** Partitions that cut this direction now; they may overlap. */
+  /** The number of partitions that currently block this direction. They may overlap. */
   cuts = 0;
   /** Frames wait until this moment. */
   clogUntil: Micros = 0;
@@ -30,7 +30,7 @@ export class Link {
   private readonly clogs = new Map<string, Micros>();
   readonly refuse: Site;
   readonly halfOpen: Site;
-  /** Dials, closings and resets so far: the stable number of each. */
+  /** Dials, and closes or resets, so far. Gives each a stable number. */
   dials = 0;
   breaks = 0;
   private readonly control: RandomStream;
@@ -52,7 +52,7 @@ export class Link {
     this.halfOpen = site("half-open");
   }
 
-  /** Holds up the frames of one service, or all of them. */
+  /** Delays the frames of one service, or of all services. */
   clog(until: Micros, service?: string): void {
     if (service === undefined) this.clogUntil = Math.max(this.clogUntil, until);
     else this.clogs.set(service, Math.max(this.clogs.get(service) ?? 0, until));
@@ -63,7 +63,7 @@ export class Link {
     this.clogs.clear();
   }
 
-  /** Until when a frame of the service waits that leaves now. */
+  /** The time until which a frame of this service is held if it is sent now. */
   heldUntil(service: string): Micros {
     return Math.max(this.clogUntil, this.clogs.get(service) ?? 0);
   }

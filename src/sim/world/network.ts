@@ -19,7 +19,7 @@ import { callEvent, eventKinds, turnInput } from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
 
 type Accept = (connection: Connection, service: Service) => ConnectionEvents;
-/** Also for foreign protocols, whose service is their name. */
+/** Also accepts other wire protocols, for which the service is the protocol's name. */
 type AcceptAny = (connection: SimConnection, service: string) => ConnectionEvents;
 
 const logServices: readonly string[] = ["peer-control", "peer-bulk", "client"] satisfies Service[];
@@ -28,7 +28,7 @@ class SimListener implements Listener {
   readonly host: SimProcess;
   readonly life: number;
   readonly accept: AcceptAny;
-  /** The foreign protocol that is spoken here; undefined for the services of the log. */
+  /** The wire protocol of this listener. Undefined for the log's services. */
   private readonly protocol: string | undefined;
   private readonly world: NetworkWorld;
   private readonly address: Address;
@@ -57,18 +57,20 @@ class SimListener implements Listener {
   }
 }
 
-/** Hears every frame as it leaves and as it is taken, for a person who wants to see them. It changes nothing. */
+/**
+ * Observes every frame when it is sent and when it is delivered, for display. It has no effect on the run.
+ */
 export interface Wiretap {
   sent(from: string, to: string, frame: Uint8Array): void;
   taken(frame: Uint8Array): void;
 }
 
-/** The wires between all processes of a run. */
+/** The network between all processes of a run. */
 export class NetworkWorld implements EventTarget {
   wiretap: Wiretap | undefined;
   readonly scheduler: Scheduler;
   readonly settings: WorldSettings;
-  /** A frame between nodes is lost with this chance, if it is the greater one. */
+  /** The loss probability for frames between nodes. Applies if it exceeds `network.loss`. */
   peerLoss = 0;
   private readonly random: SeededRandom;
   private readonly decisions: Decisions;
@@ -76,9 +78,9 @@ export class NetworkWorld implements EventTarget {
   private readonly listeners = new Map<Address, SimListener>();
   private readonly links: (Link | undefined)[][] = [];
   private readonly open: Set<SimConnection>[] = [];
-  /** Where processes get to that dial an address and reach another one. */
+  /** For each process, the dialled addresses that lead to a different address. */
   private readonly detours = new Map<SimProcess, Map<Address, Address>>();
-  /** Told when the send buffer of one of the process's connections is full, once until it has drained. */
+  /** Called when a connection's send buffer fills, and not again until it has drained. */
   queueFull: (host: SimProcess, service: string) => void = () => {};
 
   constructor(scheduler: Scheduler, settings: WorldSettings, random: SeededRandom, decisions: Decisions) {
@@ -88,14 +90,14 @@ export class NetworkWorld implements EventTarget {
     this.decisions = decisions;
   }
 
-  /** Tells which machine an address belongs to, whether or not its process runs. */
+  /** Assigns an address to a machine, whether or not its process is running. */
   place(address: Address, host: SimProcess): void {
     this.machines.set(address, host);
   }
 
   /**
-   * Two machines answer to one address, as to a name that stands for both: from now on `from` gets to the one at `to`; without it to the
-   * address itself again. The connections that it has there break.
+   * Simulates one name that resolves to two machines. From now on, `from` reaches `to` when it dials
+   * `address`. An undefined `to` removes the redirect. Existing connections from `from` to `address` break.
    */
   lead(from: SimProcess, address: Address, to: Address | undefined): void {
     const detours = this.detours.get(from) ?? new Map<Address, Address>();
@@ -175,7 +177,7 @@ export class NetworkWorld implements EventTarget {
     const { scheduler, settings } = this;
     const address = this.detours.get(host)?.get(dialled) ?? dialled;
     const machine = this.machines.get(address);
-    // An address that is no machine's answers like a machine without the process.
+    // An unassigned address behaves like a machine on which the process is not running.
     const out = this.link(host, machine ?? host);
     const end = new SimConnection(this, host, out, service);
     end.events = events;
@@ -219,7 +221,7 @@ export class NetworkWorld implements EventTarget {
       end.endLater(answered, "refused");
       return;
     }
-    // What the two ends say to each other is nonsense to both.
+    // The two ends speak different protocols.
     if (!listener.speaks(end.service)) {
       end.endLater(answered, "reset");
       return;
@@ -230,20 +232,20 @@ export class NetworkWorld implements EventTarget {
   }
 
   /**
-   * A process is gone. After a kill its machine resets its connections (unless chance hides that from a peer); after a
-   * power loss nobody is told.
+   * A process has exited. After a kill, its machine resets its connections, unless a half-open fault hides
+   * that from a peer. After a power loss, no peer is notified.
    */
   processGone(host: SimProcess, how: "kill" | "power"): void {
     for (const end of this.ends(host)) {
       end.ended = true;
       if (how === "kill") end.tellOther("reset");
-      // What a process has not read is nobody's now, and its sender learns that as for other frames.
+      // Discard the unread frames. Their sender finds out as it does for any other lost frame.
       else end.hear(true);
     }
     this.ends(host).clear();
   }
 
-  /** Gives a machine one more address, for another port. @returns whether it is no other machine's. */
+  /** Gives a machine another address, for another port. @returns false if a different machine has it. */
   settle(address: Address, host: SimProcess): boolean {
     const holder = this.machines.get(address);
     if (holder === undefined) this.machines.set(address, host);
@@ -271,7 +273,7 @@ export class NetworkWorld implements EventTarget {
   }
 }
 
-/** The network port of one process for one life. */
+/** The network port for one run of a process. */
 export class SimNetwork implements Network {
   private readonly world: NetworkWorld;
   private readonly host: SimProcess;

@@ -4,7 +4,7 @@ import { DiskFault } from "../../core/io/disk.ts";
 import type { DiskWorld } from "./disk.ts";
 import type { SimFile } from "./sim-file.ts";
 
-/** An open file of a simulated disk, for one life of its process. */
+/** An open file on a simulated disk. Valid until the process exits. */
 export class OpenFile implements DiskFile {
   private readonly world: DiskWorld;
   private readonly file: SimFile;
@@ -31,7 +31,7 @@ export class OpenFile implements DiskFile {
     const n = ++world.stamp;
     const grows = offset + length > file.length;
     const full = this.noRoom(offset + length);
-    // The page cache changes at once, so a crash before the completion finds any part of the write.
+    // The page cache changes immediately, so any part of the write may survive a crash before completion.
     if (full === undefined && length > 0) {
       if (offset < file.end) world.onOverwrite?.(this.path);
       world.writing(file, offset, parts, length);
@@ -44,7 +44,7 @@ export class OpenFile implements DiskFile {
     });
   }
 
-  /** Both steps, each with its faults: a crash comes between them too. */
+  /** A write and then a sync, each with its own faults. A crash can occur between them. */
   writeSynced(offset: number, parts: readonly Uint8Array[], done: Done<void>): void {
     this.write(offset, parts, (error) => {
       if (error !== undefined) return done(error, undefined);
@@ -86,7 +86,7 @@ export class OpenFile implements DiskFile {
 
   close(done: Done<void>): void {
     this.world.open.delete(this);
-    // What matters was synced before: a close that fails tells nothing about it, and none does here.
+    // Important data was synced earlier, so a failed close would mean nothing. Closes never fail here.
     this.world.submit("write", { ...this.on(0), sound: true }, done, () => undefined);
   }
 

@@ -1,24 +1,30 @@
 import type { SimEvent } from "./scheduler.ts";
 
 /**
- * One simulated process, a node's or a client's: a life counts its starts. Everything that completes for a process
- * carries its life, so a late answer from an earlier life never counts.
+ * One simulated process, a node or a client. `life` counts its starts. Every completion carries that count,
+ * so a late completion from before a restart is ignored.
  */
 export class SimProcess {
   /** Position among all processes of the run: nodes first, then clients. */
   readonly index: number;
   readonly id: string;
-  /** Starts so far; events of an earlier life are stale. */
+  /** The number of starts so far. Events with a lower number are stale. */
   life = 0;
   up = false;
-  /** False after a power loss until the restart: a machine that is off refuses nothing, it is silent. */
+  /**
+   * False from a power loss until the restart. A machine that is off does not refuse connections: it is
+   * silent.
+   */
   machineUp = true;
   paused = false;
-  /** Nobody starts it. */
+  /** The process must not be started. */
   barred = false;
   /** What arrived while the process was paused, in order. */
   readonly held: SimEvent[] = [];
-  /** Turns until `onTurnsDone` is called: how a crash is put between any two events. 0 when none is planned. */
+  /**
+   * Turns until `onTurnsDone` is called, or 0 if nothing is planned. Lets a crash occur between any two
+   * events.
+   */
   turnsLeft = 0;
   onTurnsDone: (() => void) | undefined;
 

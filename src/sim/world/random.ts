@@ -1,7 +1,7 @@
 import seedrandom from "seedrandom";
 import type { Random } from "../../core/io/random.ts";
 
-/** Chance of one stream: `draw(key)` depends on seed, stream name and key only. */
+/** One random stream. `draw(key)` depends only on the seed, the stream name and the key. */
 export class RandomStream {
   private readonly k0: number;
   private readonly k1: number;
@@ -28,15 +28,15 @@ export class RandomStream {
     return (h ^ (h >>> 14)) >>> 0;
   }
 
-  /** Maps a draw onto the integers of [low, high]. */
+  /** Returns a random integer in [low, high]. */
   between(key: number, low: number, high: number): number {
     return high <= low ? low : low + (this.draw(key) % (high - low + 1));
   }
 }
 
 /**
- * All the chance of one run. seedrandom makes each stream's key, once; no draw ever shifts another, so a fault can be
- * taken out of a run and the rest stays as it was.
+ * All the randomness of one run. seedrandom generates each stream's key once. No random value affects
+ * another, so a fault can be removed from a run without changing the rest.
  */
 export class SeededRandom implements Random {
   private readonly seed: number;
@@ -50,7 +50,7 @@ export class SeededRandom implements Random {
   stream(name: string): RandomStream {
     let stream = this.streams.get(name);
     if (stream === undefined) {
-      // Alea takes its text as the whole seed: no entropy, nothing global.
+      // Alea uses only this string as its seed: no entropy and no global state.
       const generator = seedrandom.alea(`${this.seed}/${name}`);
       stream = new RandomStream(generator.int32(), generator.int32(), generator.int32(), generator.int32());
       this.streams.set(name, stream);
@@ -63,7 +63,7 @@ export class SeededRandom implements Random {
   }
 }
 
-/** The random port of one simulated process, a node or a client: its streams are its own. */
+/** The random port of one simulated process, a node or a client. Each process has its own streams. */
 export class ProcessRandom implements Random {
   private readonly random: SeededRandom;
   private readonly host: string;

@@ -1,10 +1,13 @@
-/** How far a process has come that could not let a file grow: it takes back what it had begun, and goes by what is left then. */
+/**
+ * How far a process has got in rolling back a file that could not grow. It acts on the disk being full only
+ * after the rollback.
+ */
 type Stage = "told" | "removed" | "taken back";
 
-/** The files of one disk that were to grow and found no room, by path. */
+/** The files of one disk that could not grow for lack of space, by path. */
 export class RefusedRoom {
   private readonly stages = new Map<string, Stage>();
-  /** Syncs of directories that are under way: any of them may be the one by which the process takes a file back. */
+  /** Directory syncs in flight. Any of them may complete the rollback of a file. */
   private syncing = 0;
 
   grew(path: string, hadRoom: boolean): void {
@@ -31,12 +34,12 @@ export class RefusedRoom {
     return this.stages.size === 0;
   }
 
-  /** Whether the process knows by now that there is no room for a file. */
+  /** Whether the process knows by now that there is no space for this file. */
   isKnown(path: string): boolean {
     return this.syncing === 0 && this.stages.get(path) === "taken back";
   }
 
-  /** What was refused would find room now, so no process has to go by it. */
+  /** The failed allocations would now succeed, so the process need not act on them. */
   hasRoomAgain(): void {
     this.stages.clear();
   }

@@ -6,8 +6,8 @@ interface RottenByte {
 }
 
 /**
- * Which bytes of a file are not what was last written there. A write mends them, but only its sync makes that last: until
- * then a power loss may bring the bad bytes back.
+ * Tracks the bytes of a file that differ from what was last written there. A write repairs them, but the
+ * repair is durable only after a sync: until then, a power loss may bring the corrupt bytes back.
  */
 export class Rot {
   private readonly bytes = new Map<number, RottenByte>();
@@ -27,8 +27,8 @@ export class Rot {
   }
 
   /**
-   * `written` stands at `from` now. Whoever writes again what it read leaves the bad bytes as bad as they were; where one of them
-   * is another, it was something else that was written, and the others are as they should be.
+   * Records a write of `written` at `from`. Writing back what was read leaves the corrupt bytes corrupt. If
+   * any of them differs, new data was written, and all of them count as repaired.
    */
   overwritten(from: number, written: Uint8Array): void {
     if (this.bytes.size === 0) return;
@@ -42,7 +42,7 @@ export class Rot {
     }
   }
 
-  /** A sync made the sector's latest content certain. */
+  /** A sync made the sector's latest content durable. */
   settled(sector: number): void {
     this.mending.delete(sector);
   }

@@ -23,15 +23,15 @@ export const eventKinds = {
 export type EventKind = (typeof eventKinds)[keyof typeof eventKinds];
 
 /**
- * Among events of one instant, input comes before the ends of batches and these before timers: a due timer fires only
- * after the input that was pending.
+ * Order of events at the same instant: input, then ends of batches, then timers. A due timer therefore fires
+ * only after pending input.
  */
 export const turnInput = 0;
 export const turnSoon = 1;
 export const turnTimer = 2;
 const turnStride = 2 ** 50;
 
-/** One thing that happens. `life` -1 stands for an event that outlives the crash of its process (a frame on the wire). */
+/** One event. A `life` of -1 means that it survives a crash of its process, like a frame in flight. */
 export interface SimEvent {
   readonly kind: EventKind;
   readonly turn: number;
@@ -75,21 +75,21 @@ export function callEvent(
 /** Why the processing loop returned. */
 export type Stop = "idle" | "until" | "slice" | "stopped" | "stuck";
 
-/** Events at one instant beyond this mean that time has stopped moving. */
+/** More events than this at one instant mean that time has stopped advancing. */
 export const eventsAtOneInstantMax = 1_000_000;
 
-/** Virtual time and everything that is going to happen. Idle time costs nothing. */
+/** Virtual time and the queue of future events. Idle time costs nothing. */
 export class Scheduler {
   /** The instant of the current event. */
   now: Micros = 0;
-  /** Events carried out; stale ones (of an earlier life) do not count. */
+  /** Events executed. Stale events, from before a restart, do not count. */
   events = 0;
   private readonly heap = new EventHeap<SimEvent>();
   private sequence = 0;
   private stopping = false;
   private instantEvents = 0;
   private readonly hash: TraceHash;
-  /** The event that is being carried out. */
+  /** The event that is being executed. */
   current: SimEvent | undefined;
 
   constructor(hash: TraceHash) {
@@ -121,8 +121,8 @@ export class Scheduler {
   }
 
   /**
-   * Carries out events up to and including those of `until`, at most `eventsMax` of them.
-   * What an event throws leaves through here; `current` is then the event that threw.
+   * Executes events up to and including time `until`, at most `eventsMax` of them. An exception from an event
+   * propagates to the caller, and `current` is then the event that threw.
    */
   run(until: Micros, eventsMax: number = Number.POSITIVE_INFINITY): Stop {
     const { heap, hash } = this;

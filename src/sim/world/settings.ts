@@ -1,4 +1,7 @@
-/** What the simulated clocks, disks and wires take their chances and times from; `src/sim/settings.ts` says what each is. */
+/**
+ * The probabilities and latencies of the simulated clocks, disks and network. `src/sim/settings.ts` describes
+ * each.
+ */
 export type WorldKnob =
   | "network.latencyMin"
   | "network.latencyMax"

@@ -4,9 +4,9 @@ import type { SimFile } from "./sim-file.ts";
 
 export type DirectoryNode = SimDirectory | SimFile;
 
-/** A change of names that no directory sync has covered yet. */
+/** A change to directory entries that no directory sync has covered yet. */
 interface Change {
-  /** Completion, in the disk's count; Infinity before it. */
+  /** The disk's completion counter when the change completed. Infinity until then. */
   stamp: number;
   /** Directories whose sync it still waits for. */
   readonly waiting: Set<SimDirectory>;
@@ -18,20 +18,22 @@ interface Change {
     | undefined;
 }
 
-/** What processes see, and what the disk is certain to hold. Directories themselves are durable at once. */
+/**
+ * The entries that processes see, and those that are durable. Directories themselves are durable immediately.
+ */
 export class SimDirectory {
   readonly entries: Map<string, DirectoryNode> = new Map();
   readonly durable: Map<string, SimFile> = new Map();
 }
 
-/** The names on one disk: the tree, and the changes that a crash may undo, in the order in which they were made. */
+/** One disk's directory tree, and the ordered list of changes that a crash may undo. */
 export class DirectoryTree {
   private root = new SimDirectory();
-  /** What was there before the disk was replaced. */
+  /** The contents of the disk that this one replaced. */
   private former: SimDirectory | undefined;
   private changes: Change[] = [];
 
-  /** @throws DiskFault missing when a name on the way is missing or is a file. */
+  /** @throws DiskFault missing if a path component is missing or is a file. */
   directory(path: string): SimDirectory {
     let at: DirectoryNode = this.root;
     for (const name of namesOf(path)) {
@@ -101,7 +103,7 @@ export class DirectoryTree {
     return this.changed([directory], { directory, name, file }, undefined);
   }
 
-  /** A sync of the directory, submitted when the disk's count stood at `mark`, has completed. */
+  /** A directory sync has completed. It was submitted when the disk's completion counter was `mark`. */
   synced(directory: SimDirectory, mark: number): void {
     const left: Change[] = [];
     for (const change of this.changes) {
@@ -117,14 +119,14 @@ export class DirectoryTree {
     for (const change of this.changes) if (change.stamp === Number.POSITIVE_INFINITY) change.stamp = 0;
   }
 
-  /** Each change that no sync covered is undone unless `survive` says otherwise. */
+  /** Undoes each unsynced change, unless `survive` decides to keep it. */
   powerLoss(survive: Site, nextKey: () => number, probability: number): void {
     for (const change of this.changes) if (survive.chance(nextKey(), probability)) carryOut(change);
     this.changes = [];
     restore(this.root);
   }
 
-  /** Whether a file has a name. */
+  /** Whether any directory entry refers to this file. */
   names(file: SimFile): boolean {
     const within = (directory: SimDirectory): boolean => {
       for (const node of directory.entries.values())
@@ -134,7 +136,7 @@ export class DirectoryTree {
     return within(this.root);
   }
 
-  /** Every file that has a name, in a fixed order. */
+  /** Every linked file, in a fixed order. */
   files(): SimFile[] {
     const found: SimFile[] = [];
     const walk = (directory: SimDirectory): void => {
@@ -147,14 +149,14 @@ export class DirectoryTree {
     return found;
   }
 
-  /** Takes every name away: the disk was replaced by an empty one. */
+  /** Replaces the disk with an empty one. */
   wipe(): void {
     this.changes = [];
     this.former = this.root;
     this.root = new SimDirectory();
   }
 
-  /** The disk that was there before takes the place of this one, which is kept in turn. @returns whether there is one. */
+  /** Swaps this disk with the one that it replaced. @returns whether there is such a disk. */
   mountFormer(): boolean {
     const { former, root } = this;
     if (former === undefined) return false;
@@ -165,8 +167,8 @@ export class DirectoryTree {
   }
 
   /**
-   * The disk that is in another machine takes the place of this one, or the one that was in that before. Both machines are off.
-   * @returns whether there is one.
+   * Replaces this disk with another machine's present or former disk. Both machines are off.
+   * @returns whether there is such a disk.
    */
   takeFrom(other: DirectoryTree, which: "present" | "former"): boolean {
     const moved = which === "present" ? other.root : other.former;
@@ -179,7 +181,6 @@ export class DirectoryTree {
     return true;
   }
 
-  /** Takes a directory away, with all in it. */
   takeAway(path: string): void {
     const { parent, name } = split(path);
     this.directory(parent).entries.delete(name);
@@ -193,7 +194,7 @@ export class DirectoryTree {
 }
 
 function carryOut({ remove, add }: Change): void {
-  // Changes may be carried out without those before them, so only the name's own file is taken away.
+  // A change may become durable without earlier ones, so remove the entry only if it refers to this file.
   if (remove !== undefined && remove.directory.durable.get(remove.name) === remove.file) {
     remove.directory.durable.delete(remove.name);
   }

@@ -5,56 +5,59 @@ import { Rot, sectorBytes } from "./rot.ts";
 
 const sectorsPerChunk = chunkBytes / sectorBytes;
 const zeroSector = new Uint8Array(sectorBytes);
-/** A write whose completion has not come: no sync covers it. */
+/** Stamp of a write that has not completed. No sync covers it. */
 const pending = Number.POSITIVE_INFINITY;
-/** Called clean by a failed sync: below no mark, so no later sync covers it. */
+/** Stamp of a sector that a failed sync marked clean. NaN is below no mark, so no later sync covers it. */
 const lost = Number.NaN;
 
-/** Shared by all sectors without contents in between; never pushed to. */
+/** Shared by all sectors without intermediate contents. Never modified. */
 const noContents: Sector["between"] = [];
-/** Shared by all files of which everything is synced; never changed. */
+/** Shared by all fully synced files. Never modified. */
 const noSectors: Map<number, Sector> = new Map();
 const noLengths: LaterLength[] = [];
 
-/** A length that the disk may show after a crash. */
+/** A length that the file may have after a crash. */
 interface LaterLength {
   stamp: number;
   readonly length: number;
 }
 
-/** What a sector held before its latest write; any of these may be what a crash finds. */
+/** A dirty sector's earlier contents. Any of them may be what remains after a crash. */
 interface Sector {
-  /** What is certain to be there at least. */
+  /** The last content that is known to be durable. */
   durable: Uint8Array;
-  /** Later contents that were overwritten before a sync covered them, oldest first: a sync may yet make one certain. */
+  /**
+   * Later contents that were overwritten before a sync covered them, oldest first. A sync in flight may still
+   * make one durable.
+   */
   between: { stamp: number; readonly writer: number; readonly bytes: Uint8Array }[];
-  /** Completion of the latest write, in the disk's count; Infinity before it. */
+  /** The disk's completion counter when the latest write completed. Infinity until then. */
   stamp: number;
   writer: number;
 }
 
 /**
- * The content of one file: what processes see (the page cache) and, for each sector that differs, what the disk is
- * certain to hold. Sparse: zeros that were never anything else cost nothing.
+ * The content of one file: what processes see (the page cache) and, for each dirty sector, what is durable.
+ * Sparse: ranges that only ever held zeros use no memory.
  */
 export class SimFile {
   readonly id: number;
   length = 0;
-  /** Grows with every change of the content. */
+  /** Incremented on every change of the content. */
   version = 0;
-  /** The length that the disk shows at least, and those it was given since. */
+  /** The durable length, and the lengths that were set since. */
   private certainLength = 0;
   private lengths = noLengths;
   private readonly chunks: Chunks;
   private dirty = noSectors;
   private syncs = 0;
-  /** Behind the last byte that was ever written other than by zeros over nothing. */
+  /** The end of the last write, not counting zeros written to unallocated chunks. */
   private writtenEnd = 0;
   private rotten: Rot | undefined;
-  /** What each sector held before its latest write, where that is kept for stale reads. */
+  /** What each sector held before its latest write. Kept only for stale reads. */
   private readonly older: Map<number, Uint8Array> | undefined;
 
-  /** @param remembers whether reads may be stale. */
+  /** @param keepsOlder whether reads may be stale. */
   constructor(id: number, contents: Contents, remembers: boolean) {
     this.id = id;
     this.chunks = new Chunks(contents);
@@ -65,27 +68,27 @@ export class SimFile {
     return this.dirty.size;
   }
 
-  /** Chunks that hold anything but zeros that were never anything else. */
+  /** The number of allocated chunks. */
   get chunkCount(): number {
     return this.chunks.count;
   }
 
-  /** Those that share no bytes with other files. */
+  /** The number of chunks that have not been deduplicated. */
   get looseChunkCount(): number {
     return this.chunks.looseCount;
   }
 
-  /** Behind the last byte that anything was ever written to, but zeros over nothing. */
+  /** The highest offset written, not counting zeros written to unallocated chunks. */
   get end(): number {
     return this.writtenEnd;
   }
 
-  /** What is there now of `length` bytes from `offset`. Later changes of the file do not show in it, and nobody may change it. */
+  /** Returns a snapshot of up to `length` bytes from `offset`. The caller must not modify it. */
   read(offset: number, length: number): Uint8Array {
     return this.chunks.view(offset, Math.max(offset, Math.min(offset + length, this.length)));
   }
 
-  /** Whether nothing of [from, to) waits for a sync. */
+  /** Whether [from, to) has no dirty sector. */
   isClean(from: number, to: number): boolean {
     if (this.dirty.size === 0) return true;
     for (let n = Math.floor(from / sectorBytes); n * sectorBytes < to; n++)
@@ -93,27 +96,27 @@ export class SimFile {
     return true;
   }
 
-  /** Whether a write or a sync of it is under way. */
+  /** Whether a write or a sync is in flight. */
   get isBusy(): boolean {
     return this.syncs > 0 || [...this.dirty.values()].some(({ stamp }) => stamp === pending);
   }
 
-  /** Whether a read may give what a sector held before its latest write. */
+  /** Whether a read may return what a sector held before its latest write. */
   get mayBeStale(): boolean {
     return this.older !== undefined;
   }
 
-  /** What a sector held before its latest write; undefined when that is not known. */
+  /** What a sector held before its latest write, or undefined if unknown. */
   olderSector(n: number): Uint8Array | undefined {
     return this.older?.get(n);
   }
 
-  /** Places whose content is not what was last written there. */
+  /** Positions whose content differs from what was last written there. */
   rottenBytes(): readonly number[] {
     return this.rotten?.places() ?? [];
   }
 
-  /** Changes what is on the disk behind everybody's back. The sectors are clean. */
+  /** Silently corrupts data on the disk. The sectors must be clean. */
   corrupt(offset: number, bytes: Uint8Array): void {
     const end = Math.min(offset + bytes.length, this.length);
     this.version += 1;
@@ -128,7 +131,7 @@ export class SimFile {
     }
   }
 
-  /** Changes the page cache; `writer` names the operation until `completed`. */
+  /** Writes to the page cache. `writer` identifies the operation until `completed` is called. */
   write(offset: number, parts: readonly Uint8Array[], writer: number): void {
     let position = offset;
     this.version += 1;
@@ -139,7 +142,7 @@ export class SimFile {
     if (position > this.length) this.setLength(position);
   }
 
-  /** The write of [offset, offset + length) was completed: syncs submitted from now on cover it. */
+  /** The write of [offset, offset + length) has completed. Syncs submitted from now on cover it. */
   completed(offset: number, length: number, writer: number, stamp: number): void {
     const last = Math.floor((offset + length - 1) / sectorBytes);
     for (let n = Math.floor(offset / sectorBytes); n <= last; n++) {
@@ -172,13 +175,13 @@ export class SimFile {
     this.syncs += 1;
   }
 
-  /** A sync of the sectors of [from, to) that was submitted when the disk's count stood at `mark` has completed. */
+  /** A sync of [from, to) has completed. It was submitted when the disk's completion counter was `mark`. */
   syncDone(mark: number, ok: boolean, from = 0, to: number = Number.POSITIVE_INFINITY): void {
     this.syncs -= 1;
     for (const [n, sector] of this.dirty) {
       if ((n + 1) * sectorBytes <= from || n * sectorBytes >= to) continue;
       if (!ok) {
-        // The kernel calls such pages clean although they are not on the disk: no later sync writes them.
+        // The kernel marks these pages clean although they are not on the disk, so no later sync writes them.
         if (sector.stamp <= mark) sector.stamp = lost;
       } else if (sector.stamp <= mark) {
         this.dirty.delete(n);
@@ -189,18 +192,23 @@ export class SimFile {
     if (ok) this.settleLengths(mark);
   }
 
-  /** The process was killed: its page cache belongs to the machine, and the next process's sync covers what it left. */
+  /**
+   * The process was killed. The page cache survives, and the next process's sync covers what is left in it.
+   */
   processGone(): void {
     this.syncs = 0;
     for (const sector of this.dirty.values()) {
-      // A failed sync's pages stay lost; what was under way is in the page cache.
+      // The pages of a failed sync stay lost. Writes that were in flight are in the page cache.
       if (sector.stamp === pending) sector.stamp = 0;
       sector.between = noContents;
     }
     for (const entry of this.lengths) if (entry.stamp === pending) entry.stamp = 0;
   }
 
-  /** The machine lost its power. Each un-synced sector, and the length, keeps what is certain unless `survive` says otherwise. */
+  /**
+   * The machine lost power. Each unsynced sector, and the length, reverts to its durable value unless
+   * `survive` keeps a later one.
+   */
   powerLoss(survive: Site, nextKey: () => number, probability: number): void {
     this.version += 1;
     for (const [n, sector] of this.dirty) {
@@ -221,7 +229,7 @@ export class SimFile {
     this.lengths = noLengths;
   }
 
-  /** Flips one bit of what is on the disk. */
+  /** Flips one bit on the disk. */
   flip(bit: number): void {
     const position = Math.floor(bit / 8);
     const [byte = 0] = this.read(position, 1);
@@ -241,7 +249,7 @@ export class SimFile {
   private sectorCompleted(sector: Sector, writer: number, stamp: number): void {
     if (sector.writer === writer) {
       sector.stamp = stamp;
-      // Syncs to come cover this content, so what was before it matters to those under way only.
+      // Future syncs cover this content, so earlier contents matter only to syncs in flight.
       if (this.syncs === 0) sector.between = noContents;
       return;
     }
@@ -292,7 +300,7 @@ export class SimFile {
   }
 
   private sectorBytes(n: number): Uint8Array {
-    // Most writes of a log go behind everything before them, so most old contents are the same zeros.
+    // Most writes to a log are appends, so most old contents are zeros and can be shared.
     if (n * sectorBytes >= this.writtenEnd) return zeroSector;
     return this.chunks.view(n * sectorBytes, (n + 1) * sectorBytes);
   }
@@ -302,7 +310,7 @@ export class SimFile {
   }
 }
 
-/** A sync covered an older content of the sector: from now on that is certain. */
+/** A sync covered an older content of the sector, which is now durable. */
 function settle(sector: Sector, mark: number): void {
   let covered = -1;
   sector.between.forEach((old, i) => {

@@ -1,21 +1,21 @@
 import type { Entry } from "../../core/base/entry.ts";
 import type { TraceEvent } from "../../core/io/trace.ts";
 
-/** A text's 32-bit hash (FNV-1a over UTF-16 units, finished). */
+/** A 32-bit hash of a string: FNV-1a over UTF-16 units, with a final mix. */
 export function hashText(text: string): number {
   let h = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) h = Math.imul(h ^ text.charCodeAt(i), 0x01000193);
   return (h ^ (h >>> 15)) | 0;
 }
 
-/** What one line of the hash stands for, for a comparison event by event. */
+/** Receives each input of the hash, so that two runs can be compared event by event. */
 export interface HashObserver {
   hashed(at: number, node: number, kind: number, digest: number): void;
 }
 
 /**
- * The rolling 64-bit hash over (sequence, time, node, kind, payload digest) of every scheduler event and every trace
- * event, in two 32-bit lanes. Equal hashes mean that two runs did the same.
+ * A rolling 64-bit hash, in two 32-bit lanes, over (sequence, time, node, kind, payload digest) of every
+ * scheduler event and every trace event. Equal hashes mean that two runs behaved identically.
  */
 export class TraceHash {
   private a = 0x243f6a88 | 0;
@@ -45,7 +45,7 @@ export class TraceHash {
     return hex(this.a) + hex(this.b);
   }
 
-  /** The number of lines hashed. */
+  /** The number of events hashed. */
   get count(): number {
     return this.sequence;
   }
@@ -54,13 +54,13 @@ export class TraceHash {
     let hash = this.texts.get(text);
     if (hash === undefined) {
       hash = hashText(text);
-      // Details of faults are all different; the cache is for ids and kinds.
+      // The cache is for ids and kinds. Fault details are all different, so its size is bounded.
       if (this.texts.size < 4_096) this.texts.set(text, hash);
     }
     return hash;
   }
 
-  /** A trace event. Kinds of the trace are told from those of the scheduler by their upper bits. */
+  /** Hashes a trace event. Its kind differs from the scheduler's kinds in the upper bits. */
   trace(at: number, node: number, event: TraceEvent): void {
     const kind = this.text(event.kind);
     const group = event.kind === "fault" ? 0 : this.text(event.group);
@@ -98,11 +98,12 @@ export class TraceHash {
     }
   }
 
-  /** Events off the hot path: every field, in its order of declaration at the emitter sorted by name. */
+  /** For events off the hot path: hashes every field, sorted by name. */
   private rarePayload(event: TraceEvent): number {
     let digest = 0;
     for (const [name, value] of Object.entries(event).sort(byName)) {
-      // Chance gave it, and what came of that is hashed: seeds keep the hashes that they had before it was told.
+      // The directory id is random, and its effects are hashed anyway. Skipping it keeps hashes from before
+      // it was traced valid.
       if (name === "directory") continue;
       const field = typeof value === "number" ? number(value) : this.text(String(value));
       digest = mix(digest, mix(this.text(name), field));
@@ -127,13 +128,16 @@ export function mix(a: number, b: number): number {
   return Math.imul(h ^ (h >>> 13), 0xc2b2ae35) | 0;
 }
 
-/** A record's chainCrc stands for it and everything before it. */
+/** A record's chainCrc covers the record and everything before it. */
 function entriesDigest(entries: readonly Entry[]): number {
   const last = entries[entries.length - 1];
   return last === undefined ? 0 : mix(last.chainCrc | 0, mix(number(last.index), entries.length));
 }
 
-/** Stands for a frame: its length and all of a short one, head and tail of a long one (its records are hashed by chainCrc). */
+/**
+ * Hashes a frame's length, and all of a short frame or the head and tail of a long one. Its records are
+ * hashed by chainCrc.
+ */
 export function frameDigest(frame: Uint8Array): number {
   const { length } = frame;
   let h = Math.imul(length, 0x9e3779b1);

@@ -11,13 +11,16 @@ export interface TimedTraceEvent {
   readonly event: TraceEvent;
 }
 
-/** Something that reads events of some kinds while they happen. */
+/** Receives events of some kinds as they happen. */
 export interface TraceReader {
   readonly kinds: readonly TraceKind[];
   onEvent(event: TraceEvent, at: number): void;
 }
 
-/** The trace port of every node of a run: each event is hashed, then handed to those who read its kind, in their order. */
+/**
+ * The trace port of every node of a run. Hashes each event, then passes it to the readers of its kind, in
+ * order.
+ */
 export class TraceSink implements Trace {
   readonly detailed = true;
   readonly gapless = true;
@@ -50,7 +53,7 @@ export class TraceSink implements Trace {
     this.everything.push(listener);
   }
 
-  /** Nothing that happens after the verdict counts. */
+  /** Ignores all events after the verdict. */
   close(): void {
     this.closed = true;
   }

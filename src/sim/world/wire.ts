@@ -20,24 +20,26 @@ import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
 import { callEvent, eventKinds, turnInput } from "./scheduler.ts";
 
-/** The longest run of bytes that a fault hits as one. */
+/** The largest segment. Faults affect whole segments. */
 const segmentBytesMax = 64 * 1_024;
-/** Ports that a system gives to those who ask for any. */
+/** The range of ephemeral ports. */
 const firstFreePort = 49_152;
 const freePorts = 65_536 - firstFreePort;
-/** A FIN travels in order with what was sent before it: it is the segment without bytes. */
+/** A FIN is an empty segment, so it stays in order with the data before it. */
 const fin: Uint8Array = new Uint8Array(0);
 
-/** The bytes of one end of a foreign connection, over a simulated stream with all its faults. */
+/**
+ * One end of a byte stream for an external wire protocol, over a simulated connection with all its faults.
+ */
 export class SimPipe implements BytePipe, ConnectionEvents {
   private readonly world: NetworkWorld;
   private connection: SimConnection | undefined;
   private events: PipeEvents | undefined;
-  /** Segments for which the connection has no room. */
+  /** Segments that do not fit in the send buffer yet. */
   private waiting: Uint8Array[] = [];
   private finSent = false;
   private finCame = false;
-  /** Nobody wants what still arrives. */
+  /** Incoming data is discarded. */
   private dropping = false;
 
   constructor(world: NetworkWorld) {
@@ -72,7 +74,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
     this.dropping = true;
     this.end();
     if (this.isOver) return;
-    // The other end may never close: its machine is off, or it has forgotten the connection.
+    // The peer may never close: its machine may be off, or it may have forgotten the connection.
     const { scheduler, settings } = this.world;
     const { host } = this.wire;
     const late = callEvent(eventKinds.silence, turnInput, host, 0, () => this.reset());
@@ -96,7 +98,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
     scheduler.schedule(scheduler.now, callEvent(eventKinds.soon, turnInput, this.wire.host, 0, run));
   }
 
-  /** A turn of a simulated process is an event. */
+  /** A no-op: in the simulator, every event is a turn. */
   turn(): void {}
 
   opened(): void {
@@ -125,7 +127,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
     return required(this.connection, "a pipe is used once it is attached");
   }
 
-  /** @returns whether everything left. */
+  /** @returns whether all waiting segments were sent. */
   private push(): boolean {
     let sent = 0;
     for (const segment of this.waiting) {
@@ -142,7 +144,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   }
 }
 
-/** The port for foreign protocols of one process for one life. */
+/** The port for external wire protocols, for one run of a process. */
 export class SimWireNetwork implements WireNetwork {
   private readonly world: NetworkWorld;
   private readonly host: SimProcess;
@@ -203,7 +205,7 @@ export class SimWireNetwork implements WireNetwork {
   }
 }
 
-/** Who comes in at one listener. */
+/** Accepts the connections of one listener. */
 class SimDoor {
   private readonly world: NetworkWorld;
   private readonly options: WireListenOptions;

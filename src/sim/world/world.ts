@@ -19,15 +19,18 @@ export const epoch: Micros = 1_700_000_000_000_000;
 export interface WorldOptions<Settings> {
   readonly seed: number;
   readonly settings: Settings;
-  /** Keeps the list of decisions. */
+  /** Whether to record the list of decisions. */
   readonly recording?: boolean;
   readonly replay?: readonly Decision[] | undefined;
 }
 
-/** What all processes of one run share: time, chance, wires, trace, decisions. Nothing outlives the run. */
+/**
+ * What all processes of one run share: time, randomness, network, trace and decisions. Nothing outlives the
+ * run.
+ */
 export class World<Settings extends WorldSettings = WorldSettings> {
   readonly seed: number;
-  /** Read at every use, so that healing takes effect at once. */
+  /** Read at every use, so that healing takes effect immediately. */
   readonly settings: Settings;
   readonly random: SeededRandom;
   readonly hash: TraceHash = new TraceHash();
@@ -67,14 +70,17 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     return process;
   }
 
-  /** Begins the next life of a process that is down. */
+  /** Marks a process that is down as started. */
   begin(process: SimProcess): void {
     process.life += 1;
     process.up = true;
     process.machineUp = true;
   }
 
-  /** A clock for the present life: each life counts from another moment, each process drifts its own way. */
+  /**
+   * Creates the clock for a process that has just started. The origin differs on every start, and the drift
+   * for every process.
+   */
   clock(process: SimProcess): SimClock {
     const stream = this.random.stream(`clock(${process.id})`);
     const within = (key: number, most: number): number => stream.between(key, 0, 2 * most) - most;
@@ -90,7 +96,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     return new SimNetwork(this.network, process);
   }
 
-  /** For foreign protocols. */
+  /** For external wire protocols. */
   wirePort(process: SimProcess): SimWireNetwork {
     return new SimWireNetwork(this.network, process);
   }
@@ -99,7 +105,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     return new ProcessRandom(this.random, `${process.id}@${process.life}`);
   }
 
-  /** What was on its way to a process that no longer waits for it goes on as it would have. */
+  /** Reschedules the events that were held while the process was paused. */
   release(process: SimProcess): void {
     const held = process.held.splice(0);
     for (const event of held) this.scheduler.schedule(this.scheduler.now, event);

@@ -6,9 +6,13 @@ import { expect } from "chai";
 import { diagram } from "#cli/sim/page/diagram";
 import { eventList, listedEvents } from "#cli/sim/page/events";
 import { NodeStates } from "#cli/sim/page/node-states";
+import { page } from "#cli/sim/page/page";
+import { Course } from "#cli/sim/story/course";
 import type { Moment } from "#cli/sim/story/sentences";
 import { sentencesOf } from "#cli/sim/story/sentences";
 import { groupId, nodeId } from "#core/base/brand";
+import { killLeader } from "#scenarios/kill-leader";
+import { runSeed } from "#sim/run-seed";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { crashes, office } from "./hasty-office.ts";
@@ -51,7 +55,7 @@ describe("the page of a run", () => {
     const { seed, options } = crashes;
     const html = pageOf("--scenario", office, "--seeds", `${seed - 1}..${seed}`, ...options);
     const text = html.replace(/<style>.*?<\/style>|<[^>]+>/gs, " ").replace(/\s+/g, " ");
-    expect(text).to.match(/Broken: tickets-grow Ticket \d+ was given out after \d+/);
+    expect(text).to.match(/Violated: tickets-grow Ticket \d+ was issued after \d+/);
     expect(text).to.contain(`seed ${seed}`).and.to.contain("1 seed of 2 failed");
     expect(text).to.contain(`sim --seed ${seed} --scenario`);
     expect(html).to.contain('<svg class="story"');
@@ -87,6 +91,20 @@ describe("the page of a run", () => {
     expect(did.found).to.be.greaterThan(0);
   });
 
+  it("says that a smaller run may exist when shrinking was stopped early", () => {
+    const result = runSeed(killLeader, 1, { duration: 1_000 });
+    const run = { result, moments: [], course: new Course(), histories: [] };
+    const violation = { checker: "liveness", message: "no progress", explanation: "", atMicros: 1 };
+    const pageWith = (minimal: boolean): string => {
+      const short = { violation, nodes: ["n0"], moments: [], messages: [], faults: 2, needed: 0, minimal };
+      return page({ run, short, summary: "", command: "", nodes: ["n0"] });
+    };
+    expect(pageWith(true)).to.contain("The shrunk run has 2 faults").and.to.not.contain("may exist");
+    expect(pageWith(false))
+      .to.contain("The smallest failing run found has 2 faults and 1 machine; a smaller one may exist.")
+      .and.to.not.contain("The shrunk run");
+  });
+
   it("keeps text as text", () => {
     const evil = '<img src=x onerror="alert(1)">\u0000';
     const moments: Moment[] = [
@@ -115,7 +133,7 @@ describe("the page of a run", () => {
     });
     const html = eventList(listedEvents(moments, false));
     expect(html.length).to.be.within(600_000, 800_000);
-    expect(html).to.match(/Of the \d+ oldest events shown only time, node and kind/);
+    expect(html).to.match(/The oldest \d+ events show only time, node and kind/);
     expect(html).to.contain("n0 votes for itself in term 39999");
   });
 });

@@ -50,7 +50,7 @@ describe("a rehearsal of one's own", () => {
   it("ends with the seed, and not with the process, when nobody catches a rejected promise", async () => {
     const result = await run(scenario, nodes, clients('throw new Error("lost");'));
     expect(result?.verdict).to.equal("crash");
-    expect(result?.violation?.message).to.equal("nobody caught a rejected promise: lost");
+    expect(result?.violation?.message).to.equal("unhandled promise rejection: lost");
   });
 
   it("keeps what was broken before, also by clients who are asked last", async () => {
@@ -86,7 +86,7 @@ describe("a rehearsal of one's own", () => {
         "--jobs",
         jobs,
       ]);
-      expect(stderr).to.contain("the process was ended in the middle of");
+      expect(stderr).to.contain("the process exited in the middle of");
       expect(code).to.equal(jobs === "1" ? 5 : 2);
     }
   });
@@ -103,8 +103,8 @@ describe("a rehearsal of one's own", () => {
 
   const wrong: readonly (readonly [what: string, module: string, hint: string])[] = [
     ["one without a scenario", nodes, "it exports no `scenario`"],
-    ["a group of four", scenario.replace("[1]", "[4]"), "`nodes` are not a list of 1, 2, 3, 5, 7"],
-    ["no time", scenario.replace("1_000_000", '"1s"'), "`duration` is no time in microseconds"],
+    ["a group of four", scenario.replace("[1]", "[4]"), "`nodes` must be a list of sizes from 1, 2, 3, 5, 7"],
+    ["no time", scenario.replace("1_000_000", '"1s"'), "`duration` is not a time in microseconds"],
     ["another budget", scenario.replace("unrestricted", "none"), "neither recoverable nor unrestricted"],
     ["no load", scenario.replace("workload:", "load:"), "no `workload`"],
     [
@@ -112,7 +112,7 @@ describe("a rehearsal of one's own", () => {
       scenario.replace("faults: {}", 'faults: { "network.los": 0.1 }'),
       "Did you mean network.loss?",
     ],
-    ["a node that is none", `${scenario}\nexport const createNode = 1;`, "`createNode` is no function"],
+    ["a node that is none", `${scenario}\nexport const createNode = 1;`, "`createNode` is not a function"],
     [
       "nodes of another name",
       scenario + nodes.replace("createNode", "createNodes"),
@@ -121,7 +121,7 @@ describe("a rehearsal of one's own", () => {
     [
       "nodes that are to recover as a log does",
       scenario.replace("unrestricted", "recoverable") + nodes,
-      "make it unrestricted",
+      "set it to unrestricted",
     ],
     ["a module that throws", 'throw new Error("not today");', "it cannot be loaded: Error: not today"],
   ];
@@ -134,7 +134,7 @@ describe("a rehearsal of one's own", () => {
   it("says what to do about a file that is missing, not compiled, or uses another copy of the library", async () => {
     const refusal = async (file: string): Promise<string> =>
       String(await findRehearsal(file).catch((thrown: unknown) => thrown));
-    expect(await refusal("./nowhere.js")).to.contain("there is no such file");
+    expect(await refusal("./nowhere.js")).to.contain(": no such file");
     const source = path.join(directory, "own.ts");
     fs.writeFileSync(source, scenario);
     expect(await refusal(source)).to.contain("compile it first");

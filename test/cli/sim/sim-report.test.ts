@@ -61,7 +61,7 @@ describe("decision file", () => {
     expect(parseDecisionFile(`{${head}}`)).to.equal("decisions is missing");
     expect(parseDecisionFile(`{${head},"decisions":[{"kind":1}]}`)).to.match(/a kind and a key/);
     expect(parseDecisionFile(`{${head},"decisions":[],"settings":{"disk.slow":"x"}}`)).to.match(
-      /disk.slow is no number/,
+      /disk.slow is not a number/,
     );
   });
 

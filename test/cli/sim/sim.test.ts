@@ -37,7 +37,7 @@ describe("quorumlog sim", () => {
     expect(code).to.equal(0);
     expect(stderr).to.equal("");
     for (const text of [
-      "kill-leader, seed 42, 3 nodes: one kill of the leader under load",
+      "kill-leader, seed 42, 3 nodes: the leader is killed once under load",
       "n0 leads, in term 1",
       "PASS  ",
       "s simulated in",
@@ -138,7 +138,7 @@ describe("quorumlog sim", () => {
     const { code, stdout } = sim("--seed", "3", "--check-determinism", ...short);
     expect(code).to.equal(0);
     expect(stdout).to.contain(`trace hash ${plain.traceHash}`);
-    expect(stdout).to.match(/Ran twice: both runs did the same, in all [\d,]+ events/);
+    expect(stdout).to.match(/Ran twice: both runs were identical in all [\d,]+ events/);
   });
 
   it("keeps its help within 80 columns and 40 lines", () => {
@@ -170,8 +170,8 @@ describe("quorumlog sim", () => {
     ["a size that no group has", ["--nodes", "4"], "1, 2, 3, 5, 7"],
     ["a duration without a unit", ["--duration", "60"], "Did you mean 60s?"],
     ["no jobs", ["--jobs", "0"], "from 1 to"],
-    ["one seed and many", ["--seed", "1", "--seeds", "1..2"], "exclude each other"],
-    ["a trace of many seeds", ["--seeds", "1..2", "--trace", "x"], "--trace goes with one --seed"],
+    ["one seed and many", ["--seed", "1", "--seeds", "1..2"], "cannot be used together"],
+    ["a trace of many seeds", ["--seeds", "1..2", "--trace", "x"], "--trace requires a single --seed"],
     ["a replay file that is missing", ["--replay", "/nowhere/x.json"], "--replay /nowhere/x.json"],
     ["a word too many", ["failover"], "too many arguments"],
   ];

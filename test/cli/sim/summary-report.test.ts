@@ -54,8 +54,8 @@ describe("the report of many seeds", () => {
       result(3, broken("assertion", "a vote is never changed within its term (§5.2)", 7)),
       result(4, broken("log-matching", "two logs of g0 differ", 50)),
     );
-    expect(text.match(/^Broken: /gm)).to.have.length(2);
-    const first = text.slice(text.indexOf("Broken: A node votes"), text.indexOf("Broken: Logs"));
+    expect(text.match(/^Violated: /gm)).to.have.length(2);
+    const first = text.slice(text.indexOf("Violated: A node votes"), text.indexOf("Violated: Logs"));
     expect(first).to.contain("(2 seeds)").and.to.contain("--seed 3 --scenario failover");
     expect(first).to.contain("also seed 2").and.to.not.contain("--seed 2 ");
   });

@@ -73,7 +73,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
       env: { ZK_SERVERS: zkServers },
     });
     expect(code, stderr).equal(0);
-    expect(stdout.toString()).contain("entry 2: three\nclosed behind entry 2, 11 bytes: one two three\n");
+    expect(stdout.toString()).contain("entry 2: three\nclosed after entry 2, 11 bytes: one two three\n");
   });
 
   it("appends many at once, and reads them back in order", async () => {

@@ -52,9 +52,9 @@ describe("lawful-campaign", () => {
   });
 
   it("fails on a campaign without a question, and on an order of another term", () => {
-    expect(told().role(1, 2, "candidate").violation?.message).to.contain("without having asked");
+    expect(told().role(1, 2, "candidate").violation?.message).to.contain("without a pre-vote");
     const trace = told().transfer(0, 1, 1, "sent").campaign(2, 2).role(1, 2, "follower");
-    expect(trace.role(1, 3, "candidate", "transfer").violation?.message).to.contain("never gave");
+    expect(trace.role(1, 3, "candidate", "transfer").violation?.message).to.contain("never sent");
   });
 
   it("fails on a campaign for lack of a leader that was just heard, unless a hint told that it is gone", () => {
@@ -180,14 +180,14 @@ describe("lawful-transfer", () => {
 
   it("fails on an order to one that does not hold the whole log", () => {
     const trace = led().append(0, 1, next).transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
-    expect(trace.violation?.message).to.contain("which does not hold its whole log");
+    expect(trace.violation?.message).to.contain("which does not have its whole log");
   });
 
   it("fails on entries of clients while leadership is handed over, and after it was told to be", () => {
     expect(led().transfer(0, 1, 1, "begun").append(0, 1, next).verdict).to.equal("lawful-transfer");
     const sent = led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     const done = sent.elect(1, 2, [1, 2]).transfer(0, 1, 1, "done");
-    expect(done.append(0, 1, next).violation?.message).to.contain("goes on appending in a term");
+    expect(done.append(0, 1, next).violation?.message).to.contain("keeps appending in a term");
   });
 
   it("fails on a hand-over that nobody ends", () => {

@@ -38,14 +38,14 @@ describe("honest-sync", () => {
     for (const record of records) {
       const { violation } = cutAndSynced({ isUncut: false, record });
       expect(violation?.checker).to.equal("honest-sync");
-      expect(violation?.message).to.contain("n1 calls index 1 of g0 synced");
+      expect(violation?.message).to.contain("n1 reports index 1 of g0 as synced");
     }
   });
 
   it("fails when something of what was cut is left", () => {
     const { violation } = cutAndSynced({ ...held, isUncut: true });
     expect(violation?.checker).to.equal("honest-sync");
-    expect(violation?.message).to.contain("some of what was cut is on its disk still");
+    expect(violation?.message).to.contain("truncated data is still on its disk");
   });
 
   it("says nothing of a disk that was harmed", () => {
@@ -103,6 +103,6 @@ describe("synced-files-have-names", () => {
       detail: "g0/0000000001.seg",
     });
     expect(trace.verdict).to.equal("synced-files-have-names");
-    expect(trace.violation?.message).to.contain("n2 synced a file that has no name");
+    expect(trace.violation?.message).to.contain("n2 synced a file that has been unlinked");
   });
 });

@@ -75,7 +75,9 @@ describe("checkers on the clients' history", () => {
     });
 
     it("fails on an acknowledged append that is missing or elsewhere", () => {
-      expect(appendOnceFlaw(history(append([0, 1], 7, 0)), [])?.explanation).to.contain("nowhere");
+      expect(appendOnceFlaw(history(append([0, 1], 7, 0)), [])?.explanation).to.contain(
+        "does not contain it",
+      );
       expect(appendOnceFlaw(history(append([0, 1], 7, 0)), [internalKey, 7])?.message).to.contain("index 0");
     });
 
@@ -84,7 +86,7 @@ describe("checkers on the clients' history", () => {
     });
 
     it("fails on an append that was refused for certain and landed", () => {
-      expect(appendOnceFlaw(history(lost(0, 7, "failed")), [7])?.message).to.contain("was refused");
+      expect(appendOnceFlaw(history(lost(0, 7, "failed")), [7])?.message).to.contain("was rejected");
       expect(appendOnceFlaw(history(lost(0, 7, "failed")), [])).to.equal(undefined);
     });
 
@@ -110,7 +112,7 @@ describe("checkers on the clients' history", () => {
     });
 
     it("fails on a gap within an answer and between two", () => {
-      expect(tailFlaw(history(tail(1, 0, 5, { 1: 7, 4: 9 })), log)?.message).to.contain("left out index 2");
+      expect(tailFlaw(history(tail(1, 0, 5, { 1: 7, 4: 9 })), log)?.message).to.contain("skipped index 2");
       expect(tailFlaw(history(tail(1, 0, 2, { 1: 7 }), tail(2, 4, 5, { 4: 9 })), log)?.message).to.contain(
         "began at 4",
       );
@@ -145,9 +147,9 @@ describe("checkers on the clients' history", () => {
     it("fails on a read-index behind an acknowledged append, and names the two operations", () => {
       const flaw = linearizableFlaw(history(append([0, 5], 7, 0), readIndex([6, 8], -1)), [7]);
       expect(flaw?.explanation).to.equal(
-        "client 1 appended c0#7 at 0 (0..5 us), so index 0 was there by then. " +
-          "client 3 asked how far the log is committed and was told -1 (6..8 us), after that, " +
-          "and yet index 0 was not there before it began.",
+        "client 1 appended c0#7 at 0 (0..5 us), so index 0 existed by then. " +
+          "client 3 requested the commit index and got -1 (6..8 us), after that, " +
+          "yet index 0 did not exist before that call began.",
       );
     });
 
@@ -159,7 +161,7 @@ describe("checkers on the clients' history", () => {
     it("fails on two appends whose order in the log is against real time", () => {
       expect(
         linearizableFlaw(history(append([0, 5], 7, 1), append([6, 8], 8, 0)), [8, 7])?.explanation,
-      ).to.contain("order of the log");
+      ).to.contain("in log order");
     });
 
     it("fails on content that the log does not hold, and on an index beyond its end", () => {
@@ -206,7 +208,7 @@ describe("checkers on the clients' history", () => {
       const flawAt = (at: number): Flaw | undefined =>
         refusalFlaw(history(refused(1, at, "timeout"), others), second);
       expect(flawAt(7 * second)).to.equal(undefined);
-      expect(flawAt(9 * second)?.message).to.contain("given up, 6000000 us after");
+      expect(flawAt(9 * second)?.message).to.contain("failed 6000000 us after");
       expect(refusalFlaw(history(refused(1, 9 * second, "timeout"), others), 3 * second)).to.equal(undefined);
     });
 
@@ -215,8 +217,8 @@ describe("checkers on the clients' history", () => {
         ...history(),
         crowds: [{ ...crowd, ...changed }],
       });
-      expect(refusalFlaw(full({ underWay: 5 }), 0)?.message).to.contain("had no room");
-      expect(refusalFlaw(full({ until: Number.POSITIVE_INFINITY }), 0)?.message).to.contain("never told");
+      expect(refusalFlaw(full({ underWay: 5 }), 0)?.message).to.contain("reported a full append queue");
+      expect(refusalFlaw(full({ until: Number.POSITIVE_INFINITY }), 0)?.message).to.contain("never reported");
     });
   });
 

@@ -48,7 +48,7 @@ describe("lawful-members", () => {
   });
 
   it("fails on members that are proposed too early, or too different", () => {
-    expect(said([without, replaced], 0)).to.match(/before the last ones were committed/);
+    expect(said([without, replaced], 0)).to.match(/before the previous change was committed/);
     expect(said([without], -1)).to.match(/before it had committed an entry of its own term/);
     expect(said([first, replaced], 1)).to.match(/by more than one vote/);
   });

@@ -47,7 +47,7 @@ describe("majority-goes-on", () => {
   });
 
   it("fails when nobody's do, and asks for reads alone where nobody may lead for appends", () => {
-    expect(judged(new Recorder(group)).violation?.message).to.contain(`no append on ${group} got through`);
+    expect(judged(new Recorder(group)).violation?.message).to.contain(`no append on ${group} succeeded`);
     expect(judged(asked({ appends: false, reads: true }), false).violation).to.equal(undefined);
     expect(judged(new Recorder(group), false).violation?.message).to.contain("no linearizable read on");
   });

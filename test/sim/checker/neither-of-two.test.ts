@@ -46,7 +46,7 @@ describe("neither-of-two", () => {
   }
 
   it("fails on a vote that changes while two directories answer by one name", () => {
-    expect(changedAfter(10, 1)).to.match(/changed the vote of n1 .* while two directories answered/);
+    expect(changedAfter(10, 1)).to.match(/changed the vote of n1 .* while two directories responded/);
   });
 
   it("fails sooner where the leader told that it hears both", () => {

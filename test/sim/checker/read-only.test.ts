@@ -57,7 +57,7 @@ describe("read-only", () => {
     for (const value of ["read-only", "full"] as const) {
       const trace = lawful().emit(intake(0, value)).append(0, 1, entries);
       expect(trace.verdict).to.equal("read-only");
-      expect(trace.violation?.message).to.contain(`is ${value}, and took a client's entry`);
+      expect(trace.violation?.message).to.contain(`is ${value}, and accepted a client's entry`);
     }
     expect(lawful().emit(intake(0, "full"), intake(0, "open")).append(0, 1, entries).verdict).to.equal(
       "none",
@@ -72,7 +72,7 @@ describe("read-only", () => {
     const entries = dataEntries(lastOf(first), 1, [1]);
     const full = (...nodes: number[]): Timed => lawful().emit(...nodes.map((node) => intake(node, "full")));
     expect(full(1, 2).idle(3).append(0, 1, entries).violation?.message).to.contain(
-      "a majority has no room for it",
+      "a majority has no space for it",
     );
     expect(full(1, 2).append(0, 1, entries).verdict, "it may not know yet").to.equal("none");
     expect(full(1).idle(3).append(0, 1, entries).verdict, "a majority has room").to.equal("none");
@@ -91,7 +91,7 @@ describe("reserve", () => {
     const beyond = full(bytes - 1).append(1, 1, entries);
     expect(beyond.verdict).to.equal("reserve");
     expect(beyond.violation?.message).to.contain(
-      "n1 is full and stored a client's entry of g0 on its reserve",
+      "n1 is full and stored a client's entry of g0 in its reserved space",
     );
     const twice = full(bytes)
       .append(1, 1, entries)
@@ -150,7 +150,7 @@ describe("hands-over", () => {
     for (const value of ["read-only", "full"] as const) {
       const kept = reluctant(value).idle(3);
       expect(kept.verdict).to.equal("hands-over");
-      expect(kept.violation?.message).to.equal(`n0 leads g0, is ${value}, and hands over to nobody`);
+      expect(kept.violation?.message).to.equal(`n0 leads g0, is ${value}, and starts no leadership transfer`);
     }
     expect(reluctant().idle(1.9).verdict).to.equal("none");
     expect(lawful().emit(intake(0, "read-only")).idle(3).verdict, "it knows nobody").to.equal("none");
@@ -179,7 +179,7 @@ describe("hands-over", () => {
     for (let n = 0; n < 7; n++) trying.emit(transfer("begun")).idle(1).emit(transfer("failed"));
     expect(trying.verdict).to.equal("none");
     for (let n = 0; n < 2; n++) trying.emit(transfer("begun")).idle(1).emit(transfer("failed"));
-    expect(trying.violation?.message).to.contain("goes on leading");
+    expect(trying.violation?.message).to.contain("keeps leading");
   });
 
   it("waits for the leader's no-op", () => {
@@ -202,7 +202,7 @@ describe("last-resort", () => {
   it("fails on a node that takes nothing and leads before all could answer", () => {
     const early = asks((trace) => trace.emit(intake(2, "read-only"))).leads(1, 2, [1, 2]);
     expect(early.verdict).to.equal("last-resort");
-    expect(early.violation?.message).to.contain("n0 is down and consented to nothing");
+    expect(early.violation?.message).to.contain("n0 is down and did not agree");
     const patient = asks((trace) => trace.emit(intake(2, "read-only"))).idle(0.4);
     expect(patient.leads(1, 2, [1, 2]).verdict).to.equal("none");
   });
@@ -211,7 +211,7 @@ describe("last-resort", () => {
     for (const seconds of [0, 0.4]) {
       const led = asks().idle(seconds).leads(1, 2, [1, 2]);
       expect(led.violation?.message).to.contain(
-        "n1 leads g0 though it is read-only: n2 is writable, and its log as complete",
+        "n1 leads g0 though it is read-only: n2 is writable, and its log is up to date",
       );
     }
     const full = asks((trace) => trace.emit(intake(2, "full"))).idle(0.4);

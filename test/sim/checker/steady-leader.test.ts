@@ -97,7 +97,7 @@ describe("undisturbed-leader", () => {
   it("fails when a follower campaigns against a leader with nothing between them", () => {
     const { violation } = followed().emit(campaigns);
     expect(violation).to.include({ checker: "undisturbed-leader", kind: "liveness" });
-    expect(violation?.message).to.contain("n1 campaigns in g0 though n0 leads");
+    expect(violation?.message).to.contain("n1 campaigns in g0 although n0 leads");
   });
 
   it("is satisfied when something kept the leader from being heard, or it leads no more", () => {

@@ -43,15 +43,15 @@ describe("tails-go-on", () => {
     const { violation } = judged(watched(4));
     expect(violation).to.include({ checker: "tails-go-on", kind: "liveness" });
     expect(violation?.message).to.equal(
-      `tail 1 of client 2 on ${group} stands at index 4, and the log goes on to 4`,
+      `tail 1 of client 2 on ${group} is stuck at index 4, but the log extends to 4`,
     );
-    expect(violation?.explanation).to.contain("told something last at 2000000 us");
+    expect(violation?.explanation).to.contain("last response arrived at 2000000 us");
   });
 
   it("fails for a tail that was told nothing", () => {
     const { violation } = judged(watched(0));
-    expect(violation?.message).to.contain("stands at index 0");
-    expect(violation?.explanation).to.contain("told nothing");
+    expect(violation?.message).to.contain("is stuck at index 0");
+    expect(violation?.explanation).to.contain("received no response");
   });
 
   it("asks nothing before the last read, nor of a log without entries of clients", () => {

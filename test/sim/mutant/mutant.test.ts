@@ -15,7 +15,7 @@ describe("mutants", () => {
     expect(parseMutant("{")).to.equal("it is not JSON");
     expect(parseMutant("[]")).to.equal("it is not a JSON object");
     for (const key of Object.keys(good))
-      expect(parsed({ [key]: 1 }), key).to.contain(`"${key}" must be a text`);
+      expect(parsed({ [key]: 1 }), key).to.contain(`"${key}" must be a string`);
     expect(parsed({ scenario: 1 })).to.contain('"scenario"');
     expect(parsed({ name: "A b" })).to.contain('"name"');
     expect(parsed({ find: "" })).to.contain('"find"');

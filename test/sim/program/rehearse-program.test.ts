@@ -25,7 +25,7 @@ describe("a program in the simulator", () => {
   it("is found out when it draws, for then its nodes differ", () => {
     const dice = found(() => Uint8Array.of(Math.floor(Math.random() * 256)));
     expect(dice?.checker).to.equal("same-outcomes");
-    expect(dice?.message).to.match(/^nodes differ in what command \d+ does$/);
+    expect(dice?.message).to.match(/^nodes disagree on the outcome of command \d+$/);
   }).timeout(60_000);
 
   it("is named with the command at which it fails", () => {

@@ -10,11 +10,11 @@ import { escaped, seconds } from "./text.ts";
 
 export interface DiagramOptions {
   readonly nodes: readonly string[];
-  /** What happened, each with what it changed in its node. */
+  /** The steps, and what each changed on its node. */
   readonly steps: readonly Sentence[];
   readonly changes: ReadonlyMap<Sentence, readonly string[]>;
   readonly messages: readonly Told[];
-  /** What was broken, and what each node held by then. */
+  /** The violation, and each node's state at that time. */
   readonly broken: string;
   readonly brokenAt: Micros;
   readonly stateOf: (node: string) => NodeState;
@@ -27,14 +27,17 @@ const rowGap = 15;
 const headHeight = 44;
 const lastMax = 12;
 
-/** One moment: what the nodes did in it. */
+/** What the nodes did at one instant. */
 interface Row {
   readonly at: Micros;
   readonly steps: readonly Sentence[];
   readonly y: number;
 }
 
-/** The story as a picture: a column a node, time downwards, messages as arrows, and what happened beside them. */
+/**
+ * Draws the failure as a sequence diagram: one column per node, time downwards, messages as arrows, and the
+ * steps beside them.
+ */
 export function diagram(options: DiagramOptions): string {
   const { steps } = options;
   const said = behind(options.messages, steps, options.nodes);
@@ -59,8 +62,8 @@ ${end.text}
 }
 
 /**
- * Messages that led to a step: each node's last one before it, where nothing else had happened to the node since. What a fault strikes
- * was said by nobody.
+ * The messages that led to the steps: the last one that a node received before each step and after its
+ * previous step. Faults are not caused by messages.
  */
 function behind(messages: readonly Told[], steps: readonly Sentence[], nodes: readonly string[]): Told[] {
   const found = new Set<Told>();
@@ -82,7 +85,7 @@ function behind(messages: readonly Told[], steps: readonly Sentence[], nodes: re
   return [...found];
 }
 
-/** A service of one's own tells no steps: its last messages say how it came to the failure. */
+/** A custom service traces no steps, so its last messages show how it reached the failure. */
 function lastOf(messages: readonly Told[], brokenAt: Micros): Told[] {
   return messages.filter(({ takenAt }) => takenAt !== undefined && takenAt <= brokenAt).slice(-lastMax);
 }
@@ -119,7 +122,7 @@ function arrow(
   const [y1, y2] = [y(sentAt), y(takenAt ?? sentAt)];
   const ahead = x2 > x1 ? -7 : 7;
   const text = escaped(frameText(frame));
-  // Above the line, beside its head: where several arrows leave one node, their ends are apart.
+  // Put the label above the line, next to the arrowhead: arrows that leave one node end far apart.
   const label = `<text class="said" x="${x2 + ahead * 2}" y="${y2 - 5}" text-anchor="${x2 > x1 ? "end" : "start"}">${text}</text>`;
   return `<g class="message"><title>${escaped(`${from} to ${to}`)}: ${text}</title><line x1="${x1}" y1="${y1}" x2="${x2 + ahead}" y2="${y2}"/><path d="M${x2} ${y2}l${ahead * 1.4} -4v8z"/>${label}</g>`;
 }
@@ -146,7 +149,7 @@ function rowMarks(
       line += lineHeight;
       return tspan;
     });
-    // A fault of the network befalls no node by itself.
+    // A network fault belongs to no single node.
     const places = step.nodes.map(x).filter((cx) => cx > left);
     const mark = places
       .map((cx) => (cause ? cross(cx, y) : `<circle cx="${cx}" cy="${y}" r="4.5"/>`))
@@ -161,12 +164,15 @@ function cross(x: number, y: number): string {
   return `<path class="cross" d="M${x - 6} ${y - 6}l12 12m0 -12l-12 12"/>`;
 }
 
-/** What was broken, and under each node what it held. What differs from the others is marked. */
+/**
+ * The violation, and each node's state under its column. Values that differ from the other nodes are
+ * highlighted.
+ */
 function ending(
   { nodes, brokenAt, broken: what, stateOf }: DiagramOptions,
   { x, textX, top }: { readonly x: (node: string) => number; readonly textX: number; readonly top: number },
 ): { readonly text: string; readonly bottom: number } {
-  // A service of one's own has no state that is known here.
+  // The state of a custom service is not known here.
   const known = nodes.some((node) => stateOf(node).end >= 0);
   const parts = known ? (Object.keys(stateNames) as (keyof NodeState)[]) : [];
   const states = nodes.map((node) => ({ node, state: stateOf(node) }));
@@ -205,7 +211,7 @@ function mostFrequent(values: readonly (string | number)[]): string | number | u
   return [...values].sort((a, b) => count(b) - count(a))[0];
 }
 
-/** Inside the picture, so that a saved one looks the same. */
+/** Embedded in the SVG, so that a saved copy looks the same. */
 const pictureStyle = `
 .story{font:13px system-ui,sans-serif;--ink:#1c2430;--soft:#6b7686;--line:#c9d1db;--ground:#fff;--bad:#c22f2f;--said:#2563a8;--mark:#ffe9a8}
 @media (prefers-color-scheme:dark){.story{--ink:#e5e9ef;--soft:#95a1b1;--line:#3b4654;--ground:#161b22;--bad:#ff7b72;--said:#79b8ff;--mark:#5c4a10}}

@@ -13,11 +13,14 @@ export interface Listed {
   readonly kind: string;
   readonly fault: boolean;
   readonly text: string;
-  /** What it changed in its node. */
+  /** What it changed on its node. */
   readonly changed: string;
 }
 
-/** They come with every entry, and would hide all others. The last of them are shown, for they may say how it ended. */
+/**
+ * These occur for every entry and would hide all other events. Only the last ones are shown, because they may
+ * explain the ending.
+ */
 const everyday: ReadonlySet<TraceKind> = new Set([
   "append",
   "sync",
@@ -30,7 +33,10 @@ const everyday: ReadonlySet<TraceKind> = new Set([
 ]);
 const everydayKept = 200;
 
-/** So many characters of events stand in a page whole; of older ones time, node and kind, up to as many again. */
+/**
+ * A page holds this many characters of full events, and as many again of older events reduced to time, node
+ * and kind.
+ */
 const bytesMax = 350_000;
 
 /** The events of a run, in the order of time. */
@@ -51,12 +57,12 @@ export function listedEvents(moments: readonly Moment[], several: boolean): List
   }));
 }
 
-/** Every new cluster begins with these changes of standing. */
+/** Every new cluster begins with these state changes. */
 function isAdopting({ event }: Moment): boolean {
   return event.kind === "standing" && /adopted/.test(event.reason);
 }
 
-/** The list as HTML: the newest events whole, older ones short. */
+/** The list as HTML: the newest events in full, and older ones abbreviated. */
 export function eventList(events: readonly Listed[]): string {
   const lines: string[] = [];
   let bytes = 0;
@@ -76,8 +82,8 @@ export function eventList(events: readonly Listed[]): string {
     lines.push(line);
   }
   const notes = [
-    short === 0 ? "" : `Of the ${short} oldest events shown only time, node and kind are here. `,
-    left === 0 ? "" : `${left} still older ones are left out. `,
+    short === 0 ? "" : `The oldest ${short} events show only time, node and kind. `,
+    left === 0 ? "" : `${left} older events are omitted. `,
     short + left === 0 ? "" : "--trace FILE writes all of them.",
   ];
   return `<p class="note">${notes.join("")}</p><ol id="events">${lines.reverse().join("\n")}</ol>`;

@@ -11,8 +11,8 @@ const top = 26;
 
 const outageNames: { readonly [why in Outage["why"]]: string } = {
   down: "is down",
-  frozen: "stands still",
-  apart: "is cut off",
+  frozen: "is paused",
+  apart: "is partitioned",
   unfit: "may not vote",
   full: "has a full disk",
   "read-only": "is read-only",
@@ -36,7 +36,7 @@ interface Run {
   readonly until: Micros;
 }
 
-/** Something that lasted, in the colour of its kind. What it leaves free above and below tells it from what lies behind it. */
+/** A time interval, coloured by kind. Its vertical margin keeps the bars behind it visible. */
 interface Bar {
   readonly from: Micros;
   readonly to: Micros;
@@ -83,7 +83,9 @@ function nodeLane({ groups, course, events }: Run, node: string): Lane {
   };
 }
 
-/** The whole run from left to right: a lane a node, who led, who was out, when appends stood still, and every fault. */
+/**
+ * The whole run from left to right, with one lane per node: leaders, outages, append stalls and every fault.
+ */
 export function lanes(run: Run): string {
   const { until } = run;
   const x = (at: Micros): number =>
@@ -114,8 +116,8 @@ function laneShapes({ name, bars, faults }: Lane, y: number, x: (at: Micros) => 
 const legend: readonly (readonly [kind: string, text: string])[] = [
   ["leads", "leads"],
   ["down", "is down"],
-  ["frozen", "stands still"],
-  ["apart", "is cut off"],
+  ["frozen", "is paused"],
+  ["apart", "is partitioned"],
   ["unfit", "may not vote"],
   ["full", "full disk"],
   ["read-only", "read-only"],

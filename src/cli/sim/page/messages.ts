@@ -16,7 +16,7 @@ export interface Told {
   readonly frame: Uint8Array;
 }
 
-/** Keeps the messages of a short run, which the trace does not hold. */
+/** Captures the messages of a short run, which the trace does not contain. */
 export class Messages implements Wiretap {
   readonly all: Told[] = [];
   private readonly onTheWay = new Map<Uint8Array, Told>();
@@ -43,7 +43,7 @@ export class Messages implements Wiretap {
 
 const textMax = 24;
 
-/** What a frame says, in a few words: of a service of one's own the text in it, where it is text. */
+/** A short label for a frame. For a custom service, this is the frame's content if it is text. */
 export function frameText(frame: Uint8Array): string {
   try {
     const reader = new ByteReader(frame);
@@ -57,37 +57,37 @@ export function frameText(frame: Uint8Array): string {
   }
 }
 
-/** Heartbeats and their answers, which come all the time. */
+/** Heartbeats and their responses, which are sent constantly. */
 export function isRoutine(frame: Uint8Array): boolean {
-  return /^I (lead|follow)/.test(frameText(frame));
+  return /^heartbeat (of term|response)/.test(frameText(frame));
 }
 
 function messageText(m: Message): string {
   switch (m.type) {
     case "pre-vote":
-      return `would you vote for me in term ${m.term}?`;
+      return `pre-vote for term ${m.term}`;
     case "pre-vote-result":
-      return m.granted ? "I would" : "I would not";
+      return m.granted ? "pre-vote granted" : "pre-vote denied";
     case "request-vote":
-      return `vote for me in term ${m.term}`;
+      return `vote request, term ${m.term}`;
     case "request-vote-result":
-      return m.granted ? `my vote in term ${m.term}` : "no vote";
+      return m.granted ? `vote granted, term ${m.term}` : "vote denied";
     case "append-entries": {
       const [first, last] = [m.entries[0], m.entries.at(-1)];
-      if (first === undefined || last === undefined) return `do you hold entry ${m.prevIndex}?`;
+      if (first === undefined || last === undefined) return `probe at entry ${m.prevIndex}`;
       return spanText(first.index, last.index);
     }
     case "append-entries-result":
-      return m.accepted ? `I hold up to ${m.matchIndex}` : "our logs differ";
+      return m.accepted ? `ack up to ${m.matchIndex}` : "log mismatch";
     case "heartbeat":
-      return `I lead term ${m.term}`;
+      return `heartbeat of term ${m.term}`;
     case "heartbeat-result":
-      return "I follow";
+      return "heartbeat response";
     case "timeout-now":
       return "campaign now";
     case "read-index":
-      return "may I read?";
+      return "read index request";
     case "read-index-result":
-      return m.index < 0 ? "ask later" : `read at ${m.index}`;
+      return m.index < 0 ? "no read index yet" : `read index ${m.index}`;
   }
 }

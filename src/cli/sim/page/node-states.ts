@@ -1,6 +1,6 @@
 import type { TraceEvent } from "../../../core/io/trace.ts";
 
-/** What a node holds, as far as the trace tells. */
+/** A node's state according to the trace. */
 export interface NodeState {
   readonly role: string;
   readonly term: number;
@@ -9,7 +9,7 @@ export interface NodeState {
   readonly end: number;
 }
 
-/** The words for each part, in the order in which they are shown. */
+/** The label of each field, in display order. */
 export const stateNames: { readonly [part in keyof NodeState]: string } = {
   role: "role",
   term: "term",
@@ -20,7 +20,7 @@ export const stateNames: { readonly [part in keyof NodeState]: string } = {
 
 const unknown: NodeState = { role: "down", term: 0, vote: "", commit: -1, end: -1 };
 
-/** Follows one group's nodes through a run. */
+/** Tracks the state of one group's nodes through a run. */
 export class NodeStates {
   private readonly states = new Map<string, NodeState>();
   private readonly group: string | undefined;
@@ -33,7 +33,7 @@ export class NodeStates {
     return this.states.get(node) ?? unknown;
   }
 
-  /** @returns what the event changed in its node: `term 2 → 3`. */
+  /** @returns what the event changed on its node: `term 2 → 3`. */
   listen(event: TraceEvent): readonly string[] {
     const { node } = event;
     if (node === "" || (event.kind !== "fault" && this.group !== undefined && event.group !== this.group))
@@ -48,7 +48,7 @@ export class NodeStates {
   }
 }
 
-/** A value for a person. */
+/** Formats a value for display. */
 export function shown(value: string | number): string {
   return value === "" || value === -1 ? "none" : String(value);
 }

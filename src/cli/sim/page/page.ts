@@ -20,7 +20,7 @@ import { NodeStates } from "./node-states.ts";
 import { style } from "./style.ts";
 import { escaped } from "./text.ts";
 
-/** A run as its listener has it. */
+/** A run as its listener observed it. */
 export interface Heard {
   readonly result: RunResult;
   readonly moments: readonly Moment[];
@@ -28,7 +28,7 @@ export interface Heard {
   readonly histories: readonly History[];
 }
 
-/** The same failure, made as small as it goes. */
+/** The same failure after shrinking. */
 export interface ShortRun {
   readonly violation: RunViolation;
   readonly nodes: readonly string[];
@@ -37,22 +37,24 @@ export interface ShortRun {
   readonly faults: number;
   /** How many of them are known to be needed. */
   readonly needed: number;
+  /** Whether shrinking finished. False if it ran out of time or was interrupted. */
+  readonly minimal: boolean;
 }
 
 export interface PageOptions {
   readonly run: Heard;
   readonly short?: ShortRun | undefined;
   readonly summary: string;
-  /** Runs the seed again. */
+  /** The command that repeats the run. */
   readonly command: string;
   readonly nodes: readonly string[];
-  /** Of how many seeds so many failed, when several ran. */
+  /** The number of failed seeds, if several were run. */
   readonly seeds?: { readonly failed: number; readonly of: number } | undefined;
 }
 
 const stillMin = 100_000;
 
-/** One HTML file with everything in it: what broke first, then why, then the whole run. */
+/** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
   const { run, short, summary, command, nodes, seeds } = options;
   const { result, moments, course, histories } = run;
@@ -81,20 +83,23 @@ ${eventList(events)}
 
 function headline({ violation, acked }: RunResult): string {
   if (violation === undefined)
-    return `<h1><b class="good">Passed.</b> ${count(acked, "call")} of clients acknowledged, and what they were told holds.</h1>`;
+    return `<h1><b class="good">Passed.</b> ${count(acked, "client operation")} acknowledged; no invariant was violated.</h1>`;
   const { sentence, subject } = propertyOf(violation);
   const what = happened(violation, focusOf(violation, subject, []));
-  return `<h1><b>Broken:</b> ${escaped(sentence)}</h1><p>${escaped(what)}</p>`;
+  return `<h1><b>Violated:</b> ${escaped(sentence)}</h1><p>${escaped(what)}</p>`;
 }
 
 /** The failure step by step. */
-function story({ violation, nodes, moments, messages, needed, faults }: ShortRun): string {
+function story({ violation, nodes, moments, messages, needed, faults, minimal }: ShortRun): string {
   const { subject } = propertyOf(violation);
   const focus = focusOf(violation, subject, moments);
   const steps = stepsOf(moments, focus);
   const states = new NodeStates(focus.group ?? "g0");
   const changed = new Map(moments.map(({ event }) => [event, states.listen(event)]));
-  const size = `The shortest run that breaks it has ${faults === 0 ? "no fault at all" : count(faults, "fault")}, with ${count(nodes.length, "machine")}.`;
+  const counts = `${faults === 0 ? "no faults" : count(faults, "fault")} and ${count(nodes.length, "machine")}`;
+  const size = minimal
+    ? `The shrunk run has ${counts}.`
+    : `Shrinking was stopped early. The smallest failing run found has ${counts}; a smaller one may exist.`;
   return `<h2>Step by step</h2>
 <p class="soft">${escaped(size)}${needed > 0 ? ` ${withoutText(needed)}` : ""} <button id="save">Save the picture</button></p>
 <div class="picture">${diagram({

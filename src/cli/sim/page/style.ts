@@ -1,4 +1,4 @@
-/** Light or dark, as the reader's system is. */
+/** Light or dark, following the system setting. */
 export const style = `
 :root{color-scheme:light dark;--ink:#1c2430;--soft:#5f6b7a;--line:#d5dbe3;--ground:#fff;--sheet:#fff;--card:#f6f8fa;--bad:#c22f2f;--good:#1a7f45;
 --leads:#7fb5e6;--down:#4b5563;--frozen:#a78bda;--apart:#e9a23b;--unfit:#d06a9c;--full:#8d7a3f;--readonly:#9aa5b1;--still:#f0b4b4;--mark:#fff1b8}

@@ -1,4 +1,4 @@
-/** Users' text stays text, wherever it stands in the page. */
+/** Escapes user text for any position in the page. */
 export function escaped(text: string): string {
   return text.replace(/[&<>"']|(?![\n\t])\p{Cc}/gu, (c) =>
     c < " " || c > "~" ? "\ufffd" : `&#${c.charCodeAt(0)};`,

@@ -9,25 +9,25 @@ import type { Moment } from "./sentences.ts";
 import type { Standstill } from "./standstills.ts";
 import { lengthOf } from "./standstills.ts";
 
-/** A fault that strikes just before appends go on did not hold them up. */
+/** A fault that occurs just before appends resume did not stall them. */
 const tooLateWithin: Micros = 20 * millisecond;
 
-/** A fault may come so long before clients notice. */
+/** A fault may occur this long before clients notice it. */
 const noticedWithin: Micros = 50 * millisecond;
 
 interface Step {
   readonly who: string;
   readonly does: string;
-  /** Of several things that befall a leader the gravest is reported. */
+  /** If several things happen to a leader, the most severe one is reported. */
   readonly weight: number;
 }
 
-/** So many clauses are read in one breath. */
+/** The most clauses that are easy to read in one sentence. */
 const clausesMax = 5;
 
 /**
- * Why appends of a group stood still, as clauses: `n3 crashes; n1 leads and is cut off; n2 leads`. Empty when nothing that
- * happened explains it.
+ * Explains why a group's appends stalled: `n3 crashes; n1 leads and is partitioned; n2 leads`. Empty if no
+ * event explains it.
  */
 export function causesOf(
   still: Standstill,
@@ -35,7 +35,7 @@ export function causesOf(
   { course, nodes }: { readonly course: Course; readonly nodes: number },
 ): string {
   const last = course.reignAt(still.group, still.from - noticedWithin);
-  // Without a leader it began with what became of the last one.
+  // If there was no leader, the stall began with whatever happened to the last one.
   const before = Math.min(still.from - noticedWithin, last?.to ?? 0);
   let leader = last?.node;
   const held = last === undefined || last.to <= still.from ? undefined : stillInForce(moments, last, before);
@@ -56,20 +56,27 @@ export function causesOf(
   }
   const texts = clauses.map(clauseText);
   if (texts.length > clausesMax)
-    texts.splice(3, texts.length - 4, `${texts.length - 4} more changes like these`);
+    texts.splice(3, texts.length - 4, `${texts.length - 4} more similar changes`);
   texts.push(...shortagesOf(still, course, nodes));
-  if (texts.length === 0 && leader !== undefined) return `${leader} leads all the while`;
+  if (texts.length === 0 && leader !== undefined) return `${leader} leads throughout`;
   return texts.join("; ");
 }
 
-/** What appends need many nodes for, and how many of them can be spared. Of each line the first that explains it is reported. */
+/**
+ * Conditions that block appends if too many nodes have them. From each inner list, the first that applies is
+ * reported.
+ */
 const shortages = [
   [
-    { whys: ["down", "frozen"], text: "too few nodes run", spared: failuresTolerated },
-    { whys: ["down", "frozen", "unfit"], text: "too few nodes have a whole log", spared: failuresTolerated },
+    { whys: ["down", "frozen"], text: "too few nodes are up", spared: failuresTolerated },
+    {
+      whys: ["down", "frozen", "unfit"],
+      text: "too few nodes have an intact log",
+      spared: failuresTolerated,
+    },
   ],
-  [{ whys: ["full"], text: "too few disks have room", spared: failuresTolerated }],
-  // One that is writable is enough: it leads, and the others follow.
+  [{ whys: ["full"], text: "too few disks have space", spared: failuresTolerated }],
+  // One writable node is enough: it leads, and the others follow.
   [{ whys: ["read-only"], text: "all nodes are read-only", spared: (nodes: number) => nodes - 1 }],
 ] as const;
 
@@ -83,7 +90,7 @@ function shortagesOf(still: Standstill, course: Course, nodes: number): string[]
   });
 }
 
-/** What had befallen the leader before, and was not over yet: a fault or a hand-over. */
+/** An earlier fault or leadership transfer that still affects the leader. */
 function stillInForce(moments: readonly Moment[], reign: Reign, until: Micros): Step | undefined {
   const steps = new Map<string, Step>();
   for (const { at, event } of moments) {
@@ -111,14 +118,14 @@ const ends: { readonly [fault: string]: string } = {
   heal: "cut",
 };
 
-/** What is over with an event. */
+/** The fault or transfer that an event ends. */
 function endedBy(event: TraceEvent): string | undefined {
   if (event.kind === "transfer") return event.change === "begun" ? undefined : "transfer";
   if (event.kind !== "fault") return undefined;
   return event.fault === "slow-disk" && event.detail === "1" ? "slow-disk" : ends[event.fault];
 }
 
-/** When a fault ends by itself: what is held up says it, and an I/O error is over at once. */
+/** When a fault expires: a clog has its end time in its detail, and an I/O error is instantaneous. */
 function lastsUntil(event: TraceEvent): Micros {
   if (event.kind !== "fault") return Number.POSITIVE_INFINITY;
   if (event.fault === "io-failed") return 0;
@@ -142,24 +149,24 @@ function stepOf(
   if (event.kind === "fault") return faultStep(event, leader);
   if (!("group" in event) || event.group !== group) return undefined;
   if (event.kind === "role" && event.reason === "check-quorum" && event.node === leader)
-    return { who: event.node, does: "hears no majority", weight: 1 };
+    return { who: event.node, does: "loses its quorum", weight: 1 };
   if (event.kind === "transfer" && event.change === "begun")
-    return { who: event.node, does: `hands over to ${event.to}`, weight: 5 };
+    return { who: event.node, does: `transfers leadership to ${event.to}`, weight: 5 };
   return undefined;
 }
 
-/** What befalls the leader. Faults of others hold nothing up. */
+/** Describes a fault on the leader. Faults on other nodes do not stall appends. */
 function faultStep({ fault, node, detail }: FaultEvent, leader: string | undefined): Step | undefined {
   if (leader === undefined) return undefined;
   if (fault === "cut") {
     const [from = "", to = ""] = detail.split(">");
     const [a, b] = [from.split(","), to.split(",")];
     const few = a.length <= b.length ? a : b;
-    return few.includes(leader) ? { who: leader, does: "is cut off", weight: 7 } : undefined;
+    return few.includes(leader) ? { who: leader, does: "is partitioned", weight: 7 } : undefined;
   }
   if (fault === "clog" || fault === "clog-bulk") {
     const held = parseLinks(detail.split(" ")[0] ?? "").some(([from]) => from === leader);
-    return held ? { who: leader, does: "has its entries held up", weight: 2 } : undefined;
+    return held ? { who: leader, does: "has its entries delayed", weight: 2 } : undefined;
   }
   if (node !== leader) return undefined;
   const does = leaderFaults[fault]?.(detail);
@@ -168,11 +175,11 @@ function faultStep({ fault, node, detail }: FaultEvent, leader: string | undefin
 
 const leaderFaults: { readonly [fault: string]: (detail: string) => readonly [string, number] | undefined } =
   {
-    crash: (how) => [how === "power" ? "loses its power" : how === "kill" ? "crashes" : "is stopped", 8],
-    pause: () => ["stands still", 6],
+    crash: (how) => [how === "power" ? "loses power" : how === "kill" ? "crashes" : "is stopped", 8],
+    pause: () => ["is paused", 6],
     "full-disk": () => ["has a full disk", 4],
     "read-outage": () => ["cannot read its disk", 4],
     "read-only": () => ["is made read-only", 4],
-    "io-failed": () => ["has a disk that fails", 4],
+    "io-failed": () => ["has a disk error", 4],
     "slow-disk": (factor) => (factor === "1" ? undefined : ["has a slow disk", 3]),
   };

@@ -2,31 +2,34 @@ import type { Micros } from "../../../core/base/units.ts";
 import type { FaultEvent, RoleEvent, TraceEvent } from "../../../core/io/trace.ts";
 import { parseLinks } from "./links.ts";
 
-/** From one moment to another; `to` is Infinity while it lasts. */
+/** A time interval. `to` is Infinity while it lasts. */
 export interface Span {
   readonly from: Micros;
   to: Micros;
 }
 
-/** A node leads one term of a group. */
+/** The time for which a node leads one term of a group. */
 export interface Reign extends Span {
   readonly group: string;
   readonly node: string;
   readonly term: number;
 }
 
-/** A node is down, stands still, is cut off from most others, may not vote, or takes no entries of clients. */
+/**
+ * A time in which a node is down, paused, partitioned from the majority, unable to vote, or rejecting
+ * appends.
+ */
 export interface Outage extends Span {
   readonly node: string;
   readonly why: "down" | "frozen" | "apart" | "unfit" | "full" | "read-only";
 }
 
-/** Whether such a node hears nothing, or says nothing. */
+/** Whether such a node cannot receive or cannot send. */
 function isOut(why: Outage["why"]): boolean {
   return why === "down" || why === "frozen" || why === "apart";
 }
 
-/** Who led when, and who was out of reach when: what the faults and elections of a run come to. */
+/** The leaders and the outages of a run over time, derived from its elections and faults. */
 export class Course {
   readonly reigns: Reign[] = [];
   readonly outages: Outage[] = [];
@@ -34,25 +37,25 @@ export class Course {
   listen(at: Micros, event: TraceEvent): void {
     if (event.kind === "role") this.onRole(at, event);
     else if (event.kind === "standing" || event.kind === "recovered") {
-      // Of several groups one that is unfit counts: which one is seldom the question.
+      // With several groups, a node counts as unfit if it is in any of them. Which one rarely matters.
       if (event.standing === "member") this.endOf(at, event.node, "unfit");
       else this.begin(at, event.node, "unfit");
     }
     if (event.kind === "fault") this.onFault(at, event);
   }
 
-  /** The last one that had begun; it may be over. */
+  /** The last leadership that had begun by then. It may have ended. */
   reignAt(group: string, at: Micros): Reign | undefined {
     return this.reigns.findLast((one) => one.group === group && one.from <= at);
   }
 
-  /** Nodes that are out of reach at a moment. */
+  /** The nodes that are unreachable at a given time. */
   outAt(at: Micros): ReadonlySet<string> {
     const out = this.outages.filter(({ why, from, to }) => isOut(why) && from <= at && at < to);
     return new Set(out.map(({ node }) => node));
   }
 
-  /** For how long of a time at least so many nodes had such an outage. */
+  /** For how much of an interval at least `nodesMin` nodes had such an outage. */
   timeOf({ from, to }: Span, whys: readonly Outage["why"][], nodesMin: number): Micros {
     const stopped = this.outages.filter((one) => whys.includes(one.why) && one.from < to && one.to > from);
     const bounds = stopped.flatMap((one) => [Math.max(from, one.from), Math.min(to, one.to)]);
@@ -69,7 +72,7 @@ export class Course {
   }
 
   private onRole(at: Micros, { node, group, role, term }: RoleEvent): void {
-    // Only the newest leader of a group counts; an older one may not have noticed yet.
+    // Only a group's newest leader counts. An older one may not have noticed its successor yet.
     const reign = this.reigns.findLast((one) => one.group === group);
     const reigns = reign !== undefined && reign.to > at;
     if (role === "leader") {
@@ -91,7 +94,7 @@ export class Course {
     else if (fault === "read-only") this.begin(at, node, "read-only");
     else if (fault === "writable") this.endOf(at, node, "read-only");
     else if (fault === "cut") {
-      // One cut is one direction; the nodes on its smaller side miss the others.
+      // Each cut blocks one direction. The nodes on its smaller side count as partitioned.
       const [from = [], to = []] = detail.split(">").map((side) => side.split(","));
       for (const one of from.length <= to.length ? from : to) this.begin(at, one, "apart");
     } else if (fault === "heal") {

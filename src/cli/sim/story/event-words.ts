@@ -7,7 +7,7 @@ import type {
   TransferEvent,
 } from "../../../core/io/trace.ts";
 
-/** What a node does, as a person would report it. Faults have words of their own. Empty for what explains nothing. */
+/** Describes what a node does. Faults are described separately. Empty for events that explain nothing. */
 export function eventText(event: TraceEvent): string {
   switch (event.kind) {
     case "recovered":
@@ -17,8 +17,8 @@ export function eventText(event: TraceEvent): string {
     case "vote":
       return `${event.node} votes for ${event.candidate === event.node ? "itself" : event.candidate} in term ${event.term}`;
     case "vote-refused": {
-      const why = event.why === "log" ? ": its own log is more complete" : "";
-      return `${event.node} refuses ${event.candidate} its vote in term ${event.term}${why}`;
+      const why = event.why === "log" ? ": its own log is more up to date" : "";
+      return `${event.node} denies ${event.candidate} its vote in term ${event.term}${why}`;
     }
     case "hard-state":
       return `${event.node} has saved term ${event.term}${event.votedFor === "" ? "" : ` and its vote for ${event.votedFor}`}`;
@@ -27,11 +27,11 @@ export function eventText(event: TraceEvent): string {
     case "apply":
       return `${event.node} applies ${entriesText(event.entries)}`;
     case "truncate":
-      return `${event.node} cuts its log from entry ${event.from}`;
+      return `${event.node} truncates its log from entry ${event.from}`;
     case "sync":
       return `${event.node} has synced its log up to entry ${event.index}`;
     case "match":
-      return `${event.node} reports that it holds the leader's log up to entry ${event.index}`;
+      return `${event.node} acknowledges the leader's log up to entry ${event.index}`;
     case "commit":
       return commitText(event);
     case "transfer":
@@ -46,21 +46,21 @@ export function eventText(event: TraceEvent): string {
 function rareText(event: TraceEvent): string {
   switch (event.kind) {
     case "damage":
-      return `${event.node} ${damageWords[event.change]} damaged ${spanText(event.from, event.to)}`;
+      return `${event.node} ${damageWords[event.change]} corrupt ${spanText(event.from, event.to)}`;
     case "intake":
       return event.intake === "open"
-        ? `${event.node} takes clients' entries`
-        : `${event.node} takes no entries of clients: it is ${event.intake}`;
+        ? `${event.node} accepts appends`
+        : `${event.node} rejects appends: it is ${event.intake}`;
     case "read":
       return `${event.node} confirms a read at entry ${event.index}`;
     case "reads-aborted":
-      return `${event.node} stops leading before it has confirmed ${event.count} reads`;
+      return `${event.node} steps down before it has confirmed ${event.count} reads`;
     case "session":
       return event.change === "opened"
         ? `${event.node} opens session ${event.session}`
-        : `${event.node} drops session ${event.session}, which was used least recently`;
+        : `${event.node} evicts session ${event.session}, the least recently used`;
     case "duplicate":
-      return `${event.node} answers a repeated append with entry ${event.index}`;
+      return `${event.node} responds to a retried append with entry ${event.index}`;
     case "disk":
       return `${event.node} cannot ${event.operation}: ${event.code}`;
     default:
@@ -68,19 +68,19 @@ function rareText(event: TraceEvent): string {
   }
 }
 
-const damageWords = { found: "finds", mended: "repairs", cut: "cuts" } as const;
+const damageWords = { found: "finds", mended: "repairs", cut: "truncates" } as const;
 
 function recoveredText({ node, term, votedFor, lastIndex, lastTerm }: RecoveredEvent): string {
   const vote = votedFor === "" ? "no vote" : `a vote for ${votedFor}`;
   const log = lastIndex < 0 ? "an empty log" : `a log up to entry ${lastIndex} of term ${lastTerm}`;
-  return `${node} finds on its disk term ${term}, ${vote} and ${log}`;
+  return `${node} recovers term ${term}, ${vote} and ${log}`;
 }
 
 function roleText({ node, role, term, leader, reason }: RoleEvent): string {
   if (role === "leader") return `${node} leads, in term ${term}`;
   if (role === "candidate") return `${node} campaigns in term ${term}`;
-  if (role === "pre-candidate") return `${node} asks whether it could win an election`;
-  if (reason === "check-quorum") return `${node} hears no majority and stops leading`;
+  if (role === "pre-candidate") return `${node} starts a pre-vote`;
+  if (reason === "check-quorum") return `${node} loses its quorum and steps down`;
   return leader === ""
     ? `${node} is in term ${term}, without a leader`
     : `${node} follows ${leader} in term ${term}`;
@@ -93,11 +93,11 @@ function commitText({ node, index, leader, term }: CommitEvent): string {
 }
 
 function transferText({ node, to, change }: TransferEvent): string {
-  if (change === "begun") return `${node} hands leadership to ${to}`;
-  if (change === "sent") return `${node} orders ${to} to campaign`;
+  if (change === "begun") return `${node} begins to transfer leadership to ${to}`;
+  if (change === "sent") return `${node} asks ${to} to campaign`;
   return change === "done"
-    ? `${node} has handed leadership to ${to}`
-    : `${node} could not hand leadership to ${to}`;
+    ? `${node} has transferred leadership to ${to}`
+    : `${node} fails to transfer leadership to ${to}`;
 }
 
 function standingText({ node, standing, reason }: StandingEvent): string {

@@ -10,13 +10,13 @@ import type { Moment } from "./sentences.ts";
 import { sentencesOf } from "./sentences.ts";
 import { stepLines } from "./steps.ts";
 
-/** So many events are shown: those that led to the failure. */
+/** The most events that are shown as leading to the failure. */
 const eventsMax = 20;
 
-/** Of the stack of an error the top is enough; `--json` has all of it. */
+/** The top of a stack trace is enough. `--json` has all of it. */
 const framesMax = 8;
 
-/** What was broken, where, and what led there: in the same words whoever found it. */
+/** Describes what was violated, where, and the events before it, in the same form for every checker. */
 export function failureLines(
   violation: RunViolation,
   moments: readonly Moment[],
@@ -26,12 +26,12 @@ export function failureLines(
   const sentences = sentencesOf(momentsThatMatter(moments, focus), false).slice(-eventsMax);
   return [
     ...factLines(violation, focus, histories),
-    ...(sentences.length === 0 ? [] : ["", "What led there:"]),
+    ...(sentences.length === 0 ? [] : ["", "Preceding events:"]),
     ...sentences.flatMap(({ at, text }) => wrapped(timeHead(at), text)),
   ];
 }
 
-/** The same for a run that was made as small as it goes. @param needed how many of its faults are known to be needed. */
+/** The same for a shrunk run. @param needed how many of its faults are known to be needed. */
 export function shortFailureLines(
   violation: RunViolation,
   moments: readonly Moment[],
@@ -50,7 +50,7 @@ function factLines(violation: RunViolation, focus: Focus, histories: readonly Hi
   const { sentence, subject } = propertyOf(violation);
   const [, ...frames] = violation.explanation.split("\n");
   return [
-    ...wrapped("Broken         ", sentence),
+    ...wrapped("Violated       ", sentence),
     ...wrapped("What happened  ", happened(violation, focus)),
     ...frames.slice(0, framesMax).map((frame) => `               ${frame.trim()}`),
     ...wrapped("Where          ", whereText(violation, focus)),
@@ -59,7 +59,7 @@ function factLines(violation: RunViolation, focus: Focus, histories: readonly Hi
   ];
 }
 
-/** Where appends should have gone on it matters when they stopped. */
+/** For a liveness failure, it matters when appends stopped. */
 function lastAppendLines(histories: readonly History[]): string[] {
   return histories.flatMap(({ group, operations }) => {
     const answered = operations.filter(({ kind, outcome }) => kind === "append" && outcome === "ok");
@@ -68,19 +68,19 @@ function lastAppendLines(histories: readonly History[]): string[] {
   });
 }
 
-/** One sentence: what was seen. */
+/** One sentence that describes what was observed. */
 export function happened(violation: RunViolation, { nodes, term }: Pick<Focus, "nodes" | "term">): string {
   const { checker, message, explanation } = violation;
   const [who = "the simulator"] = nodes;
   const when = term === undefined ? "" : ` in term ${term}`;
-  if (checker === "assertion") return `${who} was about to break this${when}, and stopped itself.`;
+  if (checker === "assertion") return `${who} was about to violate this${when}, and stopped itself.`;
   if (checker === "exception") return `${who} threw ${inSeconds(message)}`;
   const [why = ""] = explanation.split("\n");
   const text = inSeconds(`${message}. ${why}`).trim();
   return /^n\d/.test(text) ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 }
 
-/** Checkers count in microseconds. */
+/** Checkers report times in microseconds. */
 function inSeconds(text: string): string {
   const seconds = (micros: string): string => (Number(micros) / 1e6).toFixed(3);
   return text.replace(timesPattern, (_, from: string | undefined, to: string) =>
@@ -99,5 +99,5 @@ function whereText({ atMicros }: RunViolation, { group, nodes, term, entries }: 
 
 function foundBy({ checker, message }: RunViolation): string {
   if (checker === "assertion") return `an assertion in the node's own code: "${message}"`;
-  return checker === "exception" ? "an error that no code caught" : `the checker ${checker}`;
+  return checker === "exception" ? "an uncaught error" : `the checker ${checker}`;
 }

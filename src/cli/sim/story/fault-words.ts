@@ -2,38 +2,38 @@ import type { FaultEvent } from "../../../core/io/trace.ts";
 import { linksText, listed, parseLinks } from "./links.ts";
 import { isSmall, smallFaultText } from "./small-faults.ts";
 
-/** What one node does, and what several do. */
+/** A verb phrase, in the singular and the plural. */
 type Deed = readonly [one: string, many: string];
 
 const crashes: { readonly [how: string]: Deed } = {
   kill: ["crashes", "crash"],
-  power: ["loses its power", "lose their power"],
-  "stopped in good order": ["is stopped in good order", "are stopped in good order"],
-  "an operator starts it anew": ["is started anew by an operator", "are started anew by an operator"],
+  power: ["loses power", "lose power"],
+  "stopped in good order": ["shuts down gracefully", "shut down gracefully"],
+  "an operator starts it anew": ["is restarted by an operator", "are restarted by an operator"],
   "its start failed": ["fails to start", "fail to start"],
 };
 
-/** Faults that befall a node; the detail is the same for all nodes of a sentence. */
+/** Faults that affect a node. All nodes in one sentence have the same detail. */
 const deeds: { readonly [fault: string]: (detail: string) => Deed } = {
   crash: (how) => crashes[how] ?? [`crashes (${how})`, `crash (${how})`],
-  restart: () => ["starts again", "start again"],
+  restart: () => ["restarts", "restart"],
   "failed-start": (why) => [`cannot start: ${why}`, `cannot start: ${why}`],
-  pause: () => ["stands still", "stand still"],
-  resume: () => ["goes on", "go on"],
+  pause: () => ["is paused", "are paused"],
+  resume: () => ["resumes", "resume"],
   "slow-disk": (factor) =>
     factor === "1"
-      ? ["has a disk as fast as before", "have disks as fast as before"]
+      ? ["has normal disk speed again", "have normal disk speed again"]
       : [`has a disk that is ${factor} times slower`, `have disks that are ${factor} times slower`],
   "full-disk": () => ["has a full disk", "have full disks"],
-  "free-disk": () => ["has room on its disk again", "have room on their disks again"],
+  "free-disk": () => ["has disk space again", "have disk space again"],
   "read-outage": () => ["cannot read its disk", "cannot read their disks"],
   readable: () => ["can read its disk again", "can read their disks again"],
-  "io-failed": (what) => [`has a disk that fails: ${what}`, `have disks that fail: ${what}`],
-  damage: (what) => [`has a damaged disk: ${what}`, `have damaged disks: ${what}`],
-  "data-loss": (what) => [`has a damaged disk: ${what}`, `have damaged disks: ${what}`],
+  "io-failed": (what) => [`has a disk error: ${what}`, `have disk errors: ${what}`],
+  damage: (what) => [`has disk corruption: ${what}`, `have disk corruption: ${what}`],
+  "data-loss": (what) => [`has disk corruption: ${what}`, `have disk corruption: ${what}`],
   wipe: () => ["loses its whole directory", "lose their whole directories"],
   "second-process": (how) => {
-    const shared = `a name with a second process (${how})`;
+    const shared = `an id with a second process (${how})`;
     return [`shares ${shared}`, `share ${shared}`];
   },
   "one-process": (who) => [`is one process again: ${who}`, `are one process again: ${who}`],
@@ -42,28 +42,31 @@ const deeds: { readonly [fault: string]: (detail: string) => Deed } = {
     return [`has a wall clock that jumps by ${jump}`, `have wall clocks that jump by ${jump}`];
   },
   "read-only": () => ["is made read-only", "are made read-only"],
-  writable: () => ["takes appends again", "take appends again"],
-  "left-alone": () => ["has stopped for good, and no operator comes", "have stopped for good"],
+  writable: () => ["accepts appends again", "accept appends again"],
+  "left-alone": () => ["has failed and is not restarted", "have failed and are not restarted"],
 };
 
 const heldUp: { readonly [fault: string]: string } = {
   clog: "links",
   "clog-bulk": "entries",
-  "clog-control": "votes, heartbeats and answers",
+  "clog-control": "votes, heartbeats and responses",
 };
 
-/** Whether a fault is of interest to a person. Those of single frames and disk operations are not: there are thousands. */
+/**
+ * Whether a fault is worth reporting. Faults of single frames and disk operations are not: there are
+ * thousands.
+ */
 export function isTold({ fault }: FaultEvent): boolean {
   return fault in deeds || fault in heldUp || others.has(fault);
 }
 const others: ReadonlySet<string> = new Set(["cut", "heal", "crowd", "lull", "missing", "healed"]);
 
-/** The end of the faults is made of many changes, which one sentence reports. */
+/** The end of the faults consists of many changes, which are reported in one sentence. */
 export function sumsUp({ fault }: FaultEvent): boolean {
   return fault === "missing" || fault === "healed";
 }
 
-/** Equal faults of one moment make one sentence. */
+/** Identical faults at the same instant share one sentence. */
 export function sameFault(a: FaultEvent, b: FaultEvent): boolean {
   if (a.fault !== b.fault || isSmall(a)) return a === b;
   if (a.fault in deeds) return a.fault === "full-disk" || a.detail === b.detail;
@@ -71,7 +74,7 @@ export function sameFault(a: FaultEvent, b: FaultEvent): boolean {
   return true;
 }
 
-/** One sentence for equal faults of one moment. @param sum the one that sums up the others. */
+/** One sentence for identical faults at the same instant. @param sum the event that summarizes the others. */
 export function faultText(equal: readonly FaultEvent[], sum?: FaultEvent): string {
   const first = sum ?? equal[0];
   if (first === undefined) return "";
@@ -84,7 +87,7 @@ export function faultText(equal: readonly FaultEvent[], sum?: FaultEvent): strin
   }
   if (fault in heldUp) {
     const { text } = linksText(equal.flatMap((one) => parseLinks(one.detail.split(" ")[0] ?? "")));
-    return `${heldUp[fault]} ${text} are held up until ${(Number(untilOf(first)) / 1e6).toFixed(1)} s`;
+    return `${heldUp[fault]} ${text} are delayed until ${(Number(untilOf(first)) / 1e6).toFixed(1)} s`;
   }
   return otherText(fault, sum === undefined ? equal : [sum]);
 }
@@ -97,23 +100,23 @@ function otherText(fault: string, equal: readonly FaultEvent[]): string {
   const details = equal.map(({ detail }) => detail);
   if (fault === "cut" || fault === "heal") {
     const { text, sides } = linksText(details.flatMap(parseLinks));
-    if (fault === "heal") return `frames pass again ${text}`;
-    if (sides === undefined) return `nothing passes ${text}`;
-    return `${listed(sides[0])} ${sides[0].length === 1 ? "is" : "are"} cut off from ${listed(sides[1])}`;
+    if (fault === "heal") return `the partition heals ${text}`;
+    if (sides === undefined) return `traffic is blocked ${text}`;
+    return `${listed(sides[0])} ${sides[0].length === 1 ? "is" : "are"} partitioned from ${listed(sides[1])}`;
   }
-  if (fault === "crowd") return `many new clients come to ${listed(details)}`;
+  if (fault === "crowd") return `many new clients connect to ${listed(details)}`;
   if (fault === "lull")
-    return `all clients fall silent ${details[0]?.replace(/\d+$/, (at) => `${(Number(at) / 1e6).toFixed(1)} s`)}`;
-  if (fault === "missing") return `${missingText(details[0] ?? "")}; the others must do without`;
-  return "all faults are over, every node runs and must catch up";
+    return `all clients are idle ${details[0]?.replace(/\d+$/, (at) => `${(Number(at) / 1e6).toFixed(1)} s`)}`;
+  if (fault === "missing") return `${missingText(details[0] ?? "")}; all other faults end`;
+  return "all faults end; every node is up and must catch up";
 }
 
 const ills: { readonly [ill: string]: string } = {
   down: "is down",
-  paused: "stands still",
-  apart: "is cut off",
-  mute: "is not heard",
-  deaf: "hears no other node",
+  paused: "is paused",
+  apart: "is partitioned",
+  mute: "cannot send to its peers",
+  deaf: "cannot receive from its peers",
   full: "has a full disk",
   "read-only": "is read-only",
 };

@@ -4,7 +4,7 @@ import type { RunViolation } from "../../../sim/scenario.ts";
 import type { Subject } from "./properties.ts";
 import type { Moment } from "./sentences.ts";
 
-/** What a failure is about, as far as its report names it. */
+/** What a failure is about, as far as its message says. */
 export interface Focus {
   readonly subject: Subject;
   readonly group: string | undefined;
@@ -12,11 +12,14 @@ export interface Focus {
   readonly term: number | undefined;
   /** The first and the last entry. */
   readonly entries: readonly [from: number, to: number] | undefined;
-  /** What clients saw is judged at the end of a run; what led there had happened by then. */
+  /**
+   * The latest relevant time. Client histories are checked only at the end of a run, but their causes lie
+   * before this.
+   */
   readonly until: Micros;
 }
 
-/** Times in the words of a checker: `5 us`, `5..7 us`. */
+/** Matches times in a checker's message: `5 us`, `5..7 us`. */
 export const timesPattern: RegExp = /\b(?:(\d+)\.\.)?(\d+) us\b/g;
 
 const termKinds: ReadonlySet<TraceKind> = new Set(["role", "vote", "vote-refused", "hard-state", "transfer"]);
@@ -26,7 +29,10 @@ const entryKinds: ReadonlySet<TraceKind> = new Set([
 const clientKinds: ReadonlySet<TraceKind> = new Set(["session", "duplicate", "read", "reads-aborted"]);
 const serviceKinds: ReadonlySet<TraceKind> = new Set(["standing", "intake", "transfer", "disk", "damage"]);
 
-/** Reads from a violation's words what it is about. An assertion names its node alone: the rest is what that node did last. */
+/**
+ * Extracts the focus from a violation's text. An assertion names only its node, so the rest comes from that
+ * node's last event.
+ */
 export function focusOf(violation: RunViolation, subject: Subject, moments: readonly Moment[]): Focus {
   const text = `${violation.message} ${violation.explanation.split("\n")[0]}`;
   const nodes = [...new Set(text.match(/\bn\d+\b/g) ?? [])];
@@ -74,7 +80,7 @@ export function momentsThatMatter(moments: readonly Moment[], focus: Focus): Mom
   return focus.subject === "votes" ? [...lastLeader(moments, chosen[0]), ...chosen] : chosen;
 }
 
-/** Who led before an election, and what became of it: that is why there was one. */
+/** The previous leader and the fault that affected it, which explain why there was an election. */
 function lastLeader(moments: readonly Moment[], first: Moment | undefined): Moment[] {
   const before = first === undefined ? [] : moments.slice(0, moments.indexOf(first));
   const leads = before.findLast(({ event }) => event.kind === "role" && event.role === "leader");
@@ -88,7 +94,7 @@ function lastLeader(moments: readonly Moment[], first: Moment | undefined): Mome
 type FaultEvent = Extract<TraceEvent, { readonly kind: "fault" }>;
 type NodeEvent = Exclude<TraceEvent, FaultEvent>;
 
-/** A crash between two votes explains much, one long before them nothing. */
+/** A crash between two votes is relevant, but one long before them is not. */
 function faultMatters({ node, fault }: FaultEvent, { subject, nodes }: Focus, begun: boolean): boolean {
   if (subject === "service") return true;
   return begun && nodes.includes(node) && fault !== "clock-jump";
@@ -107,7 +113,7 @@ function matters(event: NodeEvent, focus: Focus, reached: Map<string, number>): 
     if (!termKinds.has(event.kind) || !("term" in event)) return false;
     return focus.term === undefined ? involved : event.term === focus.term;
   }
-  // A node may break a property of the log by its vote.
+  // A node may violate a log property through its vote.
   if (event.kind === "vote" && subject === "entries") return involved && event.term === focus.term;
   if (subject === "clients" && clientKinds.has(event.kind)) return involved && touches(event, focus, reached);
   return (
@@ -119,7 +125,10 @@ function adopting(event: NodeEvent): boolean {
   return event.kind === "standing" && /adopted/.test(event.reason);
 }
 
-/** Whether an event is about the entries in question. Of events that reach an entry the first of each node counts. */
+/**
+ * Whether an event concerns the entries in question. Of the events that reach an entry, only each node's
+ * first counts.
+ */
 function touches(event: NodeEvent, { entries }: Focus, reached: Map<string, number>): boolean {
   if (entries === undefined) return true;
   const [from, to] = entries;
@@ -134,7 +143,7 @@ function touches(event: NodeEvent, { entries }: Focus, reached: Map<string, numb
     for (const key of reached.keys()) if (key.startsWith(`${event.node} `)) reached.delete(key);
     return true;
   }
-  // A session has the index of the entry that opened it.
+  // A session's id is the index of the entry that opened it.
   if (event.kind === "session") return event.session >= from && event.session <= to;
   if (!("index" in event)) return false;
   if (event.kind === "duplicate" || event.kind === "read") return event.index >= from && event.index <= to;

@@ -1,9 +1,9 @@
 import type { Micros } from "../../../core/base/units.ts";
 
-/** A line never reaches the edge of the narrowest usual terminal. */
+/** Lines stay short of the edge of an 80-column terminal. */
 const columnsMax = 79;
 
-/** Breaks a text between words. `head` stands before its first line, and the others are indented as far. */
+/** Wraps text at spaces. `head` precedes the first line, and the other lines are indented to match. */
 export function wrapped(head: string, text: string, columns: number = columnsMax): string[] {
   const lines: string[] = [];
   let line = head;
@@ -23,12 +23,12 @@ export function together(text: string): string {
 }
 const unbroken = "\u00a0";
 
-/** `  15.490 s  `, as the head of a line. */
+/** `  15.490 s  `, as a line prefix. */
 export function timeHead(at: Micros): string {
   return `${(at / 1e6).toFixed(3).padStart(8)} s  `;
 }
 
-/** How long something took: `35 ms`, `1.24 s`. */
+/** Formats a duration: `35 ms`, `1.24 s`. */
 export function took(micros: Micros): string {
   return micros < 99_500 ? `${Math.max(1, Math.round(micros / 1e3))} ms` : `${(micros / 1e6).toFixed(2)} s`;
 }

@@ -1,10 +1,10 @@
 /** One direction between two nodes. */
 export type Link = readonly [from: string, to: string];
 
-/** Whether a phrase is of one direction or of both. */
+/** A description of a set of links. */
 export interface LinksText {
   readonly text: string;
-  /** Two sets of nodes that miss each other, when the links are all those between them, both ways. */
+  /** The two sides of the partition, if the links are exactly those between them, in both directions. */
   readonly sides?: readonly [readonly string[], readonly string[]];
 }
 
@@ -13,9 +13,12 @@ export function listed(names: readonly string[]): string {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
-/** `n0,n1>n2`: every link from a node before the sign to one after it. Lists of such, with commas, are many links. */
+/**
+ * Parses `n0,n1>n2`, which means every link from a node before the `>` to one after it, or a comma-separated
+ * list of single links.
+ */
 export function parseLinks(text: string): Link[] {
-  // `n0,n1>n2,n3` has one sign, `n0>n1,n0>n2` one in each part.
+  // `n0,n1>n2,n3` has one `>`, and `n0>n1,n0>n2` has one in each part.
   const parts = text.split(">").length === 2 ? [text] : text.split(",");
   return parts.flatMap((part) => {
     const [from = "", to = ""] = part.split(">");
@@ -23,7 +26,7 @@ export function parseLinks(text: string): Link[] {
   });
 }
 
-/** Many links in a few words: `from n1, n2 and n5 to n4`, `between n0 and n1`, `among n0, n1 and n2`. */
+/** Describes many links briefly: `from n1, n2 and n5 to n4`, `between n0 and n1`, `among n0, n1 and n2`. */
 export function linksText(links: readonly Link[]): LinksText {
   const targets = new Map<string, Set<string>>();
   for (const [from, to] of links) targets.set(from, (targets.get(from) ?? new Set()).add(to));

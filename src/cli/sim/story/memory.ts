@@ -4,19 +4,19 @@ import { isTold } from "./fault-words.ts";
 import type { Moment } from "./sentences.ts";
 import { isSmall } from "./small-faults.ts";
 
-/** So many events are kept at least, and twice as many at most: the events of a run of several minutes. */
+/** At least this many events are kept, and at most twice as many: enough for a run of several minutes. */
 const keptMin = 200_000;
-/** They are many, and explain nothing. */
+/** These are frequent and explain nothing. */
 const left: ReadonlySet<TraceKind> = new Set(["backlog", "peer", "client", "refuse"]);
 const nothing = new Uint8Array(0);
 
-/** The last events of a run, for whoever must explain how it ended. */
+/** The last events of a run, kept to explain how it ended. */
 export class Memory {
   private older: Moment[] = [];
   private newer: Moment[] = [];
   private readonly small: boolean;
 
-  /** @param small whether faults of single frames and disk operations are kept too. */
+  /** @param small whether to also keep the faults of single frames and disk operations. */
   constructor(small = false) {
     this.small = small;
   }
@@ -36,7 +36,7 @@ export class Memory {
   }
 }
 
-/** Of many entries the first and the last say enough; their bytes would fill the memory. */
+/** Keeps only the first and the last entry, without their bytes, to save memory. */
 function withoutBytes(event: TraceEvent): TraceEvent {
   if (event.kind !== "append" && event.kind !== "apply") return event;
   const [first, last] = [event.entries[0], event.entries.at(-1)];

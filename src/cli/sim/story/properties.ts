@@ -1,6 +1,6 @@
 import type { RunViolation } from "../../../sim/scenario.ts";
 
-/** Which events explain that a property is broken. */
+/** Which events explain a violation of the property. */
 export type Subject = "votes" | "entries" | "clients" | "service";
 
 export interface Property {
@@ -9,7 +9,7 @@ export interface Property {
   readonly subject: Subject;
 }
 
-/** What each checker holds the cluster to. Source: the sentence above each in `src/sim/checker`. */
+/** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
 export const properties: { readonly [checker: string]: Property } = {
   "election-safety": {
     subject: "votes",
@@ -17,28 +17,28 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "vote-durability": {
     subject: "votes",
-    sentence: "A node votes for at most one candidate in a term, and no crash makes it forget.",
+    sentence: "A node votes for at most one candidate per term, even across crashes.",
   },
   "lawful-campaign": {
     subject: "votes",
-    sentence: "A node campaigns only when it hears no leader, or on order.",
+    sentence: "A node campaigns only if it has lost its leader, or for a leadership transfer.",
   },
   "lawful-transfer": {
     subject: "votes",
-    sentence: "A leader hands over only to a node that has its whole log.",
+    sentence: "A leader transfers leadership only to a node that has its whole log.",
   },
   "deposed-steps-down": {
     subject: "votes",
-    sentence: "A leader stops leading when a majority has left its term.",
+    sentence: "A leader steps down when a majority has moved to a newer term.",
   },
-  "keeps-leading": { subject: "votes", sentence: "A leader goes on leading while a majority answers it." },
+  "keeps-leading": { subject: "votes", sentence: "A leader keeps leading while a majority responds to it." },
   "last-resort": {
     subject: "votes",
-    sentence: "A node that takes no entries of clients leads only when no better node can.",
+    sentence: "A node that rejects appends leads only if no better node can.",
   },
   "hands-over": {
     subject: "votes",
-    sentence: "A leader that takes no entries of clients hands over to a node that does.",
+    sentence: "A leader that rejects appends transfers leadership to a node that accepts them.",
   },
   "wiped-is-silent": {
     subject: "votes",
@@ -46,15 +46,16 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "lawful-members": {
     subject: "votes",
-    sentence: "A leader changes the members by one vote at a time, each change committed before the next.",
+    sentence:
+      "A leader changes the membership by one vote at a time, and commits each change before the next.",
   },
   "obeys-its-members": {
     subject: "votes",
-    sentence: "A node obeys the last members in its own log, committed or not.",
+    sentence: "A node uses the latest membership in its own log, committed or not.",
   },
   "neither-of-two": {
     subject: "votes",
-    sentence: "Of two directories that answer by one name neither gets a vote, and neither loses one.",
+    sentence: "While two directories respond under one node id, neither gains nor loses a vote.",
   },
   "leader-append-only": { subject: "entries", sentence: "A leader only appends to its own log." },
   "log-matching": {
@@ -68,57 +69,56 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "committed-immutable": {
     subject: "entries",
-    sentence: "A committed entry never changes and is never cut.",
+    sentence: "A committed entry never changes and is never truncated.",
   },
   "commits-what-was-told": {
     subject: "entries",
-    sentence: "A leader commits only what a majority has told it that it holds.",
+    sentence: "A leader commits only entries that a majority has acknowledged.",
   },
   "committed-durable-on-quorum": {
     subject: "entries",
-    sentence: "An entry commits only once a majority has it on its disks.",
+    sentence: "An entry commits only once a majority has it on disk.",
   },
-  "honest-sync": { subject: "entries", sentence: "What a node calls synced is on its disk." },
+  "honest-sync": { subject: "entries", sentence: "Data that a node reports as synced is on its disk." },
   "synced-files-have-names": { subject: "entries", sentence: "A synced file can be found after a restart." },
   "true-match": {
     subject: "entries",
     sentence: "A follower acknowledges an entry only if it has the leader's entry there.",
   },
-  monotonic: { subject: "entries", sentence: "Terms and indexes of a running node only grow." },
+  monotonic: { subject: "entries", sentence: "The terms and indexes of a running node never decrease." },
   "damaged-vouches-not": {
     subject: "entries",
     sentence: "A node acknowledges nothing after an entry that it cannot read, and does not vote or lead.",
   },
   "sound-start": {
     subject: "entries",
-    sentence: "A log loses its oldest entries only once a snapshot holds what they did.",
+    sentence: "A log deletes its oldest entries only once a snapshot covers them.",
   },
   "sound-standing": {
     subject: "service",
-    sentence: "A node calls itself damaged or failed only when its disk was at fault.",
+    sentence: "A node reports corruption or failure only after a real disk fault.",
   },
   "undisturbed-leader": {
     subject: "votes",
-    sentence: "No node campaigns against a leader that it can hear.",
+    sentence: "No node campaigns against a leader that it can reach.",
   },
   "gives-up-with-cause": {
     subject: "service",
-    sentence:
-      "A node gives up for a failed write or sync, or for reads that fail for long, and for nothing less.",
+    sentence: "A node fails only after a failed write or sync, or after reads have failed for a long time.",
   },
   "failed-is-silent": {
     subject: "service",
     sentence: "A node whose disk has failed acknowledges nothing more.",
   },
-  "read-only": { subject: "entries", sentence: "A read-only node takes no entries of clients." },
-  reserve: { subject: "entries", sentence: "The last room on a disk is kept for the nodes' own entries." },
+  "read-only": { subject: "entries", sentence: "A read-only node accepts no appends." },
+  reserve: { subject: "entries", sentence: "A disk's reserved space is used only for internal entries." },
   "session-order": {
     subject: "clients",
-    sentence: "All nodes open and drop the same client sessions, as the log says.",
+    sentence: "All nodes open and evict the same client sessions, as the log determines.",
   },
   "append-once": {
     subject: "clients",
-    sentence: "Every acknowledged append is in the log exactly once, at the index that its client was told.",
+    sentence: "Every acknowledged append is in the log exactly once, at the index returned to its client.",
   },
   "linearizable-log": {
     subject: "clients",
@@ -126,29 +126,34 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "tail-integrity": {
     subject: "clients",
-    sentence: "A client that follows the log gets every entry once, in order.",
+    sentence: "A tail delivers every entry once, in order.",
   },
-  "tails-go-on": { subject: "service", sentence: "A client that follows the log comes to its end." },
+  "tails-go-on": { subject: "service", sentence: "Every tail reaches the end of the log." },
   "sound-refusal": {
     subject: "service",
-    sentence: "A client is refused only for a reason, and only for a while.",
+    sentence: "A client's call is rejected only for a valid reason, and only temporarily.",
   },
   "needless-refusal": {
     subject: "service",
-    sentence: "Appends are refused for a full disk only while one is full.",
+    sentence: "Appends are rejected as disk-full only while a disk is full.",
   },
-  "bounded-backlog": { subject: "clients", sentence: "What waits at a node stays within its limit." },
-  "answered-calls": { subject: "service", sentence: "Every call is answered soon once all faults are over." },
-  convergence: { subject: "service", sentence: "All nodes come to the same log once all faults are over." },
-  liveness: { subject: "service", sentence: "Appends go on once all faults are over." },
+  "bounded-backlog": { subject: "clients", sentence: "Every backlog on a node stays within its limit." },
+  "answered-calls": {
+    subject: "service",
+    sentence: "Every call gets a prompt response after the faults end.",
+  },
+  convergence: { subject: "service", sentence: "All nodes converge on the same log after the faults end." },
+  liveness: { subject: "service", sentence: "Appends resume after the faults end." },
   "majority-goes-on": {
     subject: "service",
     sentence: "A majority serves its clients without the other nodes.",
   },
-  determinism: { subject: "service", sentence: "Two runs of one seed do the same." },
+  determinism: { subject: "service", sentence: "Two runs of the same seed are identical." },
 };
 
-/** Assertions of core that state what a checker checks too. All others are sentences of their own. */
+/**
+ * Core's assertions that state the same property as a checker. Any other assertion is shown as its own text.
+ */
 export const assertedProperties: { readonly [invariant: string]: string } = {
   "a vote is never changed within its term (§5.2)": "vote-durability",
   "a term has at most one leader (§5.2, Election Safety)": "election-safety",
@@ -162,14 +167,14 @@ export const assertedProperties: { readonly [invariant: string]: string } = {
   "entries are applied in log order, each once": "monotonic",
 };
 
-/** The same property whoever found it broken: a checker, or an assertion of the node's own code. */
+/** The violated property, which is the same whether a checker or an assertion detected it. */
 export function propertyOf({ checker, message }: Pick<RunViolation, "checker" | "message">): Property {
   if (checker === "exception") return { subject: "service", sentence: "No node throws an error." };
   if (checker === "assertion")
     return (
       properties[assertedProperties[message] ?? ""] ?? { subject: "entries", sentence: asSentence(message) }
     );
-  // A service of somebody else has checkers of its own.
+  // A custom service has its own checkers.
   return properties[checker] ?? { subject: "service", sentence: checker };
 }
 

@@ -3,7 +3,7 @@ import type { FaultEvent, TraceEvent } from "../../../core/io/trace.ts";
 import { eventText } from "./event-words.ts";
 import { faultText, sameFault, sumsUp } from "./fault-words.ts";
 
-/** Something that happened, in the order of time. */
+/** An event and its time. */
 export interface Moment {
   readonly at: Micros;
   readonly event: TraceEvent;
@@ -11,11 +11,14 @@ export interface Moment {
 
 export interface Sentence extends Moment {
   readonly text: string;
-  /** Whom it befell, or who did it. */
+  /** The nodes that acted or were affected. */
   readonly nodes: readonly string[];
 }
 
-/** One sentence an event; equal faults of one moment are one. @param several whether each must say which group it is about. */
+/**
+ * One sentence per event. Identical faults at the same instant share one. @param several whether to name the
+ * group in each.
+ */
 export function sentencesOf(moments: readonly Moment[], several: boolean): Sentence[] {
   const sentences: Sentence[] = [];
   for (let i = 0; i < moments.length; ) {
@@ -39,7 +42,7 @@ export function sentencesOf(moments: readonly Moment[], several: boolean): Sente
   return sentences.filter(({ text }) => text !== "");
 }
 
-/** The faults that one sentence reports: all of the moment when one of them sums them up. */
+/** The faults that one sentence covers: all faults of that instant, if one of them summarizes the rest. */
 function faultsLike(
   fault: FaultEvent,
   faults: readonly FaultEvent[],

@@ -1,7 +1,7 @@
 import type { FaultEvent } from "../../../core/io/trace.ts";
 import { took } from "./lines.ts";
 
-/** What befell one frame or one operation of a disk: where, and for how long when that is part of it. */
+/** Where a fault of one frame or one disk operation occurred, and its duration if it has one. */
 interface Place {
   readonly node: string;
   readonly from: string;
@@ -10,29 +10,30 @@ interface Place {
 }
 
 /**
- * Faults that come by chance, in their thousands. Only where a run was made so small that each of them counts is it worth a sentence.
- * `detail` is the place, its number there, and what was drawn: `n0>n2/peer-bulk#3`, `n1#14 88041`.
+ * Random faults that occur in their thousands. They are reported only in a shrunk run, where each one
+ * matters. `detail` holds the site, the sequence number and the random value: `n0>n2/peer-bulk#3`, `n1#14
+ * 88041`.
  */
 const sentences: { readonly [fault: string]: (place: Place) => string } = {
   loss: ({ from, to }) => `a message from ${from} to ${to} is lost`,
   duplicate: ({ from, to }) => `a message from ${from} to ${to} arrives twice`,
   reset: ({ from, to }) => `the connection from ${from} to ${to} breaks`,
-  stall: ({ from, to, lasts }) => `nothing arrives from ${from} at ${to} for ${lasts}`,
-  late: ({ from, to, lasts }) => `a message from ${from} to ${to} is late by ${lasts}`,
-  refuse: ({ from, to }) => `${to} refuses a connection of ${from}'s`,
-  "half-open": ({ from, to }) => `${to} is not told that its connection with ${from} broke`,
+  stall: ({ from, to, lasts }) => `the stream from ${from} to ${to} stalls for ${lasts}`,
+  late: ({ from, to, lasts }) => `a message from ${from} to ${to} is delayed by ${lasts}`,
+  refuse: ({ from, to }) => `${to} refuses a connection from ${from}`,
+  "half-open": ({ from, to }) => `${to} does not notice that its connection with ${from} broke`,
   "slow-disk-operation": ({ node, lasts }) => `${node}'s disk takes ${lasts} longer than usual`,
-  "stalled-disk": ({ node, lasts }) => `${node}'s disk stands still for ${lasts}`,
-  "io-error": ({ node }) => `${node}'s disk fails once`,
-  "read-error": ({ node }) => `${node} cannot read from its disk once`,
-  "write-error": ({ node }) => `${node} cannot write to its disk once`,
-  "sync-error": ({ node }) => `${node}'s disk fails to sync once`,
-  "unsynced-survives": ({ node }) => `part of what ${node} had not synced is on its disk after all`,
-  "bit-rot": ({ node }) => `part of ${node}'s disk has rotted when it starts`,
-  rot: ({ node }) => `part of ${node}'s disk rots`,
-  "stale-read": ({ node }) => `${node} reads what was there before`,
-  "misdirected-read": ({ node }) => `${node} reads from another place than it asked for`,
-  "misdirected-write": ({ node }) => `a write of ${node}'s lands in another place`,
+  "stalled-disk": ({ node, lasts }) => `${node}'s disk stalls for ${lasts}`,
+  "io-error": ({ node }) => `a disk operation fails on ${node}`,
+  "read-error": ({ node }) => `a read fails on ${node}`,
+  "write-error": ({ node }) => `a write fails on ${node}`,
+  "sync-error": ({ node }) => `a sync fails on ${node}`,
+  "unsynced-survives": ({ node }) => `some of ${node}'s unsynced data survives`,
+  "bit-rot": ({ node }) => `part of ${node}'s disk is corrupt when it starts`,
+  rot: ({ node }) => `part of ${node}'s disk is corrupted`,
+  "stale-read": ({ node }) => `${node} reads stale data`,
+  "misdirected-read": ({ node }) => `${node} reads data from the wrong position`,
+  "misdirected-write": ({ node }) => `a write on ${node} lands at the wrong position`,
 };
 
 export function isSmall({ fault }: FaultEvent): boolean {

@@ -3,7 +3,7 @@ import type { Micros } from "../../../core/base/units.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import type { AppendOperation, History } from "../../../sim/history/history.ts";
 
-/** A time in which clients waited for appends and none was acknowledged. */
+/** An interval in which clients waited for appends and none was acknowledged. */
 export interface Standstill {
   readonly group: GroupId;
   readonly from: Micros;
@@ -11,8 +11,8 @@ export interface Standstill {
 }
 
 /**
- * All times between two acknowledgements of one group, as clients saw them. A time in which no client asked for anything
- * does not count: a standstill begins once a client waits.
+ * All gaps between two acknowledgements of one group, as clients saw them. Idle time does not count: a stall
+ * begins only once a client is waiting.
  */
 export function standstillsOf({ group, operations }: History): Standstill[] {
   const appends = operations.filter((one): one is AppendOperation => one.kind === "append");
@@ -26,7 +26,7 @@ export function standstillsOf({ group, operations }: History): Standstill[] {
     const { invokedAt, returnedAt: to } = acknowledged[i] as AppendOperation;
     const { returnedAt: before } = acknowledged[i - 1] as AppendOperation;
     waitsSince = Math.min(waitsSince, invokedAt);
-    // Calls that came to nothing show that clients waited too.
+    // Unsuccessful calls also show that clients were waiting.
     for (; next >= 0 && (appends[next] as AppendOperation).invokedAt >= before; next--)
       waitsSince = Math.min(waitsSince, (appends[next] as AppendOperation).invokedAt);
     const from = Math.max(waitsSince, before);
@@ -37,7 +37,7 @@ export function standstillsOf({ group, operations }: History): Standstill[] {
 
 const sameWithin: Micros = 10 * millisecond;
 
-/** The long ones. Two with a single acknowledgement between them are one. */
+/** The long stalls. Two that are separated by only a brief success are merged. */
 export function longerThan(all: readonly Standstill[], min: Micros): Standstill[] {
   const long: Standstill[] = [];
   for (const one of all) {
@@ -50,7 +50,7 @@ export function longerThan(all: readonly Standstill[], min: Micros): Standstill[
   return long;
 }
 
-/** The one around a moment such as an election; undefined when no client waited. */
+/** The stall around a given time, such as an election. Undefined if no client was waiting. */
 export function standstillAt(all: readonly Standstill[], group: string, at: Micros): Standstill | undefined {
   return all.find((one) => one.group === group && one.to > at && one.from <= at);
 }

@@ -17,28 +17,33 @@ import type { Standstill } from "./standstills.ts";
 import { lengthOf, longerThan, standstillAt, standstillsOf } from "./standstills.ts";
 import { timelineLines } from "./timeline.ts";
 
-/** A story of so many lines is reported moment by moment; a longer one as a timeline and its longest standstills. */
+/**
+ * A report of up to this many lines lists every event. A longer one shows a timeline and the longest stalls.
+ */
 const momentLinesMax = 22;
-/** So many lines the longest standstills may take, and the others behind them. */
+/** The line budgets for the longest stalls, and for the list of the others. */
 const longestLinesMax = 15;
 const othersLinesMax = 3;
 /** Clients hardly notice a shorter wait. */
 const standstillMin: Micros = 100 * millisecond;
-/** Every new cluster begins with these changes of standing. */
+/** Every new cluster begins with these state changes. */
 const adopting = /adopted/;
 
-/** Listens to a run and reports it on one screen: who led when, what broke, and how long appends stood still. */
+/** Listens to a run and reports it on one screen: leaders, faults, and how long appends stalled. */
 export class Story {
   private readonly moments: Moment[] = [];
   readonly course: Course = new Course();
   private readonly memory: Memory;
 
-  /** @param small whether faults of single frames and disk operations are told too: of a run that has few. */
+  /**
+   * @param small whether to also report the faults of single frames and disk operations, for a run that has
+   * few.
+   */
   constructor(small = false) {
     this.memory = new Memory(small);
   }
 
-  /** The last events of the run, for a page. */
+  /** The last events of the run, for the HTML report. */
   get remembered(): readonly Moment[] {
     return this.memory.moments;
   }
@@ -49,18 +54,18 @@ export class Story {
     if (event.kind !== "fault" && event.kind !== "role" && event.kind !== "transfer" && !isRare(event))
       return;
     if (event.kind === "fault" && !isTold(event)) return;
-    // Campaigns and votes explain nothing where they led to a leader.
+    // Campaigns and votes add nothing once the elected leader is shown.
     if (event.kind === "role" && event.role !== "leader" && event.reason !== "check-quorum") return;
     if (event.kind === "transfer" && (event.change === "sent" || event.change === "done")) return;
     this.moments.push({ at, event });
   }
 
-  /** What a run came to that ended with a broken property. */
+  /** The report of a run that ended with a violation. */
   failure(violation: RunViolation, histories: readonly History[]): string[] {
     return failureLines(violation, this.memory.moments, histories);
   }
 
-  /** The same of a run that was made as small as it goes. */
+  /** The same for a shrunk run. */
   shortFailure(
     violation: RunViolation,
     options: { readonly histories: readonly History[]; readonly needed: number },
@@ -73,7 +78,7 @@ export class Story {
     const groups = [...new Set(this.course.reigns.map(({ group }) => group))].sort();
     const told = this.momentLines(standstills, groups.length > 1);
     if (told.length <= momentLinesMax) return told;
-    const broken = wrapped("What broke: ", brokenText(this.moments) || "nothing");
+    const broken = wrapped("Faults: ", brokenText(this.moments) || "none");
     // A service without a Raft group has no leaders to show.
     if (groups.length === 0) return broken;
     const long = longerThan(standstills, standstillMin).sort((a, b) => a.from - b.from);
@@ -92,7 +97,7 @@ export class Story {
     ];
   }
 
-  /** One line for each moment; equal faults of one moment are one. */
+  /** One line per event. Identical faults at the same instant share one. */
   private momentLines(standstills: readonly Standstill[], several: boolean): string[] {
     return sentencesOf(this.moments, several).flatMap(({ at, event, text }) => {
       let told = text;
@@ -108,21 +113,21 @@ export class Story {
     return this.course.reigns.some((one) => one.node === node && one.to === at);
   }
 
-  /** How long appends stood still around an election, told with the last one of that time. */
+  /** How long appends stalled around an election. Reported with the last election of the stall. */
   private waitText(group: string, at: Micros, standstills: readonly Standstill[]): string {
     const still = standstillAt(standstills, group, at);
     const again = this.course.reigns.some(
       (one) => one.group === group && one.from > at && one.from < (still?.to ?? 0),
     );
     if (again || at < (standstills[0]?.from ?? at + 1)) return "";
-    return still === undefined ? "; no append waited" : `; appends stood still for ${took(lengthOf(still))}`;
+    return still === undefined ? "; no append waited" : `; appends stalled for ${took(lengthOf(still))}`;
   }
 
   private standstillLines(
     long: readonly Standstill[],
     { nodes, several }: { readonly nodes: number; readonly several: boolean },
   ): string[] {
-    if (long.length === 0) return ["Appends never stood still for 0.1 s or more."];
+    if (long.length === 0) return ["Appends never stalled for 0.1 s or more."];
     const total = long.reduce((sum, one) => sum + lengthOf(one), 0);
     const blocks = new Map<Standstill, string[]>();
     let room = longestLinesMax;
@@ -136,14 +141,14 @@ export class Story {
     }
     const others = long.filter((one) => !blocks.has(one));
     return [
-      `Appends stood still ${count(long.length, "time")}, ${took(total)} in all:`,
+      `Appends stalled ${count(long.length, "time")}, ${took(total)} in total:`,
       ...long.flatMap((one) => blocks.get(one) ?? []),
       ...(others.length === 0 ? [] : shorterLines(others)),
     ];
   }
 }
 
-/** The shorter ones, without their causes; the shortest are counted when there are too many. */
+/** The shorter stalls, without their causes. If there are too many, the shortest are only counted. */
 function shorterLines(others: readonly Standstill[]): string[] {
   const byLength = [...others].sort((a, b) => lengthOf(b) - lengthOf(a));
   for (let kept = others.length; ; kept--) {

@@ -3,10 +3,10 @@ import { second } from "../../../core/base/units.ts";
 import type { Course, Span } from "./course.ts";
 import type { Standstill } from "./standstills.ts";
 
-/** So wide that a line with its label fits 80 columns. */
+/** The most columns that fit in 80 characters together with the label. */
 const columnsMax = 66;
 const labelWidth = 11;
-/** Looks at each column, to count the nodes that were out of reach at once. */
+/** Samples per column, for counting the nodes that were unreachable at the same time. */
 const looksPerColumn = 10;
 
 export interface TimelineOptions {
@@ -17,7 +17,10 @@ export interface TimelineOptions {
   readonly until: Micros;
 }
 
-/** The whole run as a few rows of characters, one column a second or more: who led, whether appends went on, how many nodes were out. */
+/**
+ * The whole run as a few rows of characters, with a second or more per column: the leader, whether appends
+ * succeeded, and how many nodes were unreachable.
+ */
 export function timelineLines({ course, standstills, groups, nodes, until }: TimelineOptions): string[] {
   const width = Math.ceil(until / columnsMax / second) * second;
   const columns = Array.from({ length: Math.ceil(until / width) }, (_, i): Span => {
@@ -55,7 +58,7 @@ function overlap(one: Span, other: Span): Micros {
   return Math.max(0, Math.min(one.to, other.to) - Math.max(one.from, other.from));
 }
 
-/** The one that lasted longest within a column; undefined when there was none for longer. */
+/** The span that covers most of a column. Undefined if the uncovered part is longer. */
 function longest<T extends Span>(spans: readonly T[], column: Span): T | undefined {
   let best: T | undefined;
   let rest = column.to - column.from;

@@ -46,20 +46,20 @@ describe("why appends stood still", () => {
       [12, fault("n1", "pause")],
       [13, leads("n2", 3)],
     );
-    expect(text).to.equal("n0 loses its power; n1 leads and stands still; n2 leads");
+    expect(text).to.equal("n0 loses power; n1 leads and is paused; n2 leads");
   });
 
   it("knows what had begun before and was not over", () => {
     const handsOver: TraceEvent = {
       ...{ kind: "transfer", node: nodeId("n0"), group, term: 1, to: nodeId("n1"), change: "begun" },
     };
-    expect(causes(10, 11, [1, leads("n0", 1)], [9, handsOver])).to.equal("n0 hands over to n1");
+    expect(causes(10, 11, [1, leads("n0", 1)], [9, handsOver])).to.equal("n0 transfers leadership to n1");
     const failed: TraceEvent = { ...handsOver, change: "failed" };
     const over: readonly Event[] = [
       [9, handsOver],
       [9.5, failed],
     ];
-    expect(causes(10, 11, [1, leads("n0", 1)], ...over)).to.equal("n0 leads all the while");
+    expect(causes(10, 11, [1, leads("n0", 1)], ...over)).to.equal("n0 leads throughout");
   });
 
   it("leaves out what befell others, and says when too few nodes ran", () => {
@@ -67,9 +67,9 @@ describe("why appends stood still", () => {
       [1, leads("n0", 1)],
       [10, fault("n1", "crash", "kill")],
     ];
-    expect(causes(10, 14, ...one)).to.equal("n0 leads all the while");
+    expect(causes(10, 14, ...one)).to.equal("n0 leads throughout");
     const two: readonly Event[] = [...one, [11, fault("n2", "crash", "kill")], [13, fault("n2", "restart")]];
-    expect(causes(10, 14, ...two)).to.equal("too few nodes run for 2.00 s");
+    expect(causes(10, 14, ...two)).to.equal("too few nodes are up for 2.00 s");
   });
 });
 
@@ -82,6 +82,6 @@ describe("what broke", () => {
       fault("n1", "crash", "kill"),
       fault("n1", "restart"),
     ];
-    expect(brokenText(events.map((event) => ({ at: 5, event })))).to.equal("2 crashes, 1 network split");
+    expect(brokenText(events.map((event) => ({ at: 5, event })))).to.equal("2 crashes, 1 partition");
   });
 });

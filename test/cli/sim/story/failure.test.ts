@@ -42,7 +42,7 @@ describe("the report of a failure", () => {
   it("names the property, the term, the nodes and the events of that term alone", () => {
     const text = failureLines(byChecker, events).join("\n").replace(/\s+/g, " ");
     for (const part of [
-      "A node votes for at most one candidate in a term",
+      "A node votes for at most one candidate per term",
       "n1 voted twice in term 21",
       "at 9.000 s, nodes n1 and n0, group g0, term 21",
       "the checker vote-durability",

@@ -28,8 +28,8 @@ describe("the words for faults", () => {
         fault("n0", "crash", "power"),
       ),
     ).to.deep.equal([
-      "votes, heartbeats and answers from n1, n2 and n5 to n4 are held up until 51.0 s",
-      "n0 and n2 lose their power",
+      "votes, heartbeats and responses from n1, n2 and n5 to n4 are delayed until 51.0 s",
+      "n0 and n2 lose power",
     ]);
   });
 
@@ -41,26 +41,26 @@ describe("the words for faults", () => {
         fault("n0", "clog-bulk", "n0>n2 until 2500000"),
       ),
     ).to.deep.equal([
-      "links from n0 to n1 are held up until 1.5 s",
-      "links from n0 to n2 are held up until 2.5 s",
-      "entries from n0 to n2 are held up until 2.5 s",
+      "links from n0 to n1 are delayed until 1.5 s",
+      "links from n0 to n2 are delayed until 2.5 s",
+      "entries from n0 to n2 are delayed until 2.5 s",
     ]);
   });
 
   it("say who is cut off when both directions are cut, and which way when one is", () => {
     expect(told(fault("", "cut", "n0,n1>n2"), fault("", "cut", "n2>n0,n1"))).to.deep.equal([
-      "n2 is cut off from n0 and n1",
+      "n2 is partitioned from n0 and n1",
     ]);
-    expect(told(fault("", "cut", "n0>n1,n2"))).to.deep.equal(["nothing passes from n0 to n1 and n2"]);
+    expect(told(fault("", "cut", "n0>n1,n2"))).to.deep.equal(["traffic is blocked from n0 to n1 and n2"]);
     expect(told(fault("", "heal", "n0>n2,n1>n2"), fault("", "heal", "n2>n0,n2>n1"))).to.deep.equal([
-      "frames pass again between n2 and n0 and n1",
+      "the partition heals between n2 and n0 and n1",
     ]);
   });
 
   it("name all nodes once when every link among them is held up", () => {
     const ways = ["n0>n1", "n0>n2", "n1>n0", "n1>n2", "n2>n0", "n2>n1"];
     expect(told(...ways.map((way) => fault("n0", "clog", `${way} until 9000000`)))).to.deep.equal([
-      "links among n0, n1 and n2 are held up until 9.0 s",
+      "links among n0, n1 and n2 are delayed until 9.0 s",
     ]);
   });
 });

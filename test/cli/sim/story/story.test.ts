@@ -77,8 +77,8 @@ describe("the story of a run", () => {
     expect(lines).to.deep.equal([
       "   0.500 s  n0 leads, in term 1",
       "  10.000 s  n0, the leader, crashes",
-      "  10.500 s  n1 leads, in term 2; appends stood still for 1.10 s",
-      "  12.000 s  n0 starts again",
+      "  10.500 s  n1 leads, in term 2; appends stalled for 1.10 s",
+      "  12.000 s  n0 restarts",
     ]);
   });
 
@@ -100,8 +100,8 @@ describe("the story of a run", () => {
       [62, fault("", "healed")],
     ]);
     expect(lines).to.deep.equal([
-      "  60.000 s  n1 has a full disk and n2 is down; the others must do without",
-      "  62.000 s  all faults are over, every node runs and must catch up",
+      "  60.000 s  n1 has a full disk and n2 is down; all other faults end",
+      "  62.000 s  all faults end; every node is up and must catch up",
     ]);
   });
 
@@ -119,7 +119,7 @@ describe("the story of a run", () => {
     expect(Math.max(...lines.map((line) => line.length))).to.be.below(80);
     const text = lines.join("\n");
     expect(text).to.match(/^ +leader +[012-]{55,60}$/m);
-    expect(text).to.match(/^Appends stood still 55 times, /m);
+    expect(text).to.match(/^Appends stalled 55 times, /m);
     expect(text).to.match(/^ +54\.490 s +0\.52 s {2}n0 crashes; n1 leads$/m);
   });
 });
