@@ -157,9 +157,9 @@ export const properties: { readonly [checker: string]: Property } = {
 export const assertedProperties: { readonly [invariant: string]: string } = {
   "a vote is never changed within its term (§5.2)": "vote-durability",
   "a term has at most one leader (§5.2, Election Safety)": "election-safety",
-  "a leader never cuts its own log (§5.3, Leader Append-Only)": "leader-append-only",
+  "a leader never truncates its own log (§5.3, Leader Append-Only)": "leader-append-only",
   "a leader only appends to its own log (§5.3, Leader Append-Only)": "leader-append-only",
-  "a committed entry is never cut (§5.4, Leader Completeness)": "committed-immutable",
+  "a committed entry is never truncated (§5.4, Leader Completeness)": "committed-immutable",
   "only entries of the leader's own term commit by counting (§5.4.2)": "committed-durable-on-quorum",
   "a term never goes backwards": "monotonic",
   "the commit index never goes backwards": "monotonic",
