@@ -1,18 +1,18 @@
-# Variables for the services that bin/dlog-daemon.sh starts. What the environment says already wins.
-# DL_HOME is the directory that this one is in.
+# Variables for the services that bin/dlog-daemon.sh starts. Variables that are already set take precedence.
+# DL_HOME is the parent of this directory.
 
-# Where the files with the daemons' process numbers go, and their logs.
+# The directories of the daemons' pid files and logs.
 #DLOG_PID_DIR=$DL_HOME/pids
 #DLOG_LOG_DIR=$DL_HOME/logs
 
-# How many seconds a service may take until it answers, and until it has stopped.
+# How many seconds a service may take to start, and to stop.
 #DLOG_START_TIMEOUT=300
 #DLOG_STOP_TIMEOUT=30
 
-# Tells several services of one kind on this machine apart.
+# Distinguishes several instances of one service on this machine.
 #SERVICE_PORT=0
 
-# Of a write proxy: the namespace that it serves, its configuration, its ports and its number.
+# A write proxy's namespace, configuration file, ports and shard id.
 #WP_NAMESPACE=distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace
 #WP_CONF_FILE=$DL_HOME/conf/write_proxy.conf
 #WP_SERVICE_PORT=4181

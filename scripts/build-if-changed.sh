@@ -1,9 +1,9 @@
 #!/bin/sh
-# Builds a working copy for the commands in bin, unless nothing has changed since the last build. Only to start Node.js for
-# that took a third as long as many a command does.
+# Builds a working copy for the commands in bin, if anything has changed since the last build. This check is
+# in shell because starting Node.js for it took a third of the run time of many commands.
 here=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd) && cd "$here" || exit 70
 built=dist/.build/as-of
-# A change of a file's times counts too, as of a folder where one is gone; so does what `find` complains of.
+# Any timestamp change triggers a build, including that of a folder after a deletion. So does an error from `find`.
 if [ -f "$built" ]; then
   changed=$(find src scenarios bench examples scripts package.json package-lock.json tsconfig.json tsconfig.base.json \
     -cnewer "$built" 2>&1 | head -n 1)

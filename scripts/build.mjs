@@ -1,5 +1,5 @@
-// Compiles the project to dist when, and only when, a source differs from what the last good build saw.
-// One build at a time: a second caller waits for the first. Everything is said on stderr; stdout stays data.
+// Compiles the project to dist only if a source has changed since the last successful build. Builds are
+// serialized: a second caller waits for the first. All messages go to stderr, because stdout is for data.
 import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
@@ -9,16 +9,16 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const buildDir = path.join(root, "dist/.build");
 const stampPath = path.join(buildDir, "stamp.json");
 const tsc = path.join(root, "node_modules/typescript/bin/tsc");
-/** Its time tells `build-if-changed.sh` as of when dist is up to date; there is none after a build that did not finish well. */
+/** Its mtime tells `build-if-changed.sh` when dist was last up to date. It is absent after a failed build. */
 const asOfPath = path.join(buildDir, "as-of");
 const lockPath = path.join(buildDir, "lock");
 const lockHeartbeatMs = 1_000;
 const lockSilenceMsMax = 15_000;
 const lockPollMs = 50;
-/** The clock that files are dated by may be so far behind. */
+/** File timestamps may lag the clock by this much. */
 const fileClockMs = 20;
 
-/** Where each source folder's output lies under dist. */
+/** Each source folder's output directory under dist. */
 const outputs = { "src/": "", "scenarios/": "scenarios/", "bench/": "bench/", "examples/": "examples/" };
 const rootInputs = [
   "package.json",
@@ -58,7 +58,7 @@ function outputBase(name) {
     : path.join(root, "dist", outputs[folder], name.slice(folder.length));
 }
 
-/** The files that one input leaves in dist. */
+/** The files that one input produces in dist. */
 function outputsOf(name) {
   const base = outputBase(name);
   if (base === undefined || name.endsWith(".d.ts") || name.endsWith(".json")) return [];
@@ -71,7 +71,7 @@ function readStamp() {
   try {
     return JSON.parse(fs.readFileSync(stampPath, "utf8"));
   } catch {
-    return undefined; // None yet, or torn by a crash: either way a build is due.
+    return undefined; // Missing, or torn by a crash: either way we must build.
   }
 }
 
@@ -84,20 +84,20 @@ function upToDate(now) {
   return names.every((name) => stamp.inputs[name] === now[name] && isComplete(name));
 }
 
-/** The inputs that dist was made from. A stamp that is not good was written before a build that did not finish well. */
+/** Records the inputs of dist. `good` is false until the build has succeeded. */
 function writeStamp(good, now) {
   fs.writeFileSync(`${stampPath}.new`, JSON.stringify({ good, inputs: now }));
   fs.renameSync(`${stampPath}.new`, stampPath);
 }
 
-/** @param begun before the inputs were looked at, in milliseconds: what changes from then on is newer. */
+/** @param begun a time in milliseconds before the inputs were read, so that any later change is newer. */
 function noteAsOf(begun) {
   const asOf = (begun - fileClockMs) / 1_000;
   try {
     fs.writeFileSync(asOfPath, "");
     fs.utimesSync(asOfPath, asOf, asOf);
   } catch {
-    // Whoever may run this working copy and not write in it has every command look for changes here.
+    // In a read-only working copy, every command runs this script to check for changes.
   }
 }
 
@@ -112,7 +112,7 @@ function ownerIsAlive(owner) {
   }
 }
 
-/** Takes the lock whole (a hard link appears with its content) or returns the pid that holds it. */
+/** Takes the lock atomically (a hard link appears with its content), or returns the pid that holds it. */
 function tryLock() {
   const mine = `${lockPath}.${process.pid}`;
   fs.writeFileSync(mine, String(process.pid));
@@ -131,13 +131,13 @@ function tryLock() {
   }
 }
 
-/** Moves a dead owner's lock aside; whatever was moved by mistake (a new owner's) is put back. */
+/** Removes a dead owner's lock. If a new owner's lock was moved by mistake, it is restored. */
 function breakLock(owner) {
   const aside = `${lockPath}.stale.${process.pid}`;
   try {
     fs.renameSync(lockPath, aside);
     if (Number(fs.readFileSync(aside, "utf8")) !== owner) fs.linkSync(aside, lockPath);
-    else say(`broke the lock of process ${owner}, which is gone`);
+    else say(`removed the stale lock of process ${owner}`);
   } catch (error) {
     if (error.code !== "ENOENT" && error.code !== "EEXIST") throw error;
   } finally {
@@ -186,7 +186,7 @@ function compile(force) {
   });
 }
 
-/** What the compiler does not do: the protocol definitions, and the program's mode. */
+/** What the compiler does not do: copy the .proto files and make the CLI executable. */
 function finish(now) {
   for (const name of Object.keys(now).filter((input) => input.endsWith(".proto"))) {
     const [target] = outputsOf(name);
@@ -197,7 +197,7 @@ function finish(now) {
   if (fs.existsSync(program)) fs.chmodSync(program, 0o755);
 }
 
-/** Removes from dist what no source stands behind any more, so a deleted module cannot be imported by accident. */
+/** Removes outputs without a source from dist, so that a deleted module cannot be imported by accident. */
 function sweep(now) {
   const wanted = new Set(Object.keys(now).flatMap(outputsOf));
   const walk = (folder) => {
@@ -213,7 +213,7 @@ function sweep(now) {
   walk(path.join(root, "dist"));
 }
 
-/** Nothing is compiled where nothing has changed. @returns whether that is so. */
+/** @returns whether dist is up to date. */
 function isBuilt() {
   const begun = Date.now();
   if (!upToDate(inputs())) return false;
@@ -225,7 +225,7 @@ async function build() {
   if (isBuilt()) return 0;
   const started = Date.now();
   const now = inputs();
-  // The compiler trusts its own notes: only force makes it write again what somebody deleted.
+  // The compiler trusts its build info, so only --force recreates deleted outputs.
   const last = readStamp()?.inputs ?? {};
   const force = Object.keys(now).some((name) => last[name] === now[name] && !isComplete(name));
   fs.rmSync(asOfPath, { force: true });
@@ -243,6 +243,6 @@ async function build() {
   return 0;
 }
 
-// npm prepares a checkout after each install, one without the compiler (`--omit=dev`) too.
+// npm runs `prepare` after every install, including one without the compiler (`--omit=dev`).
 const isSpared = process.env.npm_lifecycle_event === "prepare" && !fs.existsSync(tsc);
 process.exitCode = isSpared || isBuilt() ? 0 : await withLock(build);

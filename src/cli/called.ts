@@ -2,14 +2,14 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The compiled program, wherever this module runs from. */
+/** The path of the compiled CLI. */
 export const program: string = fileURLToPath(new URL("./quorumlog.js", import.meta.url));
-/** Of this package. */
+/** The root directory of this package. */
 export const root: string = path.dirname(path.dirname(path.dirname(program)));
 
 /**
- * How people call it from a directory. Never through npx: where no such package is installed, that runs whatever the
- * registry has under the name.
+ * The command that runs the CLI from a directory. Never npx: if the package is not installed, that would run
+ * whatever the registry has under this name.
  */
 export function commandFrom(directory: string): string {
   const script = path.join(root, "bin", "quorumlog");
@@ -17,13 +17,13 @@ export function commandFrom(directory: string): string {
   return `node ${quoted(program)}`;
 }
 
-/** How people call the simulator: in the repository with a build before it. */
+/** The command that runs the simulator. In the repository, it builds first. */
 export function simulatorFrom(directory: string): string {
   const builds = fs.existsSync(path.join(root, "scripts", "build.mjs"));
   return directory === root && builds ? "npm run sim --" : `${commandFrom(directory)} sim`;
 }
 
-/** For a shell. */
+/** Quotes text for a shell. */
 export function quoted(text: string): string {
   return /^[\w./:@%+=,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

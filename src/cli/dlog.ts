@@ -2,28 +2,28 @@
 import { exitCodes } from "../prod/base/exit-codes.ts";
 import { meant } from "../prod/base/suggest.ts";
 
-/** One service or tool of the cluster guide. Only the wanted one is loaded, so that each starts fast. */
+/** A service or tool of the cluster guide. Commands are loaded lazily, for fast startup. */
 interface Subcommand {
   readonly name: string;
   readonly summary: string;
-  /** Loads it. What it gives runs the command and tells the exit code. */
+  /** Loads the function that runs the command and returns its exit code. */
   readonly load: () => Promise<(args: readonly string[]) => Promise<number>>;
 }
 
 const subcommands: readonly Subcommand[] = [
   {
     name: "local",
-    summary: "run all of it on this machine: metadata, three bookies, three write proxies",
+    summary: "run a local cluster: a metadata server, three bookies and three write proxies",
     load: async () => (await import("./dlog/local.ts")).localCommand,
   },
   {
     name: "zookeeper",
-    summary: "run a metadata server, which ZooKeeper's clients use",
+    summary: "run a metadata server for ZooKeeper clients",
     load: async () => (await import("./dlog/zookeeper.ts")).zookeeperCommand,
   },
   {
     name: "bookie",
-    summary: "run a bookie, which keeps the entries of ledgers",
+    summary: "run a bookie, which stores ledger entries",
     load: async () => (await import("./dlog/bookie.ts")).bookieCommand,
   },
   {
@@ -33,22 +33,22 @@ const subcommands: readonly Subcommand[] = [
   },
   {
     name: "admin",
-    summary: "bind namespaces of streams to clusters of bookies",
+    summary: "bind stream namespaces to bookie clusters",
     load: async () => (await import("./dlog/admin.ts")).adminCommand,
   },
   {
     name: "tool",
-    summary: "make, read, truncate and delete streams",
+    summary: "create, read, truncate and delete streams",
     load: async () => (await import("./dlog/tool.ts")).toolCommand,
   },
   {
     name: "bkshell",
-    summary: "format a cluster of bookies, look at its ledgers and change them, with BookKeeper's commands",
+    summary: "format a bookie cluster, and inspect or change its ledgers, with BookKeeper's commands",
     load: async () => (await import("./dlog/bkshell.ts")).bkshellCommand,
   },
   {
     name: "zkshell",
-    summary: "look at the metadata and change it, with ZooKeeper's commands",
+    summary: "inspect or change the metadata, with ZooKeeper's commands",
     load: async () => (await import("./dlog/zkshell.ts")).zkshellCommand,
   },
 ];

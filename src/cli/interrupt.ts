@@ -5,12 +5,12 @@ export class Interrupt {
   requested = false;
   exitCode = 0;
   private readonly listeners: (() => void)[] = [];
-  /** Takes no further signals. */
+  /** Removes the signal handlers. */
   readonly release: () => void;
 
   constructor() {
     this.release = onStopSignal((signal, again) => {
-      // A second one does not wait for anything.
+      // A second signal exits immediately.
       if (again) process.exit(this.exitCode);
       this.requested = true;
       this.exitCode = stopExitCodes[signal];

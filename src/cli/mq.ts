@@ -3,7 +3,7 @@ import { exitCodes } from "../prod/base/exit-codes.ts";
 
 type Command = (args: readonly string[]) => Promise<number>;
 
-/** The programs of the quick deployment. Only the wanted one is loaded. */
+/** The programs of RocketMQ's deployment guide, loaded lazily. */
 const programs: { readonly [name: string]: () => Promise<Command> } = {
   mqnamesrv: async () => (await import("./mq/name-service.ts")).nameServiceCommand,
   mqbroker: async () => (await import("./mq/broker.ts")).brokerCommand,

@@ -2,7 +2,10 @@ import * as fs from "node:fs";
 import { exitCodes } from "../prod/base/exit-codes.ts";
 import { hostMessage } from "../prod/base/host-error.ts";
 
-/** What a command tells has no place to go, as on a full disk: no fault of the log, the run or this program. */
+/**
+ * A command's output could not be written, for example on a full disk. It does not indicate a failure of the
+ * log, the run or this program.
+ */
 export class OutputError extends Error {
   override readonly name = "OutputError";
 
@@ -11,28 +14,30 @@ export class OutputError extends Error {
   }
 }
 
-/** @returns undefined when something else failed. Standard output that is a file throws out of the call that writes. */
+/**
+ * @returns undefined for any other error. If standard output is a file, a failed write throws synchronously.
+ */
 export function outputErrorOf(error: unknown): OutputError | undefined {
   if (error instanceof OutputError) return error;
   if (!(error instanceof Error) || (error as NodeJS.ErrnoException).syscall !== "write") return undefined;
   return new OutputError("standard output", error);
 }
 
-/** Ends the process with one line: whoever reads the exit code must not take it for the command's own answer. */
+/** Prints one line and exits with a dedicated code, which cannot be mistaken for the command's own result. */
 export function leaveWithoutOutput(error: OutputError): never {
   try {
-    process.stderr.write(`quorumlog: ${error.message}; what the command did until then stands\n`);
+    process.stderr.write(`quorumlog: ${error.message}; the command's effects so far were not undone\n`);
   } catch {
-    // Standard error has no place left either.
+    // Standard error cannot be written either.
   }
   process.exit(exitCodes.output);
 }
 
-/** Writes all of it. @throws OutputError. */
+/** Writes the whole content. @throws OutputError. */
 export function writeFully(file: number, what: string, content: string | Uint8Array): void {
   let left = typeof content === "string" ? new TextEncoder().encode(content) : content;
   try {
-    // A disk that is nearly full takes the first part only, and says so at the next.
+    // A nearly full disk accepts a partial write, and fails only the next one.
     while (left.length > 0) left = left.subarray(fs.writeSync(file, left));
   } catch (error) {
     throw new OutputError(what, error as Error);
@@ -40,8 +45,8 @@ export function writeFully(file: number, what: string, content: string | Uint8Ar
 }
 
 /**
- * Node.js writes once to an output that is a file, and does not look how much of it the disk took.
- * @param matters whether the process ends when the rest finds no place.
+ * Node.js ignores short writes when an output stream is a file. This makes it write the remainder.
+ * @param isFatal whether a failed write ends the process.
  */
 export function wholeWrites(
   output: NodeJS.WriteStream & { readonly fd: 1 | 2 },

@@ -6,28 +6,28 @@ import { dropUnset } from "../prod/config/environment.ts";
 import { onRotateSignal } from "../prod/server/rotate-signals.ts";
 import { leaveWithoutOutput, OutputError, outputErrorOf, wholeWrites } from "./output-fault.ts";
 
-/** One subcommand. Only the wanted one is loaded, so that each starts fast. */
+/** A subcommand. Commands are loaded lazily, for fast startup. */
 interface Subcommand {
   readonly name: string;
   readonly summary: string;
-  /** Loads it. What it gives runs the command and tells the exit code. */
+  /** Loads the function that runs the command and returns its exit code. */
   readonly load: () => Promise<(args: readonly string[]) => Promise<number>>;
-  /** It goes on when what it says has no place to go any more. */
+  /** Whether it keeps running when its output cannot be written. */
   readonly outlivesOutput?: boolean;
-  /** How it ends by a fault of its own, where that is not `exitCodes.internal`. */
+  /** Its exit code for an internal error, if that is not `exitCodes.internal`. */
   readonly crashed?: number;
 }
 
 const subcommands: readonly Subcommand[] = [
   {
     name: "sim",
-    summary: "rehearse a scenario in the simulator",
+    summary: "run a scenario in the simulator",
     load: async () => (await import("./sim/sim.ts")).simCommand,
     crashed: 5,
   },
   {
     name: "mutants",
-    summary: "plant known bugs and count the seeds until the simulator finds them",
+    summary: "inject known bugs and count the seeds until the simulator finds them",
     load: async () => (await import("./sim/mutants.ts")).mutantsCommand,
   },
   {
@@ -38,22 +38,22 @@ const subcommands: readonly Subcommand[] = [
   },
   {
     name: "log",
-    summary: "append to a log, read and follow it, see who leads, transfer leadership",
+    summary: "append to a log, read and follow it, show its leader, transfer leadership",
     load: async () => (await import("./log/log.ts")).logCommand,
   },
   {
     name: "dump",
-    summary: "read the log out of a node's directory, or make a backup of it",
+    summary: "read the log from a node's directory, or back it up",
     load: async () => (await import("./log/dump.ts")).dumpCommand,
   },
   {
     name: "recover",
-    summary: "make a new group out of what one node still has, or out of a backup",
+    summary: "create a new group from one surviving node or from a backup",
     load: async () => (await import("./recover/recover.ts")).recoverCommand,
   },
   {
     name: "certs",
-    summary: "make the keys and certificates that a cluster and its clients need for TLS",
+    summary: "create the TLS keys and certificates for a cluster and its clients",
     load: async () => (await import("./start/certs.ts")).certsCommand,
   },
 ];
@@ -63,14 +63,14 @@ function help(): string {
   return [
     "Usage: quorumlog <command> [options]",
     "",
-    "A replicated log, rehearsed in a deterministic simulator.",
+    "A replicated log, tested by deterministic simulation.",
     "",
     "Commands:",
     ...lines,
     "",
     "Options:",
     "  --version  print the version (-v)",
-    "  --help     print this, or with a command its options",
+    "  --help     print this help, or a command's options",
     "",
   ].join("\n");
 }
@@ -106,13 +106,13 @@ async function main(args: readonly string[]): Promise<number> {
   return exitCodes.usage;
 }
 
-/** What other programs call it. */
+/** The names that other tools use for these commands. */
 const otherNames: Readonly<Record<string, string>> = {
   backup: "quorumlog dump --out",
   restore: "quorumlog recover --from",
 };
 
-/** Which command was meant: people leave out the word `log`, too. */
+/** Suggests a command, including `log` subcommands typed without the word `log`. */
 async function meantBy(word: string): Promise<string> {
   if (Object.hasOwn(otherNames, word)) return ` Did you mean \`${otherNames[word]}\`?`;
   const { logCommands } = await import("./log/log-options.ts");
@@ -124,7 +124,7 @@ async function meantBy(word: string): Promise<string> {
 
 const running = subcommands.find(({ name }) => name === process.argv[2]);
 const outputMatters = running?.outlivesOutput !== true;
-// Harmless from the beginning on: whoever rotates logs does not look whether a node has started.
+// Install the handler immediately: log rotation does not wait for a node to start.
 if (running?.name === "start") onRotateSignal(() => undefined);
 
 for (const [name, stream] of [
@@ -134,17 +134,17 @@ for (const [name, stream] of [
   wholeWrites(stream, name, outputMatters);
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (!outputMatters) return;
-    // Whoever read our output has seen enough.
+    // The reader has closed the pipe.
     if (error.code === "EPIPE") process.exit(process.exitCode ?? 0);
     leaveWithoutOutput(new OutputError(name, error));
   });
 }
 
-/** Node.js would end with 1, which says something else of each command. */
+/** Node.js would exit with 1, which has a different meaning for each command. */
 function crash(error: unknown): never {
   const fault = outputErrorOf(error);
   if (fault !== undefined) leaveWithoutOutput(fault);
-  process.stderr.write(`quorumlog: a fault of its own: ${error instanceof Error ? error.stack : error}\n`);
+  process.stderr.write(`quorumlog: internal error: ${error instanceof Error ? error.stack : error}\n`);
   process.exit(running?.crashed ?? exitCodes.internal);
 }
 

@@ -4,24 +4,25 @@ import { exitCodeOf, exitCodes } from "../prod/base/exit-codes.ts";
 import { endBy, leaveBy, onStopSignal } from "../prod/server/stop-signals.ts";
 import { serviceLog } from "./dlog/service-log.ts";
 
-/** What runs until somebody stops it. */
+/** A service that runs until it is stopped. */
 export interface Service {
   /**
-   * @param waits is told why this takes long, where only others can help: whoever started the service may have to start these next.
+   * @param onWaiting receives the reason while startup depends on other services, which the caller may have
+   * to start next.
    * @throws LogError
    */
   start(waits: (reason: string) => void): Promise<void>;
   stop(): Promise<void>;
-  /** For the log, once it serves. */
+  /** The line to log once it is serving. */
   serves(): string;
 }
 
-/** A service that has not stopped by then is ended: what it acknowledged is on a disk. */
+/** A service that takes longer to stop is killed. Everything that it acknowledged is already on disk. */
 const stopMsMax = 10_000;
 
 /**
  * Runs a service in the foreground.
- * @param make reads the configuration. What it or the start throws as LogError is told to the user.
+ * @param create reads the configuration. A LogError from it or from startup is printed for the user.
  * @returns the exit code once it has stopped.
  */
 export async function runService(name: string, make: (logger: Logger) => Service): Promise<number> {
@@ -31,7 +32,7 @@ export async function runService(name: string, make: (logger: Logger) => Service
     let isStarted = false;
     const asked = new Promise<string>((resolve) => {
       onStopSignal((signal, again) => {
-        // A start may take long, and what it does survives the end of the process.
+        // Do not wait for startup, which may take long and is safe to interrupt.
         if (again || !isStarted) endBy(signal);
         resolve(signal);
       });

@@ -5,7 +5,7 @@ import { exitCodeOf, exitCodes } from "../prod/base/exit-codes.ts";
 import { meant } from "../prod/base/suggest.ts";
 import { UsageError } from "./usage-error.ts";
 
-/** One program. Only the wanted one is loaded. */
+/** A program, loaded lazily. */
 interface Program {
   readonly args: string;
   readonly about: string;
@@ -15,16 +15,16 @@ interface Program {
 const programs: { readonly [name: string]: Program } = {
   MultiReader: {
     args: "NAMESPACE STREAM,STREAM,...",
-    about: "shows the records of streams as they come, from the last one on",
+    about: "shows the records of streams as they arrive, starting with the last one",
     load: async () => (await import("./runner/multi-reader.ts")).multiReader,
   },
   RecordGenerator: {
     args: "PROXIES STREAM RATE",
-    about: "writes RATE records a second until it is stopped; PROXIES is zk!HOST:PORT!PATH or inet!HOST:PORT",
+    about: "writes RATE records per second until stopped; PROXIES is zk!HOST:PORT!PATH or inet!HOST:PORT",
     load: async () => (await import("./runner/record-generator.ts")).recordGenerator,
   },
 };
-/** How the cluster guide names them. */
+/** The Java package prefix that the cluster guide uses. */
 const longName = /^com\.twitter\.distributedlog\.basic\./;
 
 function help(): string {

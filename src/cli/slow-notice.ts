@@ -1,4 +1,4 @@
-/** Where the notice goes: standard error, which a script may have sent elsewhere. */
+/** Where the notice goes: standard error, which a script may have redirected. */
 export interface Watched {
   readonly isTTY?: boolean;
   write(text: string): unknown;
@@ -7,8 +7,8 @@ export interface Watched {
 const patienceMs = 1_000;
 
 /**
- * Tells who watches a terminal what a command waits for, once it has been silent for a second.
- * @param what undefined when there is nothing to tell by then.
+ * On a terminal, prints what a command is waiting for if it takes more than a second.
+ * @param what returns undefined if there is nothing to report by then.
  */
 export async function tellWhenSlow<T>(
   what: () => string | undefined,

@@ -1,4 +1,4 @@
-/** The command line is wrong: `message` says what, and what was meant or is allowed. */
+/** The command line is invalid. `message` describes the problem, with a suggestion or the allowed values. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

@@ -1,4 +1,4 @@
-/** What `quorumlog` exports: clients. */
+/** The `quorumlog` entry point: the client APIs. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError } from "../core/base/errors.ts";
 export type { AppendResult } from "../core/client/client.ts";

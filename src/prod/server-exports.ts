@@ -1,4 +1,4 @@
-/** What `quorumlog/server` exports: a node within another program. */
+/** The `quorumlog/server` entry point, for embedding a node in another program. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError } from "../core/base/errors.ts";
 export type { Application, Command } from "../core/commitlog/application.ts";

@@ -29,7 +29,7 @@ describe("e2e: more clients than connectionsMax", function () {
     const page = await (await fetch(`http://127.0.0.1:${node.httpPort}/metrics`)).text();
     expect(page).to.match(/quorumlog_connections_refused_total\{reason="too-many"\} [1-9]/);
     expect(page).to.contain("quorumlog_client_connections 1\n");
-    const lines = fs.readFileSync(node.log, "utf8").match(/turned a connection away: .*connectionsMax is 1/g);
+    const lines = fs.readFileSync(node.log, "utf8").match(/rejected a connection: .*connectionsMax is 1/g);
     expect(lines).to.have.length(1);
     await first.close();
     await second.append("of the next one", { timeoutMs: 10_000 });

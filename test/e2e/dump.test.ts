@@ -57,7 +57,7 @@ describe("e2e: quorumlog dump", function () {
     const { code, stdout, stderr } = await dump();
     expect([code, stdout.toString().trim().split("\n").length]).to.deep.equal([78, 7]);
     expect(stderr).to.match(
-      new RegExp(`records? ${damaged}.*; the log goes on to \\d+: --from reads on behind`),
+      new RegExp(`records? ${damaged}.*; the log continues to \\d+: use --from to read past`),
     );
     const behind = await dump("--from", String(damaged + 1));
     expect(behind.stdout.toString().trim().split("\n")).to.have.length(32);
@@ -67,6 +67,6 @@ describe("e2e: quorumlog dump", function () {
     const none = `${cluster.root}/none`;
     const refused = await quorumlog(["dump", "--data", none]);
     expect([refused.code, fs.existsSync(none)]).to.deep.equal([78, false]);
-    expect(refused.stderr).to.contain("holds no log of a node");
+    expect(refused.stderr).to.contain("does not contain a node's log");
   });
 });

@@ -56,7 +56,7 @@ describe("e2e: how a process ends", function () {
     ];
     for (const [code, args] of cases) {
       const ended = await run(process.execPath, [...planted(fault), program, ...args]);
-      expect(ended.stderr).to.match(/^quorumlog: a fault of its own: Error: planted\n +at /);
+      expect(ended.stderr).to.match(/^quorumlog: internal error: Error: planted\n +at /);
       expect(ended.code, args[0]).to.equal(code);
     }
   });
@@ -165,7 +165,9 @@ describe("e2e: how a process ends", function () {
     );
     second.child.kill("SIGTERM");
     expect(await second.exit).to.deep.equal([0, null]);
-    expect(second.said).to.contain("SIGTERM: leaving before it has started").and.not.to.contain('"started"');
+    expect(second.said)
+      .to.contain("SIGTERM: exiting before startup has finished")
+      .and.not.to.contain('"started"');
     fs.rmSync(directory, { recursive: true });
   });
 });

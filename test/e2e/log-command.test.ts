@@ -140,12 +140,16 @@ describe("e2e: quorumlog log", function () {
         /cannot read the entry\n +\/none: there is no such file\n +Nothing was app/,
       ],
       [66, ["append", "--file", "/"], /it is a directory/],
-      [1, ["get", "--index", "99999"], /index-out-of-range[\s\S]*may come to have it.*--from 99999 --follow/],
-      [64, ["append", "--data", "\ufffd"], /bytes that are no UTF-8.*give bytes with - or --file/],
+      [
+        1,
+        ["get", "--index", "99999"],
+        /index-out-of-range[\s\S]*has not reached that index yet.*--from 99999 --follow/,
+      ],
+      [64, ["append", "--data", "\ufffd"], /invalid UTF-8.*pass binary data with - or --file/],
       [1, ["get", "--index", "0"], /internal-entry/],
       [1, ["append", "--data", "x", "--group", "other"], /unknown-group/],
-      [1, ["transfer", "--to", "n9"], /unknown-node[\s\S]*Did you mean n\d\? There are: n0, n1, n2\./],
-      [75, ["status", "--timeout", "1ms"], /none of n0, n1, n2 answered within 1ms[\s\S]*--timeout/],
+      [1, ["transfer", "--to", "n9"], /unknown-node[\s\S]*Did you mean n\d\? Available: n0, n1, n2\./],
+      [75, ["status", "--timeout", "1ms"], /none of n0, n1, n2 responded within 1ms[\s\S]*--timeout/],
       [69, ["append", "--data", "x", "--peers", "n0-127.0.0.1:1", "--timeout", "2s"], /can be reached/],
       [69, ["tail", "--peers", "n0-127.0.0.1:1", "--timeout", "2s"], /can be reached/],
       [69, ["tail", "--follow", "--peers", "n0-127.0.0.1:1", "--timeout", "2s"], /can be reached/],
@@ -216,7 +220,7 @@ describe("e2e: quorumlog log", function () {
     const failed = await log(["transfer", "--to", still?.id ?? "", "--timeout", "20s"]);
     still?.child?.kill("SIGCONT");
     expect(failed.code, failed.stderr).to.equal(75);
-    expect(failed.stderr).to.match(new RegExp(`transfer-failed[\\s\\S]*${still?.id} does not answer`));
+    expect(failed.stderr).to.match(new RegExp(`transfer-failed[\\s\\S]*${still?.id} does not respond`));
   });
 
   it("an append that loses its quorum ends with 75 and says that the outcome is unknown", async function () {
@@ -238,6 +242,6 @@ describe("e2e: quorumlog log", function () {
     for (const node of cluster.nodes) node.child?.kill("SIGCONT");
     expect(code, told).to.equal(75);
     expect(told).to.contain("outcome-unknown");
-    expect(told).to.match(/The outcome is unknown: the entry may be in the log/);
+    expect(told).to.match(/The outcome is unknown: the entry may or may not be in the log/);
   });
 });

@@ -56,7 +56,8 @@ describe("e2e: many entries on the command line", function () {
     expect(stored.at(-1)).to.deep.equal(Buffer.from(bytes));
     const long = await log(["append", "-", "--lines"], `one\n${"x".repeat(entryBodyBytesMax + 1)}\n`);
     expect([long.code, long.stderr]).to.satisfy(
-      ([code, said]: [number, string]) => code === 1 && /line 2 has more than.*\n.*1 entries/.test(said),
+      ([code, said]: [number, string]) =>
+        code === 1 && /line 2 exceeds the entry size limit.*\n.*1 entries/.test(said),
     );
     const unreadable = await log(["append", "--file", cluster.root, "--lines"]);
     expect(`${unreadable.code} ${unreadable.stderr}`).to.match(/^66 .*it is a directory/s);
@@ -66,10 +67,12 @@ describe("e2e: many entries on the command line", function () {
     const good = '{"data":"loaded"}\n'.repeat(300);
     const refused = await log(["load"], `${good}{"data":5}\n`);
     expect([refused.code, refused.stdout.length]).to.deep.equal([66, 0]);
-    expect(refused.stderr).to.match(/line 301 is no entry.*; 300 entries of the input were appended before/);
+    expect(refused.stderr).to.match(
+      /line 301 is not an entry.*; 300 entries of the input were already appended/,
+    );
     expect(linesOf(await log(["load"], ""))).to.deep.equal(["appended 0 entries"]);
     const wrong = await log(["load"], '{"data":"no base 64","encoding":"base64"}');
-    expect(wrong.stderr).to.match(/line 1 is no entry/);
+    expect(wrong.stderr).to.match(/line 1 is not an entry/);
   });
 
   it("appends what has come while more may follow, as from a tail that goes on", async () => {
@@ -90,9 +93,9 @@ describe("e2e: many entries on the command line", function () {
 
   it("stores what it was given or nothing: no text that would become another", async () => {
     const halfCharacter = await log(["load"], '{"data":"a\\ud800b"}\n');
-    expect(`${halfCharacter.code} ${halfCharacter.stderr}`).to.match(/^66 .*line 1 is no entry/s);
+    expect(`${halfCharacter.code} ${halfCharacter.stderr}`).to.match(/^66 .*line 1 is not an entry/s);
     const latin = await log(["load"], Buffer.from('{"data":"caf\xe9"}\n', "latin1"));
-    expect(`${latin.code} ${latin.stderr}`).to.match(/^66 .*the input is no UTF-8 text/s);
+    expect(`${latin.code} ${latin.stderr}`).to.match(/^66 .*the input is not UTF-8 text/s);
     const marked = await log(["load"], '\ufeff{"data":"behind a mark"}\n');
     expect(marked.code, marked.stderr).to.equal(0);
   });
@@ -130,9 +133,9 @@ describe("e2e: many entries on the command line", function () {
     // It has begun.
     await once(child.stdout, "data");
     await cluster.kill(node, "SIGKILL");
-    await until("no entries can come for now: ");
+    await until("the log is unavailable; still waiting: ");
     await cluster.start(node);
-    await until("entries can come again");
+    await until("the log is available again");
     const exit = once(child, "exit");
     child.kill("SIGTERM");
     expect(await exit).to.deep.equal([143, null]);

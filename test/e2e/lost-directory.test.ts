@@ -30,7 +30,7 @@ describe("e2e: a directory that is removed under running nodes", function () {
       );
       for (const reason of await Promise.all(reasons))
         expect(reason).to.match(
-          /n\d\/\S+ is gone, though this process has it open: .* lost when this process ends/,
+          /n\d\/\S+ has been deleted, although this process has it open: .* lost when this process ends/,
         );
       const late = await client.append("too late").catch((error: unknown) => error);
       expect(late).to.be.instanceOf(Error);
@@ -55,7 +55,7 @@ describe("e2e: a directory that is removed under running nodes", function () {
     try {
       await eventually("three nodes", async () => said.includes("What to type next") || undefined, 20_000);
       fs.rmSync(directory, { recursive: true });
-      const told = /^n[012] has failed: .* is gone, though this process has it open/gm;
+      const told = /^n[012] has failed: .* has been deleted, although this process has it open/gm;
       await eventually("three losses", async () => said.match(told)?.length === 3 || undefined, 5_000);
     } finally {
       child.kill("SIGTERM");

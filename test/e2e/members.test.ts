@@ -98,7 +98,7 @@ describe("e2e: members that change", function () {
     for (const id of ["n3", "n4"]) {
       const { address, httpPort } = await cluster.join(id);
       const ready = await fetch(`http://127.0.0.1:${httpPort}/readyz`);
-      expect(await ready.text()).to.contain("waits until a group adds it");
+      expect(await ready.text()).to.contain("is waiting to be added to a group");
       expect((await members("add", `${id}=${address}`)).map((one) => one.id)).to.include(id);
       await append();
     }

@@ -28,7 +28,7 @@ describe("e2e: one node of three", function () {
       const { code, stderr } = await log(...args, "--timeout", "3s");
       expect(code, `${args.join(" ")}: ${stderr}`).to.equal(75);
       expect(stderr, args.join(" ")).to.contain(
-        "a majority of the 3 nodes does not answer (n0 answered, n1, n2",
+        "a majority of the 3 nodes is not responding (n0 responded, n1, n2",
       );
       expect(stderr, args.join(" ")).to.not.contain("can be reached");
     }

@@ -15,7 +15,7 @@ const shows: readonly (readonly [command: string, pattern: RegExp])[] = [
   ["bin/quorumlog log tail --from 2 --json", /^\{"index":2,"term":\d+,"data":"from a pipe\\n"\}\n/],
   ["bin/quorumlog log tail --follow", /^ +1 {2}term \d+ {2}hello\n/],
   ["bin/quorumlog log status", /^group default, leader n\d\nnode +role/],
-  ["bin/quorumlog log transfer --to n1", /^n1 leads now\n$/],
+  ["bin/quorumlog log transfer --to n1", /^n1 is now the leader\n$/],
   ["curl http://127.0.0.1:41912/readyz", /"ready":true/],
   ["curl http://127.0.0.1:41912/metrics", /quorumlog_commit_index\{group="default"\} -?\d+/],
   ["npm run sim -- --seed 1 --scenario kill-leader", /n\d leads, in term 1\n[\s\S]*PASS/],

@@ -53,7 +53,7 @@ describe("e2e: read-only nodes", function () {
     expect(JSON.parse(await page(old, "/readyz"))).to.deep.equal({ ready: true, reasons: [] });
 
     const back = await log("readonly", "--node", old.id, "off");
-    expect(back.stdout.toString()).to.equal(`${old.id} takes appends again\n`);
+    expect(back.stdout.toString()).to.equal(`${old.id} accepts appends again\n`);
     // The leader hears of it with the next heartbeat, and refuses until then.
     await eventually("leadership given back", async () => {
       const refused = await client.transfer(old.id).catch((error: LogError) => error);
@@ -101,7 +101,7 @@ describe("e2e: read-only nodes", function () {
   it("says which nodes there are when one is named that is not", async () => {
     const wrong = await log("readonly", "--node", "n9", "on");
     expect(wrong.code).to.equal(1);
-    expect(wrong.stderr).to.match(/unknown-node[\s\S]*Did you mean n\d\? There are: n0, n1, n2\./);
+    expect(wrong.stderr).to.match(/unknown-node[\s\S]*Did you mean n\d\? Available: n0, n1, n2\./);
     for (const args of [
       ["readonly", "on"],
       ["readonly", "--node", "n1"],

@@ -100,7 +100,7 @@ describe("e2e: recovery of a log that is damaged", function () {
     const finished = await recover();
     expect([finished.code, finished.stdout.toString()]).to.deep.equal([
       0,
-      `An earlier recovery of ${node.data} was interrupted at its end, and is complete now.\n`,
+      `An earlier recovery of ${node.data} was interrupted at its last step, and is now complete.\n`,
     ]);
     expect(await entriesIn(node.data)).to.have.length(7);
   });
@@ -140,13 +140,13 @@ describe("e2e: quorumlog recover", function () {
     const shorter = await recover("--data", lagging.data, "--compare", kept.data, "--yes");
     expect([shorter.code, shorter.stderr]).to.deep.equal([
       1,
-      `quorumlog recover: ${kept.data} has more than ${lagging.data}: take it with --from ${kept.data}\n`,
+      `quorumlog recover: ${kept.data} has a longer log than ${lagging.data}: use it with --from ${kept.data}\n`,
     ]);
     expect((await recover("--data", kept.data)).code, "nobody is asked").to.equal(64);
     const made = await recover("--data", kept.data, "--compare", lagging.data, "--yes");
     expect(made.code, made.stderr).to.equal(0);
     expect(made.stdout.toString()).to.contain("\nStart it now, then the others with empty directories.\n");
-    const aside = /put aside|log that was there is (\S+) now/.exec(
+    const aside = /set aside|previous log was moved to (\S+):/.exec(
       made.stdout.toString().split("\n").at(-2) ?? "",
     );
     expect(await entriesIn(aside?.[1] ?? "")).to.deep.equal(before);

@@ -57,7 +57,7 @@ describe("e2e: what programs that rotate logs send", function () {
         for (const log of expected)
           await eventually(
             `a new ${log}`,
-            async () => textOf(log).includes("opened the log file anew") || undefined,
+            async () => textOf(log).includes("reopened the log file") || undefined,
           );
         for (const log of logs) if (!fs.existsSync(log)) fs.renameSync(`${log}.old`, log);
       }

@@ -43,13 +43,13 @@ describe("e2e: a node within a program", function () {
       const fault = (await intern.append("his").catch((error: unknown) => error)) as { code: string };
       expect(fault.code).to.equal("not-authorised");
       const again = await server.start().catch((error: unknown) => error);
-      expect(String(again)).to.contain("node n0 was started already").and.to.contain("make a new one");
+      expect(String(again)).to.contain("node n0 was already started").and.to.contain("create a new one");
       await writer.append("mine too");
     } finally {
       await Promise.all([intern.close(), writer.close()]);
       await server.stop();
       const late = await server.start().catch((error: unknown) => error);
-      expect(String(late)).to.contain("node n0 was stopped already").and.to.contain("make a new one");
+      expect(String(late)).to.contain("node n0 was already stopped").and.to.contain("create a new one");
       const inner = await new Promise((resolve) => server.node.start(resolve));
       expect(String(inner)).to.contain("node n0 was stopped and cannot be restarted");
       fs.rmSync(directory, { recursive: true, force: true });

@@ -101,7 +101,7 @@ describe("e2e: quorumlog start", function () {
       async () => /Start it again: (.*)\n/.exec(complained)?.[1],
     );
     expect(complained).to.contain(
-      `${leader?.[1]} (pid ${leader?.[2]}) was ended by SIGKILL; the others go on`,
+      `${leader?.[1]} (pid ${leader?.[2]}) was killed by SIGKILL; the others keep running`,
     );
     const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${base + at}`).join(";");
     const appended = await quorumlog(["log", "append", "--data", "still here", "--peers", peers]);
@@ -200,7 +200,7 @@ describe("e2e: quorumlog start", function () {
       const result = await quorumlog(["start", "--base-port", String(base)], { cwd: directory });
       expect(result.code, result.stderr).to.equal(69);
       expect(result.stderr).to.contain(
-        `n1 could not start: cannot listen on 127.0.0.1:${base + 1}: another process listens there`,
+        `n1 could not start: cannot listen on 127.0.0.1:${base + 1}: another process is listening there`,
       );
       expect(await isFree(base)).to.equal(true);
     } finally {
@@ -250,7 +250,9 @@ describe("e2e: quorumlog start", function () {
         const called = `${args.join(" ")} --data ${data}: ${result.stderr}`;
         expect(result.code, called).to.equal(78);
         expect(result.stderr, called).to.contain(`storePathRootDir is "${data}" (flag --data)`);
-        expect(result.stderr, called).to.contain("name a directory that this user can make and write");
+        expect(result.stderr, called).to.contain(
+          "specify a directory that this user can create and write to",
+        );
         expect(result.stderr, called).to.not.match(/\n\s+at /);
       }
   });
@@ -285,7 +287,7 @@ describe("e2e: quorumlog start", function () {
     expect(stderr).to.match(/^quorumlog start: damaged\n/);
     expect(stderr)
       .to.contain(`directory ${data}: `)
-      .and.to.match(/give it its file back, or the node an empty directory/);
+      .and.to.match(/restore the file, or give the node an empty directory/);
   });
 
   it("refuses what is no port, no option and no key", async () => {
@@ -298,14 +300,18 @@ describe("e2e: quorumlog start", function () {
     await Promise.all([
       refused(64, ["--base-port", "99999"], /whole number from 1 to/),
       refused(64, ["--basport", "1"], /did you mean --base-port\?/i),
-      refused(64, ["--self-id", "n0", "--base-port", "50000"], /--base-port places three nodes.*--peers/),
+      refused(64, ["--self-id", "n0", "--base-port", "50000"], /--base-port applies to three nodes.*--peers/),
       refused(
         64,
         ["--config", "bad.conf", "--base-port", "40911"],
-        /--base-port places three.*--config starts/,
+        /--base-port applies to three.*--config starts/,
       ),
-      refused(64, ["--http-port", "77"], /--http-port is of one node.*--base-port N puts HTTP at N\+1000/),
-      refused(64, ["--peers", "n0-127.0.0.1:1"], /--peers is of one node/),
+      refused(
+        64,
+        ["--http-port", "77"],
+        /--http-port applies to a single node.*--base-port N puts HTTP at N\+1000/,
+      ),
+      refused(64, ["--peers", "n0-127.0.0.1:1"], /--peers applies to a single node/),
       refused(64, ["three"], /three|too many|unexpected/i),
       refused(
         78,

@@ -72,7 +72,7 @@ describe("e2e: write proxies with TLS", function () {
     await using client = new StreamClient({ namespace, tls: tlsOf("reader") });
     const fault = await client.append("s", "two").catch((error: unknown) => error);
     expect(fault).to.include({ code: "not-authorised", retry: "never" });
-    expect(`${fault}`).to.contain("has not the role append");
+    expect(`${fault}`).to.contain("does not have the role append");
   });
 
   it("takes the records of a runner that has the certificates of `quorumlog log`", async () => {

@@ -82,17 +82,17 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
 
   it("refuses by name, soon, and with an exit code, whoever may not", async () => {
     const cases: readonly [who: string | undefined, args: readonly string[], told: RegExp][] = [
-      ["reader", ["append", "--data", "x"], /not-authorised\n +"reader" \(read\) has not the role append/],
-      ["writer", ["readonly", "--node", "n1", "on"], /"writer" \(append\) has not the role admin/],
-      ["writer", ["transfer", "--to", "n1"], /"writer" \(append\) has not the role admin/],
-      [undefined, ["append", "--data", "x"], /this node speaks TLS, and this connection is plain text/],
-      [undefined, ["status"], /this node speaks TLS/],
-      [undefined, ["tail", "--tls-ca", file("ca")], /a client shows its certificate here/],
       [
-        undefined,
-        ["tail", "--follow", "--tls-ca", file("client-admin")],
-        /not signed by an authority in tlsCa/,
+        "reader",
+        ["append", "--data", "x"],
+        /not-authorised\n +"reader" \(read\) does not have the role append/,
       ],
+      ["writer", ["readonly", "--node", "n1", "on"], /"writer" \(append\) does not have the role admin/],
+      ["writer", ["transfer", "--to", "n1"], /"writer" \(append\) does not have the role admin/],
+      [undefined, ["append", "--data", "x"], /this node requires TLS, but the connection is plaintext/],
+      [undefined, ["status"], /this node requires TLS/],
+      [undefined, ["tail", "--tls-ca", file("ca")], /a client certificate is required/],
+      [undefined, ["tail", "--follow", "--tls-ca", file("client-admin")], /not signed by a CA in tlsCa/],
     ];
     await Promise.all(
       cases.map(async ([who, args, told]) => {
@@ -103,8 +103,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     );
     const half = await log(undefined, "tail", "--tls-ca", file("ca"), "--tls-cert", file("client-admin"));
     expect([half.code, half.stderr]).to.satisfy(
-      ([code, text]: [number, string]) =>
-        code === 78 && /--tls-key is not given, and --tls-cert is/.test(text),
+      ([code, text]: [number, string]) => code === 78 && /--tls-key is not set, but --tls-cert is/.test(text),
     );
     expect((await log(undefined, "tail", "--tls-cert", file("client-admin"))).code).to.equal(64);
   });
@@ -115,7 +114,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     const wrong = await startOnce(node, flagsOf("n1"));
     expect(wrong.code, wrong.stderr).to.equal(78);
     expect(wrong.stderr).to.match(
-      /tlsCert is ".*n1\.pem" \(flag --tls-cert\): it is of "n1" \(node\), and this is node n2/,
+      /tlsCert is ".*n1\.pem" \(flag --tls-cert\): it belongs to "n1" \(node\), but this is node n2/,
     );
 
     // Of another authority of the same names: it starts, and nobody believes it.
@@ -126,7 +125,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     const reasons = await eventually("the reasons why", async () => {
       const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
       const text = await answer.text();
-      return answer.status === 503 && text.includes("authority in tlsCa") ? text : undefined;
+      return answer.status === 503 && text.includes("a CA in tlsCa") ? text : undefined;
     });
     expect(reasons).to.match(/peer n\d refused: the certificate of 127\.0\.0\.1:\d+ is not signed by/);
     await client.append("the others go on");
@@ -146,7 +145,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
       return members.some(({ node, directory }) => node === "n3" && directory !== "") || undefined;
     });
     expect((await log("writer", "remove", "n3")).stderr).to.contain(
-      '"writer" (append) has not the role admin',
+      '"writer" (append) does not have the role admin',
     );
     expect((await log("admin", "remove", "n3")).code).to.equal(0);
   });

@@ -39,6 +39,6 @@ describe("e2e: node-zookeeper-client on a server of ours", function () {
       timeout: 50_000,
     });
     expect(status).to.equal(69);
-    expect(stderr.toString()).to.contain("another process listens there");
+    expect(stderr.toString()).to.contain("another process is listening there");
   });
 });

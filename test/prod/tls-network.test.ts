@@ -73,22 +73,27 @@ describe("TLS on a node's port", () => {
       material: TlsMaterial | undefined,
       told: RegExp,
     ][] = [
-      ["append with read", append, client("read"), /"alice" \(read\) has not the role append/],
-      ["read-only with append", readOnly, client("append"), /"alice" \(append\) has not the role admin/],
-      ["transfer with append", transfer, client("append"), /has not the role admin/],
-      ["no role", ping, client("guest"), /"alice" \(no role\) has not the role read/],
-      ["a node is no admin", readOnly, bad(authority.node("n2")), /"n2" \(node\) has not the role admin/],
-      ["no certificate", ping, authority.material(), /a client shows its certificate here.*none came/],
-      ["expired", ping, bad(aged(past, yesterday)), /it has expired; make a new one/],
-      ["not yet valid", ping, bad(aged(tomorrow, future)), /it is not valid yet/],
+      ["append with read", append, client("read"), /"alice" \(read\) does not have the role append/],
       [
-        "of another authority",
-        ping,
-        bad(strangers.client("admin")),
-        /its authority is not in this node's tlsCa/,
+        "read-only with append",
+        readOnly,
+        client("append"),
+        /"alice" \(append\) does not have the role admin/,
       ],
-      ["self-signed", ping, bad(selfSigned({ units: ["admin"] })), /it is self-signed, and not one of/],
-      ["plain text", ping, undefined, /this node speaks TLS, and this connection is plain text: give tlsCa/],
+      ["transfer with append", transfer, client("append"), /does not have the role admin/],
+      ["no role", ping, client("guest"), /"alice" \(no role\) does not have the role read/],
+      [
+        "a node is no admin",
+        readOnly,
+        bad(authority.node("n2")),
+        /"n2" \(node\) does not have the role admin/,
+      ],
+      ["no certificate", ping, authority.material(), /a client certificate is required.*none was presented/],
+      ["expired", ping, bad(aged(past, yesterday)), /it has expired; renew it/],
+      ["not yet valid", ping, bad(aged(tomorrow, future)), /it is not valid yet/],
+      ["of another authority", ping, bad(strangers.client("admin")), /its CA is not in this node's tlsCa/],
+      ["self-signed", ping, bad(selfSigned({ units: ["admin"] })), /it is self-signed, and is not in/],
+      ["plain text", ping, undefined, /this node requires TLS, but the connection is plaintext: set tlsCa/],
     ];
     for (const [name, frame, material, told] of cases)
       expect(refusalOf(await ask(port.address, "client", frame, material)), name).to.match(told);
@@ -144,13 +149,13 @@ describe("TLS on a node's port", () => {
   it("turns away whoever is no peer", async () => {
     const hello = helloOf("n2");
     const cases: readonly [name: string, material: TlsMaterial | undefined, told: RegExp][] = [
-      ["a client", client("admin"), /of "alice" \(admin\); peers have the unit node/],
-      ["no certificate", authority.material(), /a node shows its certificate/],
-      ["plain text", undefined, /this node speaks TLS/],
+      ["a client", client("admin"), /belongs to "alice" \(admin\); peers need the unit node/],
+      ["no certificate", authority.material(), /a node must present its certificate/],
+      ["plain text", undefined, /this node requires TLS/],
       [
         "another authority",
         { ...strangers.material(strangers.node("n2")), ca: authority.certificate },
-        /its authority/,
+        /its CA/,
       ],
     ];
     for (const [name, material, told] of cases) {
@@ -169,7 +174,7 @@ describe("TLS on a node's port", () => {
       authority.material(authority.node("n0")),
     );
     expect(closed).to.equal("protocol");
-    expect(port.told.at(-1)).to.equal("peer-bulk: it says that it is n2, and its certificate is of n0");
+    expect(port.told.at(-1)).to.equal("peer-bulk: it claims to be n2, but its certificate belongs to n0");
   });
 
   it("whoever dials looks whom it reached: name, role, host, authority, dates", async () => {
@@ -177,7 +182,7 @@ describe("TLS on a node's port", () => {
       [
         "another node",
         authority.material(authority.node("n2")),
-        /certificate is of "n2" \(node\), not of node n1/,
+        /certificate belongs to "n2" \(node\), not to node n1/,
       ],
       [
         "a client",
@@ -189,16 +194,16 @@ describe("TLS on a node's port", () => {
         authority.material(authority.node("n1", { hosts: ["10.0.0.1"] })),
         /certificate's altnames/,
       ],
-      ["another authority", strangers.material(strangers.node("n1")), /not signed by an authority in tlsCa/],
+      ["another authority", strangers.material(strangers.node("n1")), /not signed by a CA in tlsCa/],
       [
         "self-signed",
         authority.material(selfSigned({ name: "n1", usage: "node", hosts: ["127.0.0.1"] })),
-        /not signed by an authority/,
+        /not signed by a CA/,
       ],
       [
         "expired",
         authority.material(authority.node("n1", { notBefore: past, notAfter: yesterday })),
-        /certificate has expired; make a new one/,
+        /certificate has expired; renew it/,
       ],
       [
         "not yet valid",
@@ -226,7 +231,7 @@ describe("TLS on a node's port", () => {
   it("a port without TLS says so to who speaks it", async () => {
     const plain = await Port.open(undefined);
     const told = refusalOf(await ask(plain.address, "client", ping, client("read")));
-    expect(told).to.match(/does not speak TLS: leave tlsCa out/);
+    expect(told).to.match(/does not use TLS: omit tlsCa/);
     expect(plain.told).to.include("tls: ");
     plain.close();
   });
@@ -250,7 +255,7 @@ describe("TLS on a node's port", () => {
     expect(refusalOf(await ask(own.address, "client", readOnly, client("read")))).to.equal(undefined);
     expect(refusalOf(await ask(own.address, "client", append, client("admin")))).to.match(/role append/);
     expect(refusalOf(await ask(own.address, "client", ping, authority.material()))).to.match(
-      /a client without a certificate has not the role read/,
+      /a client without a certificate does not have the role read/,
     );
     const alice = (role: "read" | "admin"): Identity => ({ name: "alice", roles: [role] });
     expect(asked).to.deep.equal([

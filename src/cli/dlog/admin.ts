@@ -18,7 +18,7 @@ const zkTimeoutMs = 10_000;
 const servers = "host:port,...";
 
 const bindOptions: readonly DashOption[] = [
-  { short: "l", long: "bkLedgers", value: "path", about: "the znode of the cluster of bookies; required" },
+  { short: "l", long: "bkLedgers", value: "path", about: "the root znode of the bookie cluster; required" },
   {
     short: "s",
     long: "bkZkServers",
@@ -29,7 +29,7 @@ const bindOptions: readonly DashOption[] = [
     short: "bkzr",
     long: "bkZkServersForReader",
     value: servers,
-    about: "the same for readers; those of -s by default",
+    about: "the same for readers; defaults to -s",
   },
   {
     short: "dlzw",
@@ -42,25 +42,27 @@ const bindOptions: readonly DashOption[] = [
     short: "i",
     long: "sanityCheckTxnID",
     value: "true|false",
-    about: "refuse transaction ids that fall; true by default",
+    about: "reject decreasing transaction ids; true by default",
   },
   {
     short: "r",
     long: "encodeRegionID",
     value: "true|false",
-    about: "note the region with each segment; false by default",
+    about: "record the region in each segment; false by default",
   },
   {
     short: "seqno",
     long: "firstLogSegmentSeqNo",
     value: "number",
-    about: "where segments of new streams begin",
+    about: "the first segment number of new streams",
   },
-  { short: "c", long: "creation", about: "the namespace is new" },
-  { short: "f", long: "force", about: "do not ask" },
-  { short: "q", long: "query", about: "only show the present binding" },
+  { short: "c", long: "creation", about: "create the namespace" },
+  { short: "f", long: "force", about: "do not ask for confirmation" },
+  { short: "q", long: "query", about: "only show the current binding" },
 ];
-const unbindOptions: readonly DashOption[] = [{ short: "f", long: "force", about: "do not ask" }];
+const unbindOptions: readonly DashOption[] = [
+  { short: "f", long: "force", about: "do not ask for confirmation" },
+];
 
 function flag(options: DashArguments["options"], name: string, fallback: boolean): boolean {
   const value = options.get(name) ?? String(fallback);
@@ -93,7 +95,7 @@ function bindingOf(options: DashArguments["options"], uri: NamespaceUri): Bindin
 
 function uriOf({ rest }: DashArguments): string {
   const [uri, more] = rest;
-  if (uri === undefined || more !== undefined) throw new UsageError("name one distributedlog uri");
+  if (uri === undefined || more !== undefined) throw new UsageError("specify exactly one distributedlog uri");
   return uri;
 }
 
@@ -102,7 +104,7 @@ function tellPresent(uri: string, bound: Bound | undefined): void {
   else say(`There is bookkeeper bound to ${uri} : \n\n${bindingText(bound.binding)}\n`);
 }
 
-/** @returns whether the namespace is bound as was asked. */
+/** @returns whether the namespace is now bound as requested. */
 async function bind(args: DashArguments): Promise<boolean> {
   const { options } = args;
   const uri = uriOf(args);
@@ -137,7 +139,7 @@ async function write(
   const exists = (await called((done) => metadata.exists(path, done))) !== undefined;
   if (exists === isNew) {
     complain(
-      `Failed to bind ${uri}: ${exists ? "it exists; leave out -c" : "there is no such namespace; -c makes it"}`,
+      `Failed to bind ${uri}: ${exists ? "it exists; omit -c" : "there is no such namespace; -c creates it"}`,
     );
     return false;
   }
@@ -158,7 +160,7 @@ async function unbind(args: DashArguments): Promise<boolean> {
     const bound = await settled(findBinding(metadata, path));
     tellPresent(uri, bound);
     if (bound?.path !== path) {
-      if (bound !== undefined) complain(`The binding is that of ${bound.path}, and stays.`);
+      if (bound !== undefined) complain(`The binding is inherited from ${bound.path}, and was not removed.`);
       return bound === undefined;
     }
     if (!args.options.has("f") && !(await confirm(`Do you want to unbind ${uri} :\n`, "-f"))) return false;
@@ -169,8 +171,8 @@ async function unbind(args: DashArguments): Promise<boolean> {
 }
 
 const commands = {
-  bind: { about: "bind a namespace to a cluster of bookies", options: bindOptions, run: bind },
-  unbind: { about: "take a namespace's binding away", options: unbindOptions, run: unbind },
+  bind: { about: "bind a namespace to a bookie cluster", options: bindOptions, run: bind },
+  unbind: { about: "remove a namespace's binding", options: unbindOptions, run: unbind },
 } as const;
 
 function help(name?: keyof typeof commands): string {
@@ -180,7 +182,7 @@ function help(name?: keyof typeof commands): string {
   return `Usage: dlog admin <command> [options]\n\n${lines.join("\n")}\n\nOptions: dlog admin help <command>\n`;
 }
 
-/** `dlog admin COMMAND`: namespaces of streams. @returns the exit code. */
+/** `dlog admin COMMAND`: manages stream namespaces. @returns the exit code. */
 export async function adminCommand([name = "", ...args]: readonly string[]): Promise<number> {
   const isCommand = (one: string | undefined): one is keyof typeof commands =>
     one !== undefined && one in commands;

@@ -20,13 +20,17 @@ type Options = DashArguments["options"];
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
-const unasked = { short: "n", long: "nonInteractive", about: "ask nothing; where there is data it needs -f" };
+const unasked = {
+  short: "n",
+  long: "nonInteractive",
+  about: "do not prompt; requires -f if there is existing data",
+};
 
-/** Commands that format a cluster of bookies and list them. */
+/** Commands that format a bookie cluster and list its bookies. */
 export const clusterCommands: { readonly [name: string]: BkCommand } = {
   metaformat: {
-    about: "make the cluster's metadata anew",
-    options: [unasked, { short: "f", long: "force", about: "forget the cluster that is there" }],
+    about: "format the cluster's metadata",
+    options: [unasked, { short: "f", long: "force", about: "discard the existing cluster" }],
     run: ({ settings }, { options }) =>
       withMetadata(settings, (metadata) => metaformat(metadata, settings, options)),
   },
@@ -34,16 +38,16 @@ export const clusterCommands: { readonly [name: string]: BkCommand } = {
     about: "empty this bookie's directories",
     options: [
       unasked,
-      { short: "f", long: "force", about: "delete the data that is there" },
-      { short: "d", long: "deleteCookie", about: "have the cluster forget this bookie's cookie too" },
+      { short: "f", long: "force", about: "delete the existing data" },
+      { short: "d", long: "deleteCookie", about: "also delete this bookie's cookie from the metadata" },
     ],
     run: ({ settings }, { options }) => bookieformat(settings, options),
   },
   listbookies: {
-    about: "list the bookies that run",
+    about: "list the running bookies",
     options: [
-      { short: "rw", long: "readwrite", about: "those that take new entries" },
-      { short: "ro", long: "readonly", about: "those that only serve what they have" },
+      { short: "rw", long: "readwrite", about: "writable bookies" },
+      { short: "ro", long: "readonly", about: "read-only bookies" },
       { short: "a", long: "all", about: "both" },
     ],
     run: ({ settings }, { options }) =>
@@ -62,11 +66,11 @@ async function metaformat(
   if (!(await exists(parent)))
     throw new LogError(
       "bad-configuration",
-      `${ledgersRoot} (zkLedgersRootPath) has no parent: make ${parent} with zkshell first`,
+      `${ledgersRoot} (zkLedgersRootPath) has no parent: create ${parent} with zkshell first`,
     );
   if ((await exists(ledgersRoot)) && !options.has("f")) {
     if (options.has("n")) {
-      complain(`${ledgersRoot} exists; -f formats it all the same`);
+      complain(`${ledgersRoot} exists; -f formats it anyway`);
       return false;
     }
     if (!(await confirm("Are you sure to format bookkeeper metadata ?", "-n -f"))) return false;
@@ -78,7 +82,7 @@ async function metaformat(
 async function bookieformat(settings: BookieSettings, options: Options): Promise<boolean> {
   if (holdsData(settings) && !options.has("f")) {
     if (options.has("n")) {
-      complain("there is data; -f deletes it all the same");
+      complain("there is data; -f deletes it anyway");
       return false;
     }
     if (!(await confirm("Are you sure to format Bookie data..?", "-n -f"))) return false;
@@ -96,7 +100,7 @@ async function listbookies(
   options: Options,
 ): Promise<boolean> {
   const asked = ["rw", "ro", "a"].filter((one) => options.has(one));
-  if (asked.length !== 1) throw new UsageError("one of -rw, -ro and -a");
+  if (asked.length !== 1) throw new UsageError("specify exactly one of -rw, -ro and -a");
   const { writable, readOnly } = await settled(bookieIds(metadata, ledgersRoot));
   const wanted = { rw: writable, ro: readOnly, a: [...writable, ...readOnly] }[asked[0] as "rw" | "ro" | "a"];
   for (const id of wanted) {

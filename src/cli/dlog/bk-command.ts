@@ -3,14 +3,14 @@ import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
 import { UsageError } from "../usage-error.ts";
 import type { DashArguments, DashOption } from "./dash-options.ts";
 
-/** How ledger ids are written, on the command line and in what is shown. */
+/** The format of ledger ids, on the command line and in output. */
 export type LedgerIdFormat = "long" | "hex" | "uuid";
 
-/** What stands before the command, and the configuration that it names. */
+/** The shell options that precede the command, and the configuration that they select. */
 export interface BkShell {
   readonly settings: BookieSettings;
   readonly idFormat: LedgerIdFormat;
-  /** Payloads as text where they are that, or as hexadecimal digits. */
+  /** Whether payloads are shown as text, where possible, or as hex. */
   readonly entryFormat: "string" | "hex";
 }
 
@@ -18,7 +18,7 @@ export interface BkShell {
 export interface BkCommand {
   readonly about: string;
   readonly options: readonly DashOption[];
-  /** @returns whether it did what it says. */
+  /** @returns whether it succeeded. */
   readonly run: (shell: BkShell, args: DashArguments) => Promise<boolean>;
 }
 
@@ -41,7 +41,7 @@ export function ledgerIdOf(text: string | undefined, format: LedgerIdFormat): bi
   return id;
 }
 
-/** The value of an option that is a whole number. */
+/** The value of an integer option. */
 export function wholeOption({ options }: DashArguments, name: string, fallback: number, min = 0): number {
   const text = options.get(name);
   if (text === undefined) return fallback;

@@ -15,10 +15,10 @@ import type { DashArguments } from "./dash-options.ts";
 import { complain } from "./reported.ts";
 
 const ledger = { short: "l", long: "ledgerid", value: "id", about: "the ledger; required" };
-const json = { short: "json", long: "json", about: "one JSON object a line" };
+const json = { short: "json", long: "json", about: "one JSON object per line" };
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
-/** As BookKeeper shows it. */
+/** In BookKeeper's format. */
 function metadataText(metadata: LedgerMetadata): string {
   const { fragments, customMetadata, digestType, password, state } = metadata;
   const fields = [
@@ -64,7 +64,7 @@ async function listledgers({ settings, idFormat }: BkShell, { options }: DashArg
     function* show(ids: readonly bigint[]): Task<void> {
       for (const id of ids) {
         const metadata = needsMetadata ? yield* tools.metadataOf(id) : undefined;
-        // Deleted meanwhile, or on other bookies.
+        // Skip ledgers that were deleted in the meantime, or that are on other bookies.
         if (needsMetadata && metadata === undefined) continue;
         if (bookie !== undefined && !metadata?.fragments.some(({ bookies }) => bookies.includes(bookie)))
           continue;
@@ -80,13 +80,13 @@ async function listledgers({ settings, idFormat }: BkShell, { options }: DashArg
   return true;
 }
 
-/** What -dumptofile saved. */
+/** Reads a file written by -dumptofile. */
 function metadataIn(file: string): LedgerMetadata {
   const data = fs.readFileSync(file);
   try {
     return decodeLedgerMetadata(data);
   } catch (cause) {
-    throw new Error(`${file} holds no metadata of a ledger: ${(cause as Error).message}`, { cause });
+    throw new Error(`${file} does not contain ledger metadata: ${(cause as Error).message}`, { cause });
   }
 }
 
@@ -95,7 +95,7 @@ async function ledgermetadata({ settings, idFormat }: BkShell, { options }: Dash
   const source = options.get("restorefromfile");
   const target = options.get("dumptofile");
   if (source !== undefined && target !== undefined)
-    throw new UsageError("-dumptofile and -restorefromfile exclude each other");
+    throw new UsageError("-dumptofile and -restorefromfile are mutually exclusive");
   if (source === undefined && options.has("update")) throw new UsageError("-update needs -restorefromfile");
   const restored = source === undefined ? undefined : metadataIn(source);
   return await LedgerTools.use(settings, async (tools) => {
@@ -156,7 +156,7 @@ async function deleteledger({ settings, idFormat }: BkShell, { options }: DashAr
   });
 }
 
-/** Commands that look at ledgers and change them. */
+/** Commands that inspect and change ledgers. */
 export const ledgerCommands: { readonly [name: string]: BkCommand } = {
   listledgers: {
     about: "list the cluster's ledgers",
@@ -166,7 +166,7 @@ export const ledgerCommands: { readonly [name: string]: BkCommand } = {
         short: "bookieid",
         long: "bookieid",
         value: "host:port",
-        about: "only those that this bookie has entries of",
+        about: "only ledgers with entries on this bookie",
       },
       json,
     ],
@@ -180,15 +180,15 @@ export const ledgerCommands: { readonly [name: string]: BkCommand } = {
         short: "dumptofile",
         long: "dumptofile",
         value: "file",
-        about: "save it there instead of showing it",
+        about: "save it to a file instead of showing it",
       },
       {
         short: "restorefromfile",
         long: "restorefromfile",
         value: "file",
-        about: "make the ledger's metadata from it",
+        about: "create the ledger's metadata from a file",
       },
-      { short: "update", long: "update", about: "with -restorefromfile: replace what is there" },
+      { short: "update", long: "update", about: "with -restorefromfile: replace existing metadata" },
       json,
     ],
     run: ledgermetadata,
@@ -204,16 +204,16 @@ export const ledgerCommands: { readonly [name: string]: BkCommand } = {
         value: "number",
         about: "the last entry; by default the ledger's last one",
       },
-      { short: "m", long: "msg", about: "show what the entries hold" },
-      { short: "r", long: "force-recovery", about: "close the ledger first, and shut its writer out" },
-      { short: "b", long: "bookie", value: "host:port", about: "read only what this bookie has" },
+      { short: "m", long: "msg", about: "show the entries' payloads" },
+      { short: "r", long: "force-recovery", about: "fence and close the ledger first" },
+      { short: "b", long: "bookie", value: "host:port", about: "read only from this bookie" },
       json,
     ],
     run: readledger,
   },
   deleteledger: {
     about: "delete a ledger",
-    options: [ledger, { short: "f", long: "force", about: "do not ask" }],
+    options: [ledger, { short: "f", long: "force", about: "do not ask for confirmation" }],
     run: deleteledger,
   },
   simpletest,

@@ -44,7 +44,7 @@ export const restoreCommands: { readonly [name: string]: BkCommand } = {
   },
   restorecookie: {
     about: "recreate this bookie's cookie, so that the cluster accepts its directories as they are",
-    options: [{ short: "f", long: "force", about: "do not ask" }],
+    options: [{ short: "f", long: "force", about: "do not ask for confirmation" }],
     run: async ({ settings }, { options }) => {
       const question = "If this disk is out of date, open ledgers on it can lose entries. Use it as it is?";
       if (!options.has("f") && !(await confirm(question, "-f"))) return false;
@@ -103,7 +103,7 @@ async function acceptrestore(
   if (down.length > 0)
     complain(`These bookies are not registered, so their state is unknown: ${down.join(", ")}`);
   if (policy !== undefined && down.length > 0 && !force) {
-    complain("Nothing was changed. Wait until they run, or add -f if they are gone for good.");
+    complain("Nothing was changed. Wait until they are running, or add -f if they are permanently gone.");
     return false;
   }
   if (reports.size === 0) {
@@ -116,7 +116,7 @@ async function acceptrestore(
   return true;
 }
 
-/** Answers reports until there are none: other bookies may detect the restore meanwhile. */
+/** Handles reports until there are none, because other bookies may detect the restore in the meantime. */
 async function apply(
   records: RestoreRecords,
   poll: Poll,
@@ -155,7 +155,7 @@ async function reviewKept(records: RestoreRecords, policy: OrphanPolicy | undefi
   const bookies = [...keepers.keys()].join(", ");
   if (policy !== "delete")
     return complain(
-      `These bookies were told to keep the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
+      `These bookies are keeping the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
     );
   for (const [bookie, decision] of keepers) await settled(records.release(bookie, decision));
   complain(`Garbage collection will delete the orphans of the earlier restore on ${bookies}.`);

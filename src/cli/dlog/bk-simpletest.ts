@@ -15,7 +15,7 @@ async function run({ settings, idFormat }: BkShell, args: DashArguments): Promis
   const ackQuorumSize = wholeOption(args, "a", 2, 1);
   const count = wholeOption(args, "n", 1_000);
   if (ensembleSize < writeQuorumSize || writeQuorumSize < ackQuorumSize)
-    throw new UsageError("-e, -w and -a: each may be at most as large as the one before");
+    throw new UsageError("allowed: ensemble (-e) >= write quorum (-w) >= ack quorum (-a)");
   const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
   const client = new LedgerClient({ zkServers, zkTimeoutMs, ledgersRoot });
   try {
@@ -45,17 +45,27 @@ async function run({ settings, idFormat }: BkShell, args: DashArguments): Promis
 }
 
 export const simpletest: BkCommand = {
-  about: "write a new ledger and read it back; it stays until deleteledger",
+  about: "write a new ledger and read it back; remove it with deleteledger",
   options: [
-    { short: "e", long: "ensemble", value: "number", about: "bookies that share the entries; 3 by default" },
-    { short: "w", long: "writeQuorum", value: "number", about: "bookies that get each entry; 2 by default" },
+    {
+      short: "e",
+      long: "ensemble",
+      value: "number",
+      about: "bookies that the entries are striped across; 3 by default",
+    },
+    {
+      short: "w",
+      long: "writeQuorum",
+      value: "number",
+      about: "bookies that store each entry; 2 by default",
+    },
     {
       short: "a",
       long: "ackQuorum",
       value: "number",
-      about: "bookies that must have it on disk; 2 by default",
+      about: "bookies that must sync each entry; 2 by default",
     },
-    { short: "n", long: "numEntries", value: "number", about: "how many entries; 1000 by default" },
+    { short: "n", long: "numEntries", value: "number", about: "the number of entries; 1000 by default" },
   ],
   run,
 };

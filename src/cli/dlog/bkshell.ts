@@ -16,19 +16,19 @@ const commands: { readonly [name: string]: BkCommand } = {
   ...restoreCommands,
 };
 
-/** They stand before the command. */
+/** These options precede the command. */
 const shellOptions: readonly DashOption[] = [
   {
     short: "conf",
     long: "conf",
     value: "file",
-    about: "a bookie's configuration; by default BOOKIE_CONF names it",
+    about: "a bookie's configuration file; BOOKIE_CONF by default",
   },
   {
     short: "ledgeridformat",
     long: "ledgeridformat",
     value: "long|hex|uuid",
-    about: "how ledger ids are written",
+    about: "the format of ledger ids",
   },
   { short: "entryformat", long: "entryformat", value: "string|hex", about: "how readledger shows entries" },
 ];
@@ -60,7 +60,7 @@ function shellOf(args: readonly string[]): BkShell {
   const conf = options.get("conf") ?? process.env["BOOKIE_CONF"] ?? "";
   if (conf === "")
     throw new UsageError(
-      "which bookie? Name its configuration file: BOOKIE_CONF=FILE, or -conf FILE before the command",
+      "specify a bookie's configuration file: BOOKIE_CONF=FILE, or -conf FILE before the command",
     );
   const idFormat = options.get("ledgeridformat") ?? "long";
   const entryFormat = options.get("entryformat") ?? "string";
@@ -89,7 +89,7 @@ export async function bkshellCommand(args: readonly string[]): Promise<number> {
   }
   return await reported(`dlog bkshell ${name}`, help(name), async () => {
     const read = readDashOptions(command.options, rest);
-    if (read.rest.length > 0) throw new UsageError(`${name} takes no ${read.rest[0]}`);
+    if (read.rest.length > 0) throw new UsageError(`unexpected argument for ${name}: ${read.rest[0]}`);
     return await command.run(shellOf(args.slice(0, at)), read);
   });
 }

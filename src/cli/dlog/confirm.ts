@@ -2,8 +2,8 @@ import * as readline from "node:readline";
 import { UsageError } from "../usage-error.ts";
 
 /**
- * Asks until somebody says yes or no, on a pipe as on a terminal.
- * @param flag what to give instead, where nobody is there to answer.
+ * Prompts until the answer is yes or no, on a terminal or a pipe.
+ * @param flag the option that skips the prompt, for the error message.
  * @throws UsageError at the end of the input.
  */
 export async function confirm(question: string, flag: string): Promise<boolean> {
@@ -20,7 +20,7 @@ export async function confirm(question: string, flag: string): Promise<boolean> 
       ask();
     }
     process.stdout.write("\n");
-    throw new UsageError(`nobody answered; ${flag} does without`);
+    throw new UsageError(`no answer on standard input; use ${flag} to skip the prompt`);
   } finally {
     lines.close();
   }

@@ -10,14 +10,17 @@ import type { ServerNews } from "../../prod/server/server-news.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/server/stop-signals.ts";
 import { hasEnded, PidFile, pidFileVariable } from "./pid-file.ts";
 
-/** A service that runs as a daemon. It tells the process that started it `started` (`ServerNews`) once it answers. */
+/**
+ * A service that runs as a daemon. It sends `started` (`ServerMessage`) to its parent process once it is
+ * serving.
+ */
 export interface DaemonService {
   readonly name: string;
-  /** The variable with its port, which tells several of one machine apart, and the port without it. */
+  /** The variable that holds its port, which distinguishes instances on one machine, and the default port. */
   readonly port: { readonly variable: string; readonly fallback: string };
-  /** What people read, where several of one kind start together; by default the name. */
+  /** The display name, when several instances start together; by default the name. */
   readonly title?: string;
-  /** Whoever starts several together may have some of them already: that is no fault. */
+  /** It is not an error if it is already running, as when several are started together. */
   readonly mayRun?: boolean;
 }
 
@@ -25,7 +28,7 @@ export interface DaemonSetup {
   readonly services: readonly DaemonService[];
   /** Run by Node.js with a service's name and its arguments. */
   readonly program: string;
-  /** Where pid and log files go, unless the environment says otherwise. */
+  /** The default parent directory of pid and log files. */
   readonly home: string;
   readonly environment: { readonly [name: string]: string | undefined };
 }
@@ -34,13 +37,13 @@ interface Daemon {
   readonly name: string;
   readonly title: string;
   readonly mayRun: boolean;
-  /** The variable that says which one of its kind it is. */
+  /** The variable that selects the instance. */
   readonly variable: string;
   readonly pidFile: PidFile;
   readonly log: string;
 }
 
-/** What cannot be done, for whoever typed the command. */
+/** An error to report to the user. */
 class DaemonFault extends Error {
   override readonly name = "DaemonFault";
 }
@@ -51,7 +54,7 @@ const usage = `Usage: dlog-daemon.sh start <service> [arguments]
 const startSecondsMax = 300;
 const stopSecondsMax = 30;
 const pollMs = 50;
-/** Of what a service said before it ended. */
+/** How much of a failed service's output is shown. */
 const saidBytesMax = 8_192;
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -68,7 +71,7 @@ export async function daemonCommand(args: readonly string[], setup: DaemonSetup)
     say(`doing ${action} ${daemon.title} ...`);
     if (action === "start") return await start(daemon, rest, setup);
     const unknown = rest.find((one) => one !== "-force");
-    if (unknown !== undefined) throw new DaemonFault(`stop takes no ${unknown}\n${usage}`);
+    if (unknown !== undefined) throw new DaemonFault(`unexpected argument for stop: ${unknown}\n${usage}`);
     await stop(daemon, rest.length > 0, secondsOf(setup, "DLOG_STOP_TIMEOUT", stopSecondsMax));
     return exitCodes.ok;
   } catch (error) {
@@ -79,7 +82,7 @@ export async function daemonCommand(args: readonly string[], setup: DaemonSetup)
   }
 }
 
-/** An empty variable says nothing. */
+/** An empty variable counts as unset. */
 function settingOf({ environment }: DaemonSetup, name: string, fallback: string): string {
   return environment[name]?.trim() || fallback;
 }
@@ -94,7 +97,7 @@ function daemonOf(name: string, setup: DaemonSetup): Daemon {
   const service = setup.services.find((one) => one.name === name);
   if (service === undefined) {
     const names = setup.services.map((one) => one.name).join(", ");
-    throw new DaemonFault(`there is no service ${JSON.stringify(name)}; there is: ${names}`);
+    throw new DaemonFault(`there is no service ${JSON.stringify(name)}; available: ${names}`);
   }
   const { variable, fallback } = service.port;
   const port = settingOf(setup, variable, fallback);
@@ -112,7 +115,10 @@ function daemonOf(name: string, setup: DaemonSetup): Daemon {
   };
 }
 
-/** Returns once the service answers, or says that it waits for others. @throws DaemonFault with the reason when it does not. */
+/**
+ * Returns once the service is serving, or reports that it is waiting for others. @throws DaemonFault if it
+ * fails to start.
+ */
 async function start(daemon: Daemon, args: readonly string[], setup: DaemonSetup): Promise<number> {
   const { name, title, pidFile, log } = daemon;
   const secondsMax = secondsOf(setup, "DLOG_START_TIMEOUT", startSecondsMax);
@@ -120,7 +126,7 @@ async function start(daemon: Daemon, args: readonly string[], setup: DaemonSetup
     new DaemonFault(`${title} running as process ${pid}.  Stop it first.`);
   const before = pidFile.running();
   if (before !== undefined && daemon.mayRun) {
-    say(`${title} runs already, as process ${before}`);
+    say(`${title} is already running as process ${before}`);
     return exitCodes.ok;
   }
   if (before !== undefined) throw runs(before);
@@ -150,7 +156,10 @@ async function start(daemon: Daemon, args: readonly string[], setup: DaemonSetup
   throw new DaemonFault(`${title} ${end}\n${saidSince(log, from)}`);
 }
 
-/** @returns why it did not start, or the exit code for whoever did not want to wait; then its process has ended. */
+/**
+ * @returns "started", or why it did not start, or an exit code if the user interrupted. In the last two cases
+ * the process has exited.
+ */
 async function outcome(
   child: ChildProcess,
   title: string,
@@ -159,13 +168,13 @@ async function outcome(
   const ended = new Promise<string>((resolve) => {
     child.once("error", (error) => resolve(`cannot be run: ${error.message}`));
     child.once("exit", (code, signal) =>
-      resolve(`did not start: it ended with ${signal ?? `exit code ${code}`}`),
+      resolve(`did not start: it exited with ${signal ?? `exit code ${code}`}`),
     );
   });
   const started = new Promise<"started">((resolve) => {
     child.on("message", (news: ServerNews) => {
       if (news.type !== "started") return;
-      if (news.waits !== undefined) say(`${title} runs, but does not serve yet: ${news.waits}`);
+      if (news.waits !== undefined) say(`${title} is running, but not serving yet: ${news.waits}`);
       resolve("started");
     });
   });
@@ -173,7 +182,7 @@ async function outcome(
     onStopSignal((signal) => resolve(stopExitCodes[signal]));
   });
   const late = new AbortController();
-  const tooLong = pause(secondsMax * 1_000, `did not answer within ${secondsMax} s`, late);
+  const tooLong = pause(secondsMax * 1_000, `did not respond within ${secondsMax} s`, late);
   const end = await Promise.race([started, ended, interrupted, tooLong]);
   tooLong.catch(() => undefined);
   late.abort();
@@ -183,7 +192,7 @@ async function outcome(
   return end;
 }
 
-/** What the service wrote itself, without the lines of its log if there is more than those. */
+/** The service's plain output, or its last log lines if there is none. */
 function saidSince(log: string, from: number): string {
   const bytes = fs.readFileSync(log).subarray(from).subarray(-saidBytesMax);
   const lines = bytes.toString().trimEnd().split("\n");
@@ -191,7 +200,7 @@ function saidSince(log: string, from: number): string {
   return (plain.length > 0 ? plain : lines.slice(-3)).join("\n");
 }
 
-/** Those of the same kind that run, by the variable that names them; nothing when there are none. */
+/** Lists the running instances of the same service by their port variable; empty if there are none. */
 function othersOf({ name, pidFile, variable, title }: Daemon): string {
   const directory = path.dirname(pidFile.path);
   if (title !== name || !fs.existsSync(directory)) return "";
@@ -200,10 +209,10 @@ function othersOf({ name, pidFile, variable, title }: Daemon): string {
     const isRunning = port !== undefined && new PidFile(path.join(directory, file)).running() !== undefined;
     return isRunning ? [`${variable}=${port}`] : [];
   });
-  return running.length === 0 ? "" : `; others run: ${running.sort().join(", ")}`;
+  return running.length === 0 ? "" : `; others are running: ${running.sort().join(", ")}`;
 }
 
-/** @throws DaemonFault when it goes on. */
+/** @throws DaemonFault if it does not stop. */
 async function stop(daemon: Daemon, force: boolean, secondsMax: number): Promise<void> {
   const { title, pidFile } = daemon;
   const pid = pidFile.running();
@@ -219,7 +228,7 @@ async function stop(daemon: Daemon, force: boolean, secondsMax: number): Promise
     if (performance.now() >= until) {
       const text = `${title} (process ${pid}) has not stopped within ${secondsMax} s`;
       if (!force) throw new DaemonFault(`${text}: "stop ${daemon.name} -force" kills it`);
-      say(`${text}: it is killed`);
+      say(`${text}: killing it`);
       process.kill(pid, "SIGKILL");
       while (!hasEnded(pid)) await pause(pollMs);
       break;

@@ -1,10 +1,10 @@
 import { UsageError } from "../usage-error.ts";
 
-/** Options as DistributedLog's commands take them: one dash and a short name, or two and a long one. */
+/** An option in DistributedLog's style: one dash and a short name, or two and a long one. */
 export interface DashOption {
   readonly short: string;
   readonly long: string;
-  /** What stands behind it; undefined for one that takes nothing. */
+  /** The placeholder for its value; undefined for a flag. */
   readonly value?: string;
   readonly about: string;
 }
@@ -22,16 +22,19 @@ export function readDashOptions(known: readonly DashOption[], args: readonly str
   for (let at = 0; at < args.length; at++) {
     const arg = args[at] ?? "";
     if (arg === "\\") {
-      // The cluster guide ends its lines in two: the shell then ends the command there, and hands one on.
+      // The cluster guide ends its lines with two backslashes. The shell then ends the command there, and
+      // passes one as an argument.
       if (at < args.length - 1) continue;
-      throw new UsageError("this line ends in two backslashes; with one, the next line belongs to it too");
+      throw new UsageError(
+        "this line ends in two backslashes; use one to continue the command on the next line",
+      );
     }
     if (!/^-{1,2}[A-Za-z]/.test(arg)) {
       rest.push(arg);
       continue;
     }
     const [, name = "", , joined] = /^-{1,2}([^=]+)(=(.*))?$/s.exec(arg) ?? [];
-    // BookKeeper takes long names in any case.
+    // BookKeeper matches long names case-insensitively.
     const option = known.find(
       ({ short, long }) => short === name || long.toLowerCase() === name.toLowerCase(),
     );

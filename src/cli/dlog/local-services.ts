@@ -8,16 +8,16 @@ import type { ServerNews } from "../../prod/server/server-news.ts";
 import { boundVariable } from "./service-log.ts";
 
 export interface LocalService {
-  /** For people: `bookie 127.0.0.1:3181`. */
+  /** The display name: `bookie 127.0.0.1:3181`. */
   readonly name: string;
-  /** Of `dlog`. */
+  /** The arguments for `dlog`. */
   readonly args: readonly string[];
   readonly environment?: { readonly [name: string]: string };
 }
 
 const stopMsMax = 12_000;
 
-/** Services of this machine, each a process of its own, which end with this one. */
+/** Local services, each in its own process, which exit with this one. */
 export class LocalServices {
   private readonly program: string;
   private readonly logs: string;
@@ -25,7 +25,7 @@ export class LocalServices {
   private readonly ended: (service: LocalService) => void;
   private isStopping = false;
 
-  /** @param ended is told of a service that ended by itself. */
+  /** @param onExit is called when a service exits unexpectedly. */
   constructor(program: string, logs: string, ended: (service: LocalService) => void) {
     this.program = program;
     this.logs = logs;
@@ -33,18 +33,21 @@ export class LocalServices {
     fs.mkdirSync(logs, { recursive: true });
   }
 
-  /** Starts services side by side, and returns once all of them answer. @throws LogError with what one said instead. */
+  /**
+   * Starts services in parallel, and returns once all are serving. @throws LogError with the output of one
+   * that failed.
+   */
   async start(services: readonly LocalService[]): Promise<readonly number[]> {
     return await Promise.all(services.map((service) => this.one(service)));
   }
 
   private one(service: LocalService): Promise<number> {
     if (this.isStopping)
-      return Promise.reject(new LogError("unavailable", `${service.name}: all is stopping`));
+      return Promise.reject(new LogError("unavailable", `${service.name}: the local cluster is stopping`));
     const log = path.join(this.logs, `${service.name.replace(/\W+/g, "-")}.log`);
     const output = fs.openSync(log, "a");
     const child = spawn(process.execPath, [this.program, ...service.args], {
-      // A terminal's Ctrl-C is for this process alone, which stops them in their order.
+      // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
       detached: true,
       stdio: ["ignore", output, output, "ipc"],
       env: { ...process.env, ...service.environment, [logFileVariable]: log, [boundVariable]: "1" },
@@ -67,7 +70,10 @@ export class LocalServices {
     });
   }
 
-  /** The last ones first: proxies complete their segments while there are bookies, and bookies leave while there is metadata. */
+  /**
+   * Stops in reverse order: proxies need bookies to complete their segments, and bookies need metadata to
+   * deregister.
+   */
   async stop(): Promise<void> {
     this.isStopping = true;
     for (const { child } of [...this.running].reverse()) {

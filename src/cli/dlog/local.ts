@@ -15,8 +15,8 @@ import { LocalServices } from "./local-services.ts";
 const usage = `Usage: dlog local [--dir DIRECTORY] [--port PORT]
 
 Runs a metadata server, three bookies and three write proxies with a bound namespace, until Ctrl-C.
-  --dir   keep the data there; without it the data goes when this ends
-  --port  of the metadata server, 2181 by default; bookies listen 1000 above it, proxies 2000, their health pages 3000
+  --dir   keep the data there; by default it is deleted on exit
+  --port  the metadata server's port, 2181 by default; bookies use PORT+1000, proxies +2000, their metrics +3000
 `;
 const ledgers = "/messaging/bookkeeper/ledgers";
 const namespace = "/messaging/distributedlog/mynamespace";
@@ -26,7 +26,7 @@ const [portMin, portMax] = [1_024, 62_000] as const;
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
 interface Options {
-  /** Undefined for one that goes at the end. */
+  /** Undefined for a temporary directory. */
   readonly directory: string | undefined;
   readonly port: number;
 }
@@ -46,7 +46,10 @@ function optionsOf(args: readonly string[]): Options {
   return { directory, port };
 }
 
-/** `dlog local`. Ends the process once all has stopped. @returns the exit code when there was nothing to start. */
+/**
+ * `dlog local`. Exits the process once everything has stopped. @returns the exit code if there was nothing to
+ * start.
+ */
 export async function localCommand(args: readonly string[]): Promise<number> {
   if (args.some((text) => ["--help", "-h", "help"].includes(text))) {
     process.stdout.write(usage);
@@ -61,14 +64,14 @@ export async function localCommand(args: readonly string[]): Promise<number> {
     return exitCodes.usage;
   }
   const directory = options.directory ?? fs.mkdtempSync(path.join(os.tmpdir(), "dlog-local-"));
-  // Ctrl-C ends both ends of `dlog local | tee log`. What cannot be shown any more must not leave services behind.
+  // Ctrl-C ends both sides of `dlog local | tee log`. A failed write must not leave services running.
   process.stdout.on("error", () => undefined);
   const interrupt = new Interrupt();
   const asked = new Promise<void>((resolve) => interrupt.onRequest(resolve));
   const services = new LocalServices(
     path.join(path.dirname(program), "dlog.js"),
     path.join(directory, "logs"),
-    (service) => say(`${service.name} has ended; its log is in ${directory}/logs\n${again(service)}`),
+    (service) => say(`${service.name} has exited; its log is in ${directory}/logs\n${again(service)}`),
   );
   let code: number = exitCodes.ok;
   try {
@@ -84,7 +87,7 @@ export async function localCommand(args: readonly string[]): Promise<number> {
     if (options.directory === undefined) fs.rmSync(directory, { recursive: true, force: true });
     interrupt.release();
   }
-  // A start that was interrupted would go on looking for the metadata server that has just stopped.
+  // An interrupted startup would keep waiting for the metadata server that has just stopped.
   process.exit(code);
 }
 
@@ -136,7 +139,7 @@ async function start(services: LocalServices, directory: string, port: number): 
   tellNext(servers, uri);
 }
 
-/** A cluster of bookies and a namespace on it, unless they are there from the last time. */
+/** Formats a bookie cluster and binds a namespace to it, unless they exist from an earlier run. */
 async function prepare(servers: string): Promise<void> {
   const binding: Binding = {
     bkZkServers: servers,
@@ -156,7 +159,7 @@ async function prepare(servers: string): Promise<void> {
   });
 }
 
-/** How people call a script of `bin` from here. */
+/** The command for a script in `bin`, from the current directory. */
 const bin = (name: string): string =>
   process.cwd() === root ? `bin/${name}` : quoted(path.join(root, "bin", name));
 

@@ -1,15 +1,17 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 
-/** Variable by which a daemon is known: a process that got its number later does not have it. */
+/** The variable that marks a daemon's process. A process that reuses its pid does not have it. */
 export const pidFileVariable = "_DLOG_PID_FILE";
 
-/** Whether a process is gone, with its ports and files: its environment goes before them. */
+/**
+ * Whether a process has fully exited and released its ports and files. Its environment disappears earlier.
+ */
 export function hasEnded(pid: number): boolean {
   try {
     process.kill(pid, 0);
     if (process.platform !== "linux") return false;
-    // One that has ended keeps its number until somebody asks how it did. In a container that may be nobody.
+    // A zombie keeps its pid until it is reaped, which may never happen in a container.
     const ended = /\) [ZX] /.test(fs.readFileSync(`/proc/${pid}/stat`, "utf8"));
     return ended && fs.readdirSync(`/proc/${pid}/task`).length === 1;
   } catch (error) {
@@ -17,7 +19,7 @@ export function hasEnded(pid: number): boolean {
   }
 }
 
-/** The file with the number of a daemon's process. */
+/** A daemon's pid file. */
 export class PidFile {
   readonly path: string;
 
@@ -26,7 +28,7 @@ export class PidFile {
     this.path = path;
   }
 
-  /** The daemon's process; undefined when there is none, whatever an earlier one left in the file. */
+  /** The daemon's pid; undefined if it is not running, even if the file holds a stale pid. */
   running(): number | undefined {
     let text: string;
     try {
@@ -39,7 +41,7 @@ export class PidFile {
     return pid !== "" && this.isDaemon(pid) ? Number(pid) : undefined;
   }
 
-  /** @returns the process that has the file already, and keeps it; else undefined. */
+  /** @returns the pid of a running daemon that already owns the file; undefined if the claim succeeded. */
   claim(pid: number): number | undefined {
     const mine = `${this.path}.${pid}`;
     fs.writeFileSync(mine, `${pid}\n`);
@@ -71,11 +73,11 @@ export class PidFile {
       return ` ${stdout} `.includes(` ${mark} `);
     }
     try {
-      // Empty for a process that has ended and that nobody has asked how.
+      // Empty for a zombie.
       return fs.readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(mark);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EACCES") return false;
-      // Another user's: the daemon's, if he wrote the file too.
+      // Another user's process. Assume that it is the daemon if that user also owns the pid file.
       return fs.statSync(`/proc/${pid}`).uid === fs.statSync(this.path).uid;
     }
   }

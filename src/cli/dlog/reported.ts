@@ -6,18 +6,18 @@ import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { leaveWithoutOutput, OutputError, outputErrorOf } from "../output-fault.ts";
 import { UsageError } from "../usage-error.ts";
 
-/** Messages; data goes to standard output. */
+/** Prints a message to standard error. Data goes to standard output. */
 export const complain = (text: string): void => void process.stderr.write(`${text}\n`);
 
 /**
- * Runs one command of a shell, and says what went wrong.
- * @param usage is shown when the command line is wrong.
- * @param run answers whether the command did what it says.
+ * Runs one shell command, and reports any error.
+ * @param usage is printed after a usage error.
+ * @param run returns whether the command succeeded.
  * @returns the exit code.
  */
 export async function reported(name: string, usage: string, run: () => Promise<boolean>): Promise<number> {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    // Whoever read our output has seen enough.
+    // The reader has closed the pipe.
     if (error.code === "EPIPE") process.exit(exitCodes.ok);
     leaveWithoutOutput(new OutputError("standard output", error));
   });

@@ -3,15 +3,15 @@ import { LogFile, logFileVariable } from "../../prod/server/log-file.ts";
 import { makeLogger } from "../../prod/server/logging.ts";
 import { onRotateSignal } from "../../prod/server/rotate-signals.ts";
 
-/** Set by a process whose services end with it. */
+/** Set by a parent process whose services must exit with it. */
 export const boundVariable = "DLOG_BOUND_TO_PARENT";
 
-/** The log of a service: standard error, or as a daemon a file of bounded size, which is opened anew when it was moved away. */
+/** A service's log: standard error or, for a daemon, a size-limited file that is reopened after rotation. */
 export interface ServiceLog {
   readonly logger: Logger;
   /**
-   * The service answers: its log may be written, and whoever started it as a daemon goes on.
-   * @param waits why it does not answer yet, though it has all that is its own.
+   * The service has started: opens its log file and notifies the parent process.
+   * @param waits why it is not serving yet, although it has acquired its own resources.
    */
   started(waits?: string): void;
 }
@@ -22,7 +22,7 @@ export function serviceLog(): ServiceLog {
   onRotateSignal(() => file?.reopen());
   if (process.env[boundVariable] !== undefined) {
     process.once("disconnect", () => process.kill(process.pid, "SIGTERM"));
-    // The listener alone keeps no service running that has stopped.
+    // The listener alone must not keep a stopped service's process alive.
     process.channel?.unref();
   }
   return {

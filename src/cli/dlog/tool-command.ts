@@ -14,10 +14,10 @@ const connectMsMax = 10_000;
 
 export interface ToolCommand {
   readonly about: string;
-  /** What stands behind the options, if anything. */
+  /** The positional arguments, if any. */
   readonly rest?: string;
   readonly options: readonly DashOption[];
-  /** @returns whether it did what it says. */
+  /** @returns whether it succeeded. */
   readonly run: (args: DashArguments) => Promise<boolean>;
 }
 
@@ -33,14 +33,14 @@ export const stream: DashOption = {
   value: "name",
   about: "the stream; required",
 };
-export const force: DashOption = { short: "f", long: "force", about: "do not ask" };
-/** DistributedLog's commands take -f where they ask nothing, too. */
+export const force: DashOption = { short: "f", long: "force", about: "do not ask for confirmation" };
+/** DistributedLog's commands accept -f even if they never prompt. */
 export const unasked: DashOption = {
   short: "f",
   long: "force",
-  about: "changes nothing: this command does not ask",
+  about: "ignored: this command does not prompt",
 };
-export const json: DashOption = { short: "json", long: "json", about: "one JSON object a line" };
+export const json: DashOption = { short: "json", long: "json", about: "one JSON object per line" };
 
 function namespaceOf({ options }: DashArguments): string {
   const place = options.get("u");
@@ -62,17 +62,18 @@ export async function withStore<T>(
   }
 }
 
-/** Runs a task of core's on one stream, and names the stream in its faults. */
+/** Runs a core task on one stream, and adds the stream's name to its errors. */
 export type RunTask = <T>(task: Task<T>) => Promise<T>;
 
-/** Runs `work` with one stream and all that it lives on. @throws LogError, StreamFault. */
+/** Runs `work` with one stream, connected to its metadata and bookies. @throws LogError, StreamFault. */
 export async function withStream<T>(
   args: DashArguments,
   work: (ports: StreamPorts, name: string, run: RunTask) => Promise<T>,
 ): Promise<T> {
   const name = args.options.get("s");
   if (name === undefined) throw new UsageError("-s is required");
-  if (!isStreamName(name)) throw new UsageError(`-s is ${JSON.stringify(name)}, which no stream is called`);
+  if (!isStreamName(name))
+    throw new UsageError(`-s is ${JSON.stringify(name)}, which is not a valid stream name`);
   const cluster = new StreamCluster(namespaceOf(args), zkTimeoutMs);
   const run: RunTask = (task) => {
     cluster.turns.enter();
@@ -95,12 +96,12 @@ export function placeOf(text: string, what: string): Dlsn {
   const [, segment, entryId, slot] = numbers.exec(text.trim()) ?? [];
   if (segment === undefined)
     throw new UsageError(
-      `${what} is ${JSON.stringify(text)}; allowed: a place as 1,0,0: segment, entry, slot`,
+      `${what} is ${JSON.stringify(text)}; allowed: a DLSN such as 1,0,0: segment, entry, slot`,
     );
   return { segment: Number(segment), entryId: Number(entryId), slot: Number(slot) };
 }
 
-/** The value of an option that is a whole number; undefined when it was not given. */
+/** The value of an integer option; undefined if it was not given. */
 export function numberOf({ options }: DashArguments, name: string): number | undefined {
   const value = options.get(name);
   if (value !== undefined && !/^\d{1,15}$/.test(value))

@@ -22,7 +22,7 @@ const dumpOptions = [
     short: "o",
     long: "offset",
     value: "transaction id",
-    about: "begin at the first record that is not below it",
+    about: "begin at the first record with at least this id",
   },
   { short: "n", long: "seqno", value: "number", about: "begin in this log segment" },
   { short: "e", long: "eid", value: "number", about: "with -n: at this entry; 0 by default" },
@@ -31,10 +31,10 @@ const dumpOptions = [
     short: "l",
     long: "limit",
     value: "number",
-    about: `how many records at most; ${limitDefault} by default`,
+    about: `the maximum number of records; ${limitDefault} by default`,
   },
   { short: "x", long: "hex", about: "show payloads as hexadecimal digits" },
-  { short: "sp", long: "skip-payload", about: "leave payloads out" },
+  { short: "sp", long: "skip-payload", about: "omit payloads" },
   json,
   unasked,
 ];
@@ -46,7 +46,7 @@ function beginOf(args: DashArguments): ScanFrom {
   if (txid !== undefined) {
     if (!/^-?\d{1,19}$/.test(txid))
       throw new UsageError(`-o is ${JSON.stringify(txid)}; allowed: a whole number`);
-    if (segment !== undefined) throw new UsageError("-o and -n exclude each other");
+    if (segment !== undefined) throw new UsageError("-o and -n are mutually exclusive");
     return { txid: BigInt(txid) };
   }
   if (segment === undefined && (options.has("e") || options.has("t")))
@@ -83,7 +83,9 @@ async function dump(args: DashArguments): Promise<boolean> {
     const { all } = await run(ports.store.read(name));
     if (limit > 0) await run(scanStream(ports, all, from, show));
     complain(
-      count < limit ? `${count} records; the stream has no more now` : `${count} records; -l takes more`,
+      count < limit
+        ? `${count} records; reached the current end of the stream`
+        : `${count} records; use -l for more`,
     );
     return true;
   });
@@ -91,11 +93,12 @@ async function dump(args: DashArguments): Promise<boolean> {
 
 async function count(args: DashArguments): Promise<boolean> {
   const [start, end, ...more] = args.rest;
-  if (start === undefined || more.length > 0) throw new UsageError("name one place or two, as 1,0,0 2,0,0");
-  const from = placeOf(start, "the first place");
-  const to = end === undefined ? undefined : placeOf(end, "the second place");
+  if (start === undefined || more.length > 0)
+    throw new UsageError("specify one or two DLSNs, such as 1,0,0 2,0,0");
+  const from = placeOf(start, "the first DLSN");
+  const to = end === undefined ? undefined : placeOf(end, "the second DLSN");
   if (to !== undefined && compareDlsn(from, to) > 0) throw new UsageError(`${end} is before ${start}`);
-  // The record at the second place counts.
+  // The end is inclusive.
   const before = to === undefined ? behindAll : { ...to, slot: to.slot + 1 };
   return await withStream(args, async (ports, name, run) => {
     const { all } = await run(ports.store.read(name));
@@ -106,9 +109,9 @@ async function count(args: DashArguments): Promise<boolean> {
 
 /** Commands that read records. */
 export const recordCommands: { readonly [name: string]: ToolCommand } = {
-  dump: { about: "show the records that a stream has now", options: dumpOptions, run: dump },
+  dump: { about: "show a stream's current records", options: dumpOptions, run: dump },
   count: {
-    about: "count the records from one place to another, both included, or to the end",
+    about: "count the records between two DLSNs, inclusive, or to the end",
     rest: "<start> [<end>]",
     options: [uri, stream, unasked],
     run: count,

@@ -22,7 +22,7 @@ interface Overview {
   readonly first: ReadRecord | undefined;
   readonly last: ReadRecord | undefined;
   readonly isEnded: boolean;
-  /** Active records. */
+  /** The number of records that have not been truncated. */
   readonly records: number;
   readonly segments: readonly Segment[];
 }
@@ -139,7 +139,7 @@ export const showCommand: ToolCommand = {
   options: [
     uri,
     stream,
-    { short: "ns", long: "no-log-segments", about: "leave the log segments out" },
+    { short: "ns", long: "no-log-segments", about: "omit the log segments" },
     { short: "fl", long: "first-ledger", value: "number", about: "the first log segment to show" },
     { short: "ll", long: "last-ledger", value: "number", about: "the last log segment to show" },
     { short: "lp", long: "placement-stats", about: "show how the segments are spread over the bookies" },

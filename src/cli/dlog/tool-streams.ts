@@ -10,27 +10,25 @@ import type { ToolCommand } from "./tool-command.ts";
 import { force, placeOf, stream, unasked, uri, withStore, withStream } from "./tool-command.ts";
 
 const streamsMax = 100_000;
-/** Streams that are made side by side. */
+/** The number of streams created in parallel. */
 const madeAtOnce = 32;
 
-/** The names that `-r PREFIX -e EXPRESSION` stand for: a range with both ends, or a list. */
+/** Expands `-r PREFIX -e EXPRESSION`: an inclusive range, or a list. */
 export function namesOf(prefix: string, expression: string): readonly string[] {
   const range = /^(\d{1,15})-(\d{1,15})$/.exec(expression);
   if (range === null) return expression.split(",").map((suffix) => prefix + suffix.trim());
   const [first, last] = [Number(range[1]), Number(range[2])];
   if (last < first || last - first >= streamsMax)
-    throw new UsageError(
-      `-e is ${expression}; allowed: a range that rises, of at most ${streamsMax} streams`,
-    );
+    throw new UsageError(`-e is ${expression}; allowed: an ascending range of at most ${streamsMax} streams`);
   return Array.from({ length: last - first + 1 }, (_, at) => `${prefix}${first + at}`);
 }
 
-const prefix = { short: "r", long: "prefix", value: "text", about: "how their names begin" };
+const prefix = { short: "r", long: "prefix", value: "text", about: "the prefix of their names" };
 const expression = {
   short: "e",
   long: "expression",
   value: "0-10 or a,b,c",
-  about: "what follows: both ends of a range, or a list",
+  about: "the suffixes: an inclusive range, or a list",
 };
 const before = {
   short: "dlsn",
@@ -39,10 +37,10 @@ const before = {
   about: "the first record to keep, as 2,0,0; required",
 };
 
-/** Commands that change which streams and records there are. */
+/** Commands that create, list, truncate and delete streams. */
 export const streamCommands: { readonly [name: string]: ToolCommand } = {
   create: {
-    about: "make streams",
+    about: "create streams",
     options: [uri, prefix, expression, force],
     async run(args) {
       const { options } = args;
@@ -50,7 +48,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
       if (suffixes === undefined) throw new UsageError("-e is required");
       const names = namesOf(options.get("r") ?? "", suffixes);
       return await withStore(args, async (store, cluster) => {
-        // Refuses a namespace that no bookies are bound to.
+        // Fails if the namespace is not bound to a bookie cluster.
         await cluster.open();
         const question = `You are going to create streams : [${names.join(", ")}]`;
         if (!options.has("f") && !(await confirm(question, "-f"))) return false;
@@ -82,7 +80,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
       }),
   },
   truncate_stream: {
-    about: "let go of a stream's records before a place",
+    about: "delete a stream's records before a DLSN",
     options: [uri, stream, before, force],
     async run(args) {
       const at = args.options.get("dlsn");
@@ -90,7 +88,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
       const place = placeOf(at, "-dlsn");
       return await withStream(args, async (ports, name, run) => {
         const { all } = await run(ports.store.read(name));
-        // Of a segment in progress all records stay.
+        // An in-progress segment is never truncated.
         const open = all.find(({ completed }) => completed === undefined);
         const end = open === undefined ? place : { segment: open.sequence, entryId: 0, slot: 0 };
         const isOpen = compareDlsn(end, place) < 0;
@@ -98,7 +96,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
         const question = `Truncate stream ${name} before ${dlsnText(place)}? Its readers lose ${count} records.`;
         if (!args.options.has("f") && !(await confirm(question, "-f"))) return false;
         await run(truncateStream(ports, name, place));
-        if (isOpen) complain(`Records of log segment ${end.segment} stay: it is still being written.`);
+        if (isOpen) complain(`Records of log segment ${end.segment} were kept: it is still being written.`);
         return true;
       });
     },

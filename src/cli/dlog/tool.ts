@@ -30,7 +30,7 @@ function help(name = ""): string {
   return `Usage: dlog tool <command> [options]\n\n${lines.join("\n")}\n\nOptions: dlog tool help <command>\n`;
 }
 
-/** `dlog tool COMMAND`: streams. @returns the exit code. */
+/** `dlog tool COMMAND`: manages streams. @returns the exit code. */
 export async function toolCommand([name = "", ...args]: readonly string[]): Promise<number> {
   if (["help", "--help", "-h"].includes(name)) {
     process.stdout.write(help(args[0]));
@@ -49,7 +49,7 @@ export async function toolCommand([name = "", ...args]: readonly string[]): Prom
   return await reported(`dlog tool ${name}`, help(name), async () => {
     const read = readDashOptions(command.options, args);
     if (command.rest === undefined && read.rest.length > 0)
-      throw new UsageError(`${name} takes no ${read.rest[0]}`);
+      throw new UsageError(`unexpected argument for ${name}: ${read.rest[0]}`);
     return await command.run(read);
   });
 }

@@ -7,12 +7,12 @@ import { ProxyServer } from "../../prod/stream/proxy-server.ts";
 import { root } from "../called.ts";
 import { runService } from "../run-service.ts";
 
-/** The cluster guide's, which sets none. */
+/** The namespace of the cluster guide, which does not set WP_NAMESPACE. */
 const guideNamespace = "distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace";
 
 const usage = `Usage: dlog writeproxy
 
-The environment says what it serves, and where:
+It is configured by these environment variables (with their defaults):
   WP_NAMESPACE     ${guideNamespace}
   WP_SERVICE_PORT  4181
   WP_STATS_PORT    9000   health and metrics; 0 for none

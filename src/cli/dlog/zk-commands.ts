@@ -4,16 +4,16 @@ import type { Told, ZkError, ZkSession } from "./zk-session.ts";
 import type { Arguments } from "./zk-words.ts";
 import { argumentsOf } from "./zk-words.ts";
 
-/** What a command cannot do, in words. */
+/** A command failed. The message is for the user. */
 export class Refused extends Error {
   override readonly name = "Refused";
 }
 
 export interface Shell {
   readonly session: ZkSession;
-  /** Prints a line of the answer. */
+  /** Prints a line of output. */
   say(text: string): void;
-  /** Told of a watch that was asked for with `-w`. */
+  /** Called when a watch set with `-w` fires. */
   readonly told: Told;
 }
 
@@ -25,7 +25,7 @@ interface Command {
 
 const anyVersion = -1;
 
-/** As Java prints a time. */
+/** Formats a time as Java does. */
 function dateOf(millis: Buffer): string {
   const date = new Date(Number(millis.readBigInt64BE()));
   const part = (options: Intl.DateTimeFormatOptions): string =>
@@ -61,7 +61,7 @@ function versionOf({ options }: Arguments): number {
   const text = options.get("v") ?? String(anyVersion);
   const version = Number(text);
   if (!Number.isInteger(version))
-    throw new Refused(`${JSON.stringify(text)} is no version: give a whole number`);
+    throw new Refused(`${JSON.stringify(text)} is not a version: specify a whole number`);
   return version;
 }
 
@@ -156,10 +156,10 @@ const refusals = new Map<number, (path: string) => string>([
   [errors.noChildrenForEphemerals, (path) => `Ephemerals cannot have children: ${path}`],
   [errors.badArguments, (path) => `Arguments are not valid : ${path}`],
 ]);
-/** The library's own code for a connection that broke. */
+/** The library's code for a lost connection. */
 const connectionLoss = -4;
 
-/** @throws Refused with what to tell the user. */
+/** @throws CommandError with a message for the user. */
 export async function runCommand(shell: Shell, [name = "", ...words]: readonly string[]): Promise<void> {
   const command = commands.find(({ usage }) => usage.startsWith(`${name} `));
   if (command === undefined) throw new Refused(`Command not found: ${name}; \`help\` lists all`);
@@ -172,9 +172,9 @@ export async function runCommand(shell: Shell, [name = "", ...words]: readonly s
   } catch (error) {
     if (error instanceof Refused) throw error;
     const { code } = error as ZkError;
-    if (code === connectionLoss) throw new Refused("the connection broke: a write may have taken effect");
-    const told = refusals.get(code ?? 0);
-    // The library checks paths by assertions, which say what is wrong.
-    throw new Refused(told === undefined ? (error as Error).message : told(path));
+    if (code === connectionLoss) throw new Refused("the connection was lost: a write may have taken effect");
+    const format = refusals.get(code ?? 0);
+    // The library validates paths with assertions, whose messages describe the problem.
+    throw new Refused(format === undefined ? (error as Error).message : format(path));
   }
 }

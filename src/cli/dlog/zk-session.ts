@@ -4,20 +4,20 @@ import type { GuardedClient } from "../../prod/metadata/guarded-client.ts";
 import { guardedClient } from "../../prod/metadata/guarded-client.ts";
 
 export type ShellState = "CONNECTING" | "CONNECTED" | "CLOSED";
-/** The library's errors; those of TypeScript have more fields than it gives. */
+/** The library's errors. Its type declarations list more fields than it provides. */
 type Refusal = Error | Exception | null;
 export type Told = (event: Event) => void;
 
 const sessionTimeoutMs = 30_000;
-/** A write of a node that is never there: it fails behind every write before it. */
+/** A write to this nonexistent node fails, but only after every earlier write has been applied. */
 const barrierPath = "/zookeeper/quorumlog-nothing";
 
-/** The error of a call: `code` is the server's. */
+/** The error of a call. `code` is the server's error code. */
 export interface ZkError {
   readonly code?: number;
 }
 
-/** What the shell asks of its servers, as promises. A session that expired is followed by a new one. */
+/** The shell's session, with a promise API. An expired session is replaced automatically. */
 export class ZkSession {
   state: ShellState = "CONNECTING";
   readonly servers: string;
@@ -82,7 +82,7 @@ export class ZkSession {
     });
   }
 
-  /** Null where there is no such node. */
+  /** Null if the node does not exist. */
   stat(path: string, watcher?: Told): Promise<Stat | null> {
     return this.ask<Stat | null>((client, done) => {
       if (watcher === undefined) client.exists(path, done);
@@ -106,7 +106,7 @@ export class ZkSession {
     }
   }
 
-  /** Ends the session, so that what is ephemeral goes at once. */
+  /** Closes the session, so that its ephemeral nodes are deleted immediately. */
   async close(): Promise<void> {
     const connected = this.state === "CONNECTED";
     this.state = "CLOSED";

@@ -1,4 +1,4 @@
-/** The words of a line: blanks part them, but for those between quotes, which may also hold nothing. */
+/** Splits a line at white space. Quoted words may contain spaces, or be empty. */
 export function wordsOf(line: string): string[] {
   const words: string[] = [];
   for (const [, double, single, plain] of line.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g))
@@ -6,16 +6,16 @@ export function wordsOf(line: string): string[] {
   return words;
 }
 
-/** What stands behind a command, as its usage describes it. */
+/** A command's arguments, parsed according to its usage string. */
 export interface Arguments {
-  /** Letters of the options that were given, with the values of those that take one. */
+  /** The options that were given, by letter, with their values. */
   readonly options: ReadonlyMap<string, string>;
   readonly rest: readonly string[];
 }
 
 /**
- * @param usage as `create [-s] [-e] path [data]`: an option with a word behind it takes a value.
- * @returns undefined when the words do not fit.
+ * @param usage such as `create [-s] [-e] path [data]`. An option followed by a word takes a value.
+ * @returns undefined if the words do not match the usage.
  */
 export function argumentsOf(usage: string, words: readonly string[]): Arguments | undefined {
   const known = new Map(

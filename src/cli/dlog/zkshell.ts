@@ -8,7 +8,7 @@ import { wordsOf } from "./zk-words.ts";
 const connectMsMax = 10_000;
 const usage = `Usage: dlog zkshell <host:port>[,<host:port>...] [command]
 
-Without a command it asks for some, one a line; \`help\` lists them.
+Without a command it reads commands interactively, one per line; \`help\` lists them.
 `;
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -18,9 +18,9 @@ function watcherLine(state: string, type: string, path: string | null): string {
   return `\nWATCHER::\n\nWatchedEvent state:${state} type:${type} path:${path}`;
 }
 
-/** `dlog zkshell HOSTS`: ZooKeeper's shell. @returns the exit code: that of the last command on a pipe. */
+/** `dlog zkshell HOSTS`: ZooKeeper's shell. @returns the exit code; on a pipe, that of the last command. */
 export async function zkshellCommand(args: readonly string[]): Promise<number> {
-  // ZooKeeper's own shell has an option for them.
+  // ZooKeeper's own shell takes the servers with `-server`.
   const [servers = "", ...command] = args[0] === "-server" ? args.slice(1) : args;
   if (servers === "" || servers.startsWith("-")) {
     const asked = servers === "-h" || servers === "--help";
@@ -48,9 +48,9 @@ export async function zkshellCommand(args: readonly string[]): Promise<number> {
   };
   try {
     if (!(await isAnswered(ready))) {
-      // Who sits at a terminal may wait for a server that starts; a script would wait for ever.
+      // A user at a terminal can wait for a server to start, but a script would hang forever.
       const waits = !alone && process.stdin.isTTY === true;
-      complain(`no server answers ${waits ? "yet " : ""}at ${servers}`);
+      complain(`no server responds ${waits ? "yet " : ""}at ${servers}`);
       if (!waits) return exitCodes.unavailable;
       await ready;
     }
@@ -70,7 +70,7 @@ function eventName(name: string): string {
     .join("");
 }
 
-/** Whether a server has answered before the patience is over. */
+/** Whether a server responds before the timeout. */
 async function isAnswered(ready: Promise<void>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const silent = new Promise<boolean>((resolve) => {
@@ -81,7 +81,7 @@ async function isAnswered(ready: Promise<void>): Promise<boolean> {
   return answered;
 }
 
-/** @returns whether the command did what it says. */
+/** @returns whether the command succeeded. */
 async function obey(shell: Shell, words: readonly string[]): Promise<boolean> {
   try {
     await runCommand(shell, words);

@@ -17,7 +17,7 @@ export async function zookeeperCommand(args: readonly string[]): Promise<number>
     return {
       start: () => node.start(),
       stop: () => node.stop(),
-      serves: () => `serves ZooKeeper's clients at ${doors}`,
+      serves: () => `serving ZooKeeper clients at ${doors}`,
     };
   });
 }

@@ -6,21 +6,21 @@ import { InputError } from "./entry-source.ts";
 
 export interface AppendedMany {
   readonly entries: number;
-  /** Indexes of the first and the last one; null without any. */
+  /** The indexes of the first and last entry; null if there were none. */
   readonly first: number | null;
   readonly last: number | null;
 }
 
 export interface ManyOptions {
   readonly signal: AbortSignal;
-  /** Is told how many were appended so far. */
+  /** Called with the number of entries appended so far. */
   readonly progress: (entries: number) => void;
 }
 
 /**
- * Appends the entries that an input holds, in their order.
- * @param entriesOf finds them in it.
- * @throws InputError, LogError; both tell how many entries were appended.
+ * Appends the entries of an input, in order.
+ * @param entriesOf parses the input.
+ * @throws InputError, LogError; both report how many entries were appended.
  */
 export async function appendMany(
   client: LogClient,
@@ -40,13 +40,13 @@ export async function appendMany(
     }
     return { entries, first, last };
   } catch (error) {
-    const far = `${entries} entries of the input were appended before`;
+    const far = `${entries} entries of the input were already appended`;
     if (signal.aborted && !(error instanceof LogError)) throw new LogError("cancelled", far);
     if (!(error instanceof LogError))
       throw new InputError(`${(error as Error).message}; ${far}`, { cause: error });
     throw new LogError(error.code, `${error.message}\n${far}`, { retry: error.retry, cause: error.cause });
   } finally {
-    // Whoever writes may go on for ever, and an open input keeps the process alive.
+    // The writer may never stop, and an open input keeps the process alive.
     input.destroy();
   }
 }

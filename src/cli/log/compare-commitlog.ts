@@ -7,16 +7,16 @@ import { compareCommitLogs } from "../../prod/broker/compare-commit-logs.ts";
 import { runCommander } from "./log-options.ts";
 
 const closing = `
-A and B are store directories (storePathRootDir) of brokers that are stopped, or their commitlog folders.
+A and B are the store directories (storePathRootDir) of stopped brokers, or their commitlog folders.
 
-Exit codes: 0 they agree, 1 they differ, 64 usage, 70 the disk fails, 78 there is no commit log, or it is damaged.`;
+Exit codes: 0 they agree, 1 they differ, 64 usage, 70 disk failure, 78 the commit log is missing or corrupt.`;
 
 /** `quorumlog log compare-commitlog A B`. @returns the exit code. */
 export async function compareCommand(args: readonly string[]): Promise<number> {
   const program = new Command("quorumlog log compare-commitlog")
     .description("Compare two copies of the commit log of an old RocketMQ broker, message by message.")
     .argument("<A>", "one copy")
-    .argument("<B>", "the other one")
+    .argument("<B>", "the other copy")
     .addHelpText("after", closing);
   const code = runCommander(program, args);
   if (code !== undefined) return code;
@@ -42,7 +42,8 @@ function textOf({ same, to, next, config }: Comparison, names: readonly [string,
           `the commit logs differ at byte ${to}, after ${same} equal messages`,
           ...next.map((message, at) => `  ${names[at]}: ${about(message)}`),
         ];
-  if (config === undefined) return [...lines, "there are not two config folders to compare"];
+  if (config === undefined)
+    return [...lines, "the config folders were not compared, because at least one is missing"];
   return [
     ...lines,
     config.length === 0 ? "the config folders agree" : `the config folders differ: ${config.join(", ")}`,

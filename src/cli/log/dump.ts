@@ -11,15 +11,15 @@ import { indexOf, runCommander } from "./log-options.ts";
 import { endUnread, entryJson, entryLine, write } from "./log-output.ts";
 
 const closing = `
-The node may be running: the log is read as it was when the command began. The directory stays as it is. \`quorumlog log load\`
-appends what --json prints. Entries that were never committed may stand at the end.
+The node may be running: the log is read as of the start of the command, and the directory is not modified. The last
+entries may never have been committed. \`quorumlog log load\` appends the output of --json to a log.
 
---out makes a backup: every entry with its index, the clients' sessions, and the state before the first entry. \`quorumlog
-recover --from\` makes a new group of it, and \`quorumlog dump --data\` reads it.
+--out creates a backup: every entry with its index, the client sessions, and the state before the first entry.
+\`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it.
 
-Exit codes: 0 done, 64 usage, 69 a process of an older build uses the directory, 70 the disk fails or is full, 74 the output
-cannot be written, 78 no log is there, or the next record is damaged (--from goes on behind it), 130 interrupted, 143
-terminated.`;
+Exit codes: 0 done, 64 usage, 69 a process of an older build is using the directory, 70 the disk failed or is full, 74 the
+output cannot be written, 78 there is no log, or the next record is corrupt (use --from to skip it), 130 interrupted,
+143 terminated.`;
 
 interface Values {
   readonly data: string;
@@ -31,14 +31,12 @@ interface Values {
 /** `quorumlog dump`. @returns the exit code. */
 export async function dumpCommand(args: readonly string[]): Promise<number> {
   const program = new Command("quorumlog dump")
-    .description("Read the log out of a node's directory, or make a backup of it.")
-    .requiredOption("--data <directory>", "the node's own (storePathRootDir)")
-    .option("--from <n>", "the first index; else the first that is kept", indexOf)
-    .option("--json", "one JSON object a line")
+    .description("Read the log from a node's directory, or back it up.")
+    .requiredOption("--data <directory>", "the node's data directory (storePathRootDir)")
+    .option("--from <n>", "the first index (default: the first retained entry)", indexOf)
+    .option("--json", "one JSON object per line")
     .addOption(
-      new Option("--out <directory>", "write a backup to this directory instead, which is made").conflicts(
-        "from",
-      ),
+      new Option("--out <directory>", "write a backup to this new directory instead").conflicts("from"),
     )
     .addHelpText("after", closing);
   const code = runCommander(program, args);
@@ -48,14 +46,14 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
   let telling = false;
   onStopSignal((signal, again) => {
     interrupted = stopExitCodes[signal];
-    // Before anything is told there is nothing to end in order.
+    // Until output has begun, there is nothing to finish gracefully.
     if (again || !telling) process.exit(interrupted);
     endUnread(interrupted);
   });
   try {
     if (out !== undefined) {
       const backup = await tellWhenSlow(
-        () => `copying the log to ${out}; the command says when it is done`,
+        () => `copying the log to ${out}; this may take a while`,
         () => makeBackup(data, out),
       );
       await write(json ? `${JSON.stringify(backup)}\n` : backupLine(out, backup));
@@ -77,5 +75,5 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
 }
 
 function backupLine(out: string, { group, node, first, last }: Backup): string {
-  return `${out} has group ${group} as ${node} knew it: entries ${first} to ${last}.\n`;
+  return `${out} holds group ${group}, copied from ${node}: entries ${first} to ${last}.\n`;
 }

@@ -5,14 +5,14 @@ import { LogError } from "../../core/base/errors.ts";
 import { whyUnreadable } from "../../prod/base/read-file.ts";
 import type { AppendSource } from "./log-options.ts";
 
-/** The entry to append cannot be read: nothing about the log, so no fault of it. */
+/** The entry to append cannot be read. This is an input problem, not a log error. */
 export class InputError extends Error {
   override readonly name = "InputError";
 }
 
 /**
- * Reads the entry that is to be appended.
- * @throws InputError when it cannot be read, LogError entry-too-large.
+ * Reads the entry to append.
+ * @throws InputError if it cannot be read, LogError entry-too-large.
  */
 export async function readSource(source: AppendSource): Promise<Uint8Array | string> {
   if (source.kind === "text") return source.text;
@@ -23,12 +23,9 @@ export async function readSource(source: AppendSource): Promise<Uint8Array | str
     for await (const chunk of stream) {
       const part = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
       bytes += part.length;
-      // Read no further than it takes to know: the input may be endless.
+      // Stop as soon as the limit is exceeded: the input may be endless.
       if (bytes > entryBodyBytesMax) {
-        throw new LogError(
-          "entry-too-large",
-          `the entry has more than ${entryBodyBytesMax} bytes, the limit`,
-        );
+        throw new LogError("entry-too-large", `the entry exceeds the limit of ${entryBodyBytesMax} bytes`);
       }
       chunks.push(part);
     }
@@ -52,8 +49,8 @@ function unreadable(source: AppendSource, error: unknown): InputError {
 const [newline, carriageReturn] = [0x0a, 0x0d];
 
 /**
- * The lines of an input, whatever bytes they hold, without their ends (`\n` or `\r\n`).
- * @throws InputError when it cannot be read, LogError entry-too-large.
+ * The lines of an input as raw bytes, without their endings (`\n` or `\r\n`).
+ * @throws InputError if it cannot be read, LogError entry-too-large.
  */
 export async function* linesOf(source: AppendSource, input: Readable): AsyncGenerator<Uint8Array> {
   let begun: Uint8Array[] = [];
@@ -61,13 +58,13 @@ export async function* linesOf(source: AppendSource, input: Readable): AsyncGene
   let line = 1;
   const check = (length: number): void => {
     if (length <= entryBodyBytesMax) return;
-    const text = `line ${line} has more than ${entryBodyBytesMax} bytes, the limit of an entry`;
+    const text = `line ${line} exceeds the entry size limit of ${entryBodyBytesMax} bytes`;
     throw new LogError("entry-too-large", text);
   };
   const add = (part: Uint8Array): void => {
     begun.push(part);
     bytes += part.length;
-    // Its last byte may belong to the end of the line.
+    // The last byte may be the `\r` of a line ending.
     check(bytes - 1);
   };
   const finished = (ends: boolean): Uint8Array => {

@@ -12,7 +12,7 @@ import { lostForGood } from "./log-output.ts";
 
 /** What failed, why, and what to do: a line each. */
 export function faultText(request: LogRequest, error: LogError): string {
-  // A message may be what some server said.
+  // The message may come from a server, so escape it.
   const lines = error.message.split("\n").map(visible);
   const text = [`quorumlog log ${request.command}: ${error.code}`, ...lines, advice(request, error)].join(
     "\n  ",
@@ -27,9 +27,9 @@ interface Told {
   readonly message: string;
 }
 
-/** For programs, after what people read: one line, the last of standard error. */
+/** The machine-readable error: one line, printed last on standard error. */
 export function errorJson({ code, retry, message }: Told): string {
-  // An escape of a character means the same within JSON.
+  // The escapes are also valid JSON escapes for the same characters.
   return `${visible(JSON.stringify({ error: { code, retry, message } }))}\n`;
 }
 
@@ -39,7 +39,7 @@ export function inputFaultText(request: LogRequest, error: InputError): string {
   const fault = { code: "unreadable-input", retry: "never", message: error.message } as const;
   if (isStream(request))
     return `quorumlog log ${command}: cannot read the entries\n  ${error.message}\n${json ? errorJson(fault) : ""}`;
-  return `quorumlog log append: cannot read the entry\n  ${error.message}\n  Nothing was appended. Give the entry with --file PATH, --data TEXT, or - for standard input.\n${json ? errorJson(fault) : ""}`;
+  return `quorumlog log append: cannot read the entry\n  ${error.message}\n  Nothing was appended. Specify the entry with --file PATH, --data TEXT, or - for standard input.\n${json ? errorJson(fault) : ""}`;
 }
 
 export function faultExitCode(error: LogError): number {
@@ -54,11 +54,11 @@ function causeOf({ cause }: LogError): string | undefined {
 }
 
 const unknownAppend =
-  "the entry may be in the log or may not. Look with `quorumlog log tail --last 20` before you append it again.";
-const unknownMembers = "the change may be under way. Check `quorumlog log members` before you try again.";
+  "the entry may or may not be in the log. Check with `quorumlog log tail --last 20` before you append it again.";
+const unknownMembers = "the change may be in progress. Check `quorumlog log members` before you try again.";
 const unknownOutcomes: { readonly [command in LogRequest["command"]]?: string } = {
   transfer:
-    "leadership may have moved, or may move yet. Look who leads with `quorumlog log status` before you try again.",
+    "leadership may have moved, or may still move. Check the leader with `quorumlog log status` before you try again.",
   add: unknownMembers,
   remove: unknownMembers,
   trim: "the trim may still complete. It is safe to run the command again, with a longer --timeout.",
@@ -68,8 +68,8 @@ const unknownOutcomes: { readonly [command in LogRequest["command"]]?: string } 
 function advice(request: LogRequest, error: LogError): string {
   if (isStream(request))
     return error.code === "outcome-unknown"
-      ? `The next ${batchEntriesMax} at most may be in the log or may not: look with \`quorumlog log tail --last ${batchEntriesMax}\` before you append the rest.`
-      : "What was appended stands: append the rest of the input when this is mended.";
+      ? `Up to ${batchEntriesMax} more entries may or may not be in the log: check with \`quorumlog log tail --last ${batchEntriesMax}\` before you append the rest.`
+      : "The appended entries remain in the log. Fix the problem, then append the rest of the input.";
   if (error.code === "outcome-unknown")
     return `The outcome is unknown: ${unknownOutcomes[request.command] ?? unknownAppend}`;
   if (faultExitCode(error) === exitCodes.unavailable && request.command === "readonly")
@@ -77,7 +77,7 @@ function advice(request: LogRequest, error: LogError): string {
   if (faultExitCode(error) === exitCodes.unavailable)
     return `No node of ${request.peers} can be reached: are they running (npm start), and is --peers right?`;
   if (error.code === "internal-entry")
-    return "That entry is the log's own (a new term or a session); clients see only their entries.";
+    return "That entry is internal to the log (a new term or a session); clients can read only client entries.";
   const named = request.command === "transfer" ? request.to : request.command === "readonly" && request.node;
   if (error.code === "unknown-node" && typeof named === "string") {
     const nodes = (parseNodes(request.peers) ?? []).map(({ node }) => node).filter((node) => node !== "");
@@ -86,29 +86,29 @@ function advice(request: LogRequest, error: LogError): string {
       : `Nothing was changed.${meant(named, nodes)}`;
   }
   if (error.code === "not-authorised")
-    return "Nothing was changed. What a client may do stands in its certificate: --tls-ca, --tls-cert, --tls-key (`quorumlog certs` makes them).";
+    return "Nothing was changed. A client's permissions come from its certificate: --tls-ca, --tls-cert, --tls-key (`quorumlog certs` creates them).";
   if (error.code === "read-only")
-    return "Nothing was changed. Look with `quorumlog log status` which nodes are read-only; `quorumlog log readonly --node ID off` makes one take appends.";
-  // Both say themselves what can be done.
+    return "Nothing was changed. `quorumlog log status` shows which nodes are read-only; `quorumlog log readonly --node ID off` makes one writable.";
+  // Both messages already include advice.
   if (request.command === "remove" && (error.code === "no-quorum" || error.code === "unknown-node"))
     return "Nothing was changed.";
   if (error.code === "unknown-group")
     return `Is --group right? It is the nodes' dLegerGroup: \`${defaultGroup}\` unless they were started with another.`;
   const isSent = error.retry !== "never" || error.code === "cancelled";
   if ((request.command === "add" || request.command === "remove") && isSent)
-    return "The change may be under way: look with `quorumlog log members` before you try again.";
+    return "The change may be in progress: check `quorumlog log members` before you try again.";
   if (error.code === "index-out-of-range" && request.command === "get")
-    return `The log ends before it, and may come to have it: \`quorumlog log tail --from ${request.index} --follow\` waits for that.`;
+    return `The log has not reached that index yet: \`quorumlog log tail --from ${request.index} --follow\` waits for it.`;
   if (error.retry === "never") return "The same command will fail again.";
   const unchanged =
     request.command === "transfer"
-      ? // A leader that gave a transfer up may have asked the node to campaign already.
-        "Look who leads with `quorumlog log status`"
+      ? // A leader that aborted a transfer may already have asked the target to campaign.
+        "Check the leader with `quorumlog log status`"
       : "Nothing was changed";
   if (causeOf(error) === "no-quorum")
-    return `${unchanged}; see with \`quorumlog log status\` which nodes do not answer, start them again, and try again. ${lostForGood}`;
+    return `${unchanged}; use \`quorumlog log status\` to find the nodes that do not respond, restart them, and try again. ${lostForGood}`;
   if (error.code === "timeout" && causeOf(error) === "not-leader")
-    return `${unchanged}; no node leads: \`quorumlog log status\` shows how each one stands. ${lostForGood}`;
+    return `${unchanged}; there is no leader: \`quorumlog log status\` shows the state of each node. ${lostForGood}`;
   if (error.code === "timeout")
     return `${unchanged}; try again, or wait longer with --timeout (it was ${request.timeoutMs}ms).`;
   return `${unchanged}; try again.`;

@@ -3,7 +3,7 @@ import { TextDecoder } from "node:util";
 import { entryBodyBytesMax } from "../../core/base/entry.ts";
 import { InputError } from "./entry-source.ts";
 
-/** An escape of six characters for each byte, at worst, and what stands around it. */
+/** In the worst case, a six-character escape for each byte, plus the surrounding JSON. */
 const lineCharsMax = entryBodyBytesMax * 6 + 1_024;
 
 /** The entries that `dump --json` or `log tail --json` printed. @throws InputError. */
@@ -35,12 +35,12 @@ async function* linesOf(input: Readable): AsyncGenerator<string> {
   if (length > 0) yield begun.join("");
 }
 
-/** @throws InputError: what is no UTF-8 would be stored as something else. */
+/** @throws InputError for invalid UTF-8, which would otherwise be stored altered. */
 function decoded(decoder: TextDecoder, chunk?: Uint8Array): string {
   try {
     return decoder.decode(chunk, { stream: chunk !== undefined });
   } catch (error) {
-    throw new InputError("the input is no UTF-8 text", { cause: error });
+    throw new InputError("the input is not UTF-8 text", { cause: error });
   }
 }
 
@@ -49,7 +49,7 @@ function bodyOf(text: string, line: number): Uint8Array {
   const { data, encoding } = parsed(text);
   if (typeof data === "string" && encoding === undefined) {
     const bytes = Buffer.from(data);
-    // Half a character would be stored as another one.
+    // A lone surrogate would be stored as a replacement character.
     if (bytes.toString() === data) return bytes;
   }
   if (typeof data === "string" && encoding === "base64") {
@@ -57,7 +57,7 @@ function bodyOf(text: string, line: number): Uint8Array {
     if (bytes.toString("base64") === data) return bytes;
   }
   throw new InputError(
-    `line ${line} is no entry as \`quorumlog dump --json\` prints it: {"index":7,"term":2,"data":"text"}, with "encoding":"base64" for bytes that are no text`,
+    `line ${line} is not an entry as \`quorumlog dump --json\` prints it: {"index":7,"term":2,"data":"text"}, with "encoding":"base64" for binary data`,
   );
 }
 

@@ -8,7 +8,7 @@ import { table, write } from "./log-output.ts";
 
 type MembersRequest = Extract<LogRequest, { command: "members" | "add" | "remove" }>;
 
-/** `log members`, `log add` and `log remove`: each shows the members that the group has then. @returns the exit code. */
+/** `log members`, `log add` and `log remove`. Each prints the resulting members. @returns the exit code. */
 export async function members(
   client: LogClient,
   request: MembersRequest,
@@ -36,28 +36,28 @@ async function asked(
   });
 }
 
-/** A command that is given again may have had its effect before: so it says who the members are. */
+/** Lists the members, because a repeated command may already have taken effect. */
 function notThere(node: string, seen: readonly MemberStatus[]): LogError {
   const near = meant(
     node,
     seen.map((member) => member.node),
   );
-  return new LogError("unknown-node", `${node} is no member of the group.${near}`);
+  return new LogError("unknown-node", `${node} is not a member of the group.${near}`);
 }
 
-/** The leader says why the node has to stay; what can be done instead depends on the others. */
+/** Adds advice, based on the other members, to the leader's reason for refusing a removal. */
 function refused(node: string, seen: readonly MemberStatus[], error: LogError): LogError {
   const others = seen.filter((member) => member.node !== node);
   const instead =
     others.length === 0
-      ? "To go on without it, add another node first (`quorumlog log add`) and wait until that has a vote. To end the group, stop the node."
+      ? "To continue without it, first add another node (`quorumlog log add`) and wait until that is a voter. To shut the group down, stop the node."
       : others.every(({ directory }) => directory === "")
-        ? "Wait until another member has a vote: `quorumlog log members` says what each one waits for."
-        : "Start the nodes that do not answer, or remove those first.";
+        ? "Wait until another member is a voter: `quorumlog log members` shows what each one is waiting for."
+        : "Start the nodes that do not respond, or remove them first.";
   return new LogError(error.code, `${error.message}\n${instead}`, { retry: error.retry, cause: error });
 }
 
-/** For programs: `lag` is null where it is not known. */
+/** A member as JSON. `lag` is null if it is unknown. */
 function row({ node, address, directory, answers, lag, reason }: MemberStatus): object {
   return { id: node, address, vote: directory !== "", directory, answers, lag: lag < 0 ? null : lag, reason };
 }

@@ -16,7 +16,7 @@ export interface CommonOptions {
   readonly tls: TlsRequest | undefined;
 }
 
-/** The files of TLS, and who named them. */
+/** The TLS files, and the flag or variable that set each. */
 export interface TlsRequest {
   readonly files: { readonly ca: string; readonly cert?: string; readonly key?: string };
   readonly origins: { readonly [name in "ca" | "cert" | "key"]: string };
@@ -35,7 +35,7 @@ export type LogRequest =
   | (CommonOptions & { readonly command: "remove"; readonly node: string })
   | (CommonOptions & { readonly command: "readonly"; readonly node: string; readonly readOnly: boolean });
 
-/** Whether it appends one entry after the other, for as long as its input has any. */
+/** Whether the command appends a stream of entries until its input ends. */
 export function isStream(request: LogRequest): boolean {
   return request.command === "load" || (request.command === "append" && request.lines);
 }
@@ -59,27 +59,27 @@ export type AppendSource =
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "stdin" };
 
-/** What the command line asked for; a number when it only asked for help or was wrong: the exit code. */
+/** The parsed request, or an exit code after help or a usage error. */
 export type ParsedLog = LogRequest | number;
 
 const timeoutMsMax = 24 * 3_600_000;
 
 const closing = `
-The nodes are found through --peers or the variable QUORUMLOG_PEERS; without either they are those of "npm start".
+The nodes are taken from --peers or the variable QUORUMLOG_PEERS. By default they are those of "npm start".
 
-Exit codes: 0 done, 1 refused or not there, 10 status shows a group without a leader or a majority, 64 usage, 66 the
-entry to append cannot be read, 69 no node can be reached, 70 a fault of its own, 74 the output cannot be written (an
-append stands), 75 no answer in time or no majority (try again later), or the outcome of an append or transfer is
+Exit codes: 0 done, 1 refused or not found, 10 status shows a group without a leader or a majority, 64 usage, 66 the
+entry to append cannot be read, 69 no node can be reached, 70 internal error, 74 the output cannot be written (an
+append is not undone), 75 timeout or no majority (try again later), or the outcome of an append or transfer is
 unknown, 78 bad configuration, 130 interrupted, 143 terminated.`;
 
-/** `500ms`, `10s`, `2m`; a bare number counts milliseconds. */
+/** `500ms`, `10s`, `2m`; a bare number is in milliseconds. */
 export function durationMs(text: string): number {
   const match = /^(\d{1,9})(ms|s|m)?$/.exec(text);
   const scale = { ms: 1, s: 1_000, m: 60_000 }[match?.[2] ?? "ms"] ?? 1;
   const value = Number(match?.[1]) * scale;
   if (value >= 1 && value <= timeoutMsMax) return value;
   throw new InvalidArgumentError(
-    "Allowed: a time from 1ms to 24h, as 500ms, 10s or 2m; a bare number counts milliseconds.",
+    "Allowed: a time from 1ms to 24h, such as 500ms, 10s or 2m; a bare number is in milliseconds.",
   );
 }
 
@@ -104,15 +104,15 @@ export function idOf(text: string): NodeId {
   try {
     return nodeId(text);
   } catch {
-    throw new InvalidArgumentError("Allowed: the id of a node, as n1.");
+    throw new InvalidArgumentError("Allowed: the id of a node, such as n1.");
   }
 }
 
-/** `n3=host:port`, or as in a list of peers. */
+/** `n3=host:port`, or the peer list syntax. */
 function memberOf(text: string): PeerAddress {
   const [member, another] = parsePeers(text.replace("=", "-")) ?? [];
   if (member !== undefined && another === undefined) return member;
-  throw new InvalidArgumentError("Allowed: a node's id and address, as n3=host:40911.");
+  throw new InvalidArgumentError("Allowed: a node's id and address, such as n3=host:40911.");
 }
 
 function groupOf(text: string): string {
@@ -136,21 +136,23 @@ interface AppendValues extends Values {
   readonly lines?: boolean;
 }
 
-/** Not the variables of a node (QUORUMLOG_TLS_CERT): a client that is given a node's certificate may do nothing. */
+/**
+ * Deliberately not a node's variables (QUORUMLOG_TLS_CERT): a node's certificate is not a client certificate.
+ */
 const tlsOptions = [
   {
     name: "ca",
     option: "tlsCa",
     env: "QUORUMLOG_CLIENT_CA",
-    doc: "speak TLS, with nodes that these authorities signed",
+    doc: "use TLS, and trust the CAs in this PEM file",
   },
   {
     name: "cert",
     option: "tlsCert",
     env: "QUORUMLOG_CLIENT_CERT",
-    doc: "this client's certificate, in PEM form",
+    doc: "this client's certificate, as a PEM file",
   },
-  { name: "key", option: "tlsKey", env: "QUORUMLOG_CLIENT_KEY", doc: "its private key, in PEM form" },
+  { name: "key", option: "tlsKey", env: "QUORUMLOG_CLIENT_KEY", doc: "its private key, as a PEM file" },
 ] as const;
 
 /** A subcommand with the options that all of them share. */
@@ -176,21 +178,18 @@ function define(parent: Command, name: string, summary: string): Command {
         .env("QUORUMLOG_TIMEOUT")
         .argParser(durationMs),
     )
-    .option(
-      "--json",
-      "one JSON object on one line; a stream: one a line; a fault: the last line of standard error",
-    );
+    .option("--json", "print JSON, one object per line; an error is the last line of standard error");
   for (const { name: part, env, doc } of tlsOptions)
     command.addOption(new Option(`--tls-${part} <file>`, doc).env(env));
   return command;
 }
 
-/** @returns undefined for plain text. */
+/** @returns undefined for plaintext. */
 function tlsOf(values: Values, command: Command): TlsRequest | undefined {
   const { tlsCa: ca, tlsCert: cert, tlsKey: key } = values;
   if (ca === undefined && cert === undefined && key === undefined) return undefined;
   if (ca === undefined)
-    return command.error("error: --tls-ca FILE (or QUORUMLOG_CLIENT_CA) goes with --tls-cert and --tls-key");
+    return command.error("error: --tls-cert and --tls-key require --tls-ca FILE (or QUORUMLOG_CLIENT_CA)");
   const origins = { ca: "", cert: "", key: "" };
   for (const { name, option, env } of tlsOptions)
     origins[name] = command.getOptionValueSource(option) === "env" ? `variable ${env}` : `flag --tls-${name}`;
@@ -200,36 +199,34 @@ function tlsOf(values: Values, command: Command): TlsRequest | undefined {
   };
 }
 
-/** Parses `quorumlog log ...`; help goes to stdout, what is wrong to stderr. */
+/** Parses `quorumlog log ...`. Help goes to stdout, and usage errors to stderr. */
 export function parseLog(args: readonly string[]): ParsedLog {
   let parsed: LogRequest | undefined;
   const program = new Command("quorumlog log")
     .description("Append to the log and read it.")
     .addHelpText("after", closing);
 
-  define(program, "append", "Append an entry, or with --lines many; all are committed when the command ends.")
+  define(program, "append", "Append an entry, or many with --lines. Returns once all are committed.")
     .argument("[-]", "read the entry from standard input")
     .option("--data <text>", "the entry, as text")
     .option("--file <path>", "the entry, from a file")
-    .option("--lines", "an entry for each line, in batches; --timeout counts for each batch")
+    .option("--lines", "append each line as an entry, in batches; --timeout applies to each batch")
     .action((dash: string | undefined, values: AppendValues, command: Command) => {
       const source = sourceOf(dash, values, command);
       parsed = { command: "append", source, lines: values.lines ?? false, ...common(values, command) };
     });
-  define(program, "get", "Read one entry. Off a terminal its bytes are written as they are.")
-    .requiredOption("--index <n>", "which one", indexOf)
+  define(program, "get", "Read one entry. Its raw bytes are written unless the output is a terminal.")
+    .requiredOption("--index <n>", "the entry's index", indexOf)
     .action((values: Values & { index: number }, command: Command) => {
       parsed = { command: "get", index: values.index, ...common(values, command) };
     });
   define(program, "tail", "Read the committed entries from an index on.")
-    .option("--from <n>", "the first index (default: that of the first entry there is)", indexOf)
+    .option("--from <n>", "the first index (default: the first retained entry)", indexOf)
     .addOption(
-      new Option("-n, --last <n>", "begin with the newest entries, so many of them")
-        .argParser(indexOf)
-        .conflicts("from"),
+      new Option("-n, --last <n>", "begin with the last n entries").argParser(indexOf).conflicts("from"),
     )
-    .option("--count <n>", "end behind so many entries", countOf)
-    .option("-f, --follow", "go on with those to come")
+    .option("--count <n>", "stop after n entries", countOf)
+    .option("-f, --follow", "wait for new entries")
     .action((values: Values & Partial<TailRequest>, command: Command) => {
       const { from, last, count, follow = false } = values;
       parsed = { command: "tail", from, last, count, follow, ...common(values, command) };
@@ -241,10 +238,10 @@ export function parseLog(args: readonly string[]): ParsedLog {
   ).action((values: Values, command: Command) => {
     parsed = { command: "load", ...common(values, command) };
   });
-  define(program, "status", "Show how each node sees itself.").action((values: Values, command: Command) => {
+  define(program, "status", "Show the status of each node.").action((values: Values, command: Command) => {
     parsed = { command: "status", ...common(values, command) };
   });
-  define(program, "transfer", "Move leadership to a node.")
+  define(program, "transfer", "Transfer leadership to a node.")
     .requiredOption("--to <id>", "the next leader", idOf)
     .action((values: Values & { to: string }, command: Command) => {
       parsed = { command: "transfer", to: values.to, ...common(values, command) };
@@ -267,10 +264,10 @@ function common(values: Values, command: Command): CommonOptions {
   return { peers, group, timeoutMs, json, tls: tlsOf(values, command) };
 }
 
-/** What only operators do, beside moving leadership. */
+/** The administrative commands, other than `transfer`. */
 function defineOperations(program: Command, take: (request: LogRequest) => void): void {
-  define(program, "readonly", "Make a node take no appends, or take them again, until its process ends.")
-    .requiredOption("--node <id>", "which one", idOf)
+  define(program, "readonly", "Make a node read-only or writable, until it restarts.")
+    .requiredOption("--node <id>", "the node's id", idOf)
     .addArgument(new Argument("<state>", "whether it is read-only").choices(["on", "off"]))
     .action((state: "on" | "off", values: Values & { node: string }, command: Command) => {
       take({
@@ -281,26 +278,26 @@ function defineOperations(program: Command, take: (request: LogRequest) => void)
       });
     });
 
-  define(program, "trim", "Let the entries before an index go, for good, as far as a snapshot allows.")
-    .requiredOption("--before <n>", "the first index that is to stay", indexOf)
+  define(program, "trim", "Permanently delete the entries before an index, as far as a snapshot allows.")
+    .requiredOption("--before <n>", "the first index to keep", indexOf)
     .action((values: Values & { before: number }, command: Command) => {
       take({ command: "trim", before: values.before, ...common(values, command) });
     });
 
-  define(program, "members", "Show who belongs to the group, and who has a vote.").action(
+  define(program, "members", "Show the group's voters and learners.").action(
     (values: Values, command: Command) => take({ command: "members", ...common(values, command) }),
   );
   define(
     program,
     "add",
-    "Add a node to the group; it gets its vote once it has caught up. Start it with --join.",
+    "Add a node to the group; it becomes a voter once it has caught up. Start it with --join.",
   )
     .addArgument(new Argument("<id=host:port>", "the node and its address").argParser(memberOf))
     .action(({ node, address }: PeerAddress, values: Values, command: Command) =>
       take({ command: "add", node, address, ...common(values, command) }),
     );
-  define(program, "remove", "Take a node out of the group.")
-    .addArgument(new Argument("<id>", "which one").argParser(idOf))
+  define(program, "remove", "Remove a node from the group.")
+    .addArgument(new Argument("<id>", "the node's id").argParser(idOf))
     .action((node: string, values: Values, command: Command) =>
       take({ command: "remove", node, ...common(values, command) }),
     );
@@ -312,24 +309,24 @@ function sourceOf(
   command: Command,
 ): AppendSource {
   if (dash !== undefined && dash !== "-")
-    command.error(`error: unexpected argument '${dash}'; text is given with --data`);
+    command.error(`error: unexpected argument '${dash}'; pass text with --data`);
   const given: AppendSource[] = [];
-  // The host has put U+FFFD in place of bytes that are no UTF-8, so that others than those given would be stored.
+  // Node.js has replaced invalid UTF-8 with U+FFFD, so we would store different bytes than the user gave.
   if (values.data?.includes("\ufffd"))
-    command.error("error: --data holds bytes that are no UTF-8 (or U+FFFD): give bytes with - or --file");
+    command.error("error: --data contains invalid UTF-8 (or U+FFFD): pass binary data with - or --file");
   if (values.data !== undefined) given.push({ kind: "text", text: values.data });
   if (values.file !== undefined) given.push({ kind: "file", path: values.file });
   if (dash === "-") given.push({ kind: "stdin" });
   const [source, another] = given;
   if (source === undefined || another !== undefined)
-    return command.error("error: give exactly one of --data TEXT, --file PATH and - (standard input)");
+    return command.error("error: specify exactly one of --data TEXT, --file PATH and - (standard input)");
   return source;
 }
 
-/** @returns the exit code when the command line ends here: help was asked for, or it is wrong. */
+/** @returns an exit code after help or a usage error; undefined otherwise. */
 export function runCommander(program: Command, args: readonly string[]): number | undefined {
   const strict = (command: Command): void => {
-    command.exitOverride().showHelpAfterError("(add --help for what is allowed)");
+    command.exitOverride().showHelpAfterError("(add --help for usage)");
     for (const child of command.commands) strict(child);
   };
   strict(program);

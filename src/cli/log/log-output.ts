@@ -8,8 +8,8 @@ type Known = Pick<
 >;
 
 /**
- * A node of a status report: the same keys for each, null where nothing is known. `standing` is there beside them when
- * the node may not take part in full, `error` when it cannot be reached.
+ * One node of a status report. Every node has the same keys, with null for unknown values. `standing` is
+ * added if the node is not a full member, and `error` if it is unreachable.
  */
 export type StatusRow =
   | (Pick<NodeStatus, "id" | "role"> & Known & Partial<Pick<NodeStatus, "standing">>)
@@ -19,7 +19,7 @@ export type StatusRow =
 
 export interface StatusReport {
   readonly group: string;
-  /** 32 hex digits; null where no node answers. */
+  /** 32 hex digits; null if no node responds. */
   readonly cluster: string | null;
   /** The leader's id; null while none is known. */
   readonly leader: string | null;
@@ -31,7 +31,7 @@ export function unreachableRow(id: string, error: string): StatusRow {
   return { id, role: "unreachable", ...unknown, readOnly: null, intake: null, pid: null, error };
 }
 
-/** UTF-8 text where the bytes are that, base64 otherwise. */
+/** UTF-8 text if the bytes are valid UTF-8, base64 otherwise. */
 export function dataFields(data: Uint8Array): { readonly data: string; readonly encoding?: "base64" } {
   try {
     return { data: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data) };
@@ -44,20 +44,20 @@ export function entryJson({ index, term, data }: LogEntry): string {
   return JSON.stringify({ index, term, ...dataFields(data) });
 }
 
-/** One entry, one line, for people; control characters are shown, never sent to the terminal. */
+/** One entry as a human-readable line, with control characters escaped. */
 export function entryLine({ index, term, data }: LogEntry): string {
   const { data: text, encoding } = dataFields(data);
   const shown = encoding === undefined ? visible(text) : `base64:${text}`;
   return `${String(index).padStart(8)}  term ${term}  ${shown}`;
 }
 
-/** For a group that no start of its nodes brings back. */
+/** Advice for a group that restarting its nodes cannot bring back. */
 export const lostForGood =
-  "If the directories of a majority are lost for good, see `quorumlog recover --help`.";
+  "If the directories of a majority are permanently lost, see `quorumlog recover --help`.";
 
 const unreadMsMax = 500;
 
-/** For a command that was asked to end: it does not wait for somebody who has stopped reading. */
+/** For an interrupted command: exits if the reader of standard output has stalled. */
 export function endUnread(exitCode: number): void {
   let unread = process.stdout.writableLength;
   const look = (): void => {
@@ -68,7 +68,7 @@ export function endUnread(exitCode: number): void {
   setInterval(look, unreadMsMax).unref();
 }
 
-/** Writes to standard output, and obeys a slow reader. */
+/** Writes to standard output, with backpressure. */
 export function write(data: string | Uint8Array): Promise<void> {
   if (process.stdout.write(data)) return Promise.resolve();
   return new Promise((resolve) => process.stdout.once("drain", resolve));
@@ -98,10 +98,10 @@ export function statusTable({ group, leader, nodes }: StatusReport): string {
   return [`group ${group}, leader ${leader ?? "unknown"}`, table(statusHead, rows), ...unheard].join("\n");
 }
 
-/** Whether a member leads and a majority can vote: for scripts, which read the exit code. */
+/** Whether there is a leader and a majority can vote. It determines the exit code. */
 export function isHealthy({ leader, nodes }: StatusReport): boolean {
   const voting = nodes.filter(canVote);
-  // A leader that died or failed a moment ago is still named by the nodes that have not missed it yet.
+  // Nodes keep naming a leader that just died or failed until they notice.
   const led = leader !== null && !nodes.some((node) => node.id === leader && !canVote(node));
   return led && voting.length * 2 > nodes.length;
 }
@@ -110,14 +110,14 @@ function canVote(node: StatusRow): boolean {
   return node.role !== "unreachable" && node.standing === undefined;
 }
 
-/** What to do where too few nodes can vote for anybody to lead; "" elsewhere. */
+/** Advice if too few nodes can vote to elect a leader; "" otherwise. */
 export function statusAdvice({ nodes }: StatusReport): string {
   const able = nodes.filter(canVote);
   if (able.length * 2 > nodes.length) return "";
-  return `A majority cannot vote, so nobody leads: start the nodes that are unreachable. ${lostForGood}`;
+  return `A majority cannot vote, so there is no leader: start the nodes that are unreachable. ${lostForGood}`;
 }
 
-/** A table with lines on a terminal, columns of spaces elsewhere. */
+/** A table with borders on a terminal, and space-aligned columns otherwise. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   if (process.stdout.isTTY) {
     const drawn = new Table({ head: [...head], style: { head: [], border: [] } });

@@ -3,15 +3,15 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import type { CallOptions, LogClient } from "../../prod/index.ts";
 import { entryJson, entryLine, write } from "./log-output.ts";
 
-/** How often a tail that goes on asks whether there is anybody to go on with. */
+/** How often a following tail checks that the group is available. */
 const watchMs = 3_000;
 
 export interface TailRequest {
-  /** Left out: the first entry there is. */
+  /** By default the first retained entry. */
   readonly from: number | undefined;
-  /** Instead of `from`: begins with the newest entries, so many of them. */
+  /** Instead of `from`: begin with this many of the newest entries. */
   readonly last: number | undefined;
-  /** Ends behind so many. */
+  /** Stop after this many entries. */
   readonly count: number | undefined;
   readonly follow: boolean;
   readonly json: boolean;
@@ -22,7 +22,7 @@ export async function tail(client: LogClient, request: TailRequest, signal: Abor
   const { last, count = Number.POSITIVE_INFINITY, follow, json } = request;
   let { from } = request;
   if (last !== undefined) from = await startOfLast(client, last, { signal });
-  // A tail goes on through any outage; one that has nobody to begin with is a mistake.
+  // A tail survives any later outage, but an unreachable group at the start is probably a mistake.
   else if (follow) await client.readIndex({ signal });
   const over = new AbortController();
   if (follow) void tellOutages(client, AbortSignal.any([signal, over.signal]));
@@ -39,7 +39,7 @@ export async function tail(client: LogClient, request: TailRequest, signal: Abor
   return exitCodes.ok;
 }
 
-/** Without a majority no entries come, as from an idle log: standard error tells which of the two it is. */
+/** Reports outages on standard error, because a group without a majority looks the same as an idle log. */
 async function tellOutages(client: LogClient, signal: AbortSignal): Promise<void> {
   let out = false;
   try {
@@ -50,7 +50,9 @@ async function tellOutages(client: LogClient, signal: AbortSignal): Promise<void
       );
       if (signal.aborted || out === (fault !== undefined)) continue;
       out = fault !== undefined;
-      const news = out ? `no entries can come for now: ${fault?.message}` : "entries can come again";
+      const news = out
+        ? `the log is unavailable; still waiting: ${fault?.message}`
+        : "the log is available again";
       process.stderr.write(`${news}\n`);
     }
   } catch {
@@ -58,7 +60,7 @@ async function tellOutages(client: LogClient, signal: AbortSignal): Promise<void
   }
 }
 
-/** The index from which the newest `wanted` entries of clients stand, between entries of the log's own. */
+/** The index of the first of the newest `wanted` client entries, skipping internal entries. */
 async function startOfLast(client: LogClient, wanted: number, options: CallOptions): Promise<number> {
   let from = (await client.readIndex(options)) + 1;
   for (let missing = wanted; missing > 0 && from > 0; ) {

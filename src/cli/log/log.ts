@@ -68,15 +68,15 @@ export async function logCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-/** What a command has been silent for; undefined when it reads its input, or shows by itself how it goes on. */
+/** The notice for a slow command; undefined if it is reading its input or shows its own progress. */
 function waitsFor(request: LogRequest, reading: Reading): string | undefined {
   if (reading.source !== undefined || isStream(request) || request.command === "tail") return undefined;
-  return `no answer yet; the command waits for up to ${request.timeoutMs / 1_000} s (--timeout)`;
+  return `no response yet; waiting for up to ${request.timeoutMs / 1_000} s (--timeout)`;
 }
 
 async function carryOut(request: LogRequest, signal: AbortSignal, reading: Reading): Promise<number> {
   const { peers, group, timeoutMs, tls } = request;
-  // One append has nothing to retry under: without a session it needs one round trip less.
+  // A single append does without a session, which saves a round trip.
   const sessions = request.command !== "append" || request.lines;
   const options = { peers, group, timeoutMs, name: "quorumlog log", sessions };
   if (tls !== undefined) checkTls(tls);
@@ -115,12 +115,12 @@ async function carryOut(request: LogRequest, signal: AbortSignal, reading: Readi
   }
 }
 
-/** @throws LogError bad-configuration, in the words of the command line. */
+/** @throws LogError bad-configuration, naming the command-line flags. */
 function checkTls({ files, origins }: TlsRequest): void {
   readTls(settingsOf(files, (name) => ({ key: `--tls-${name}`, origin: origins[name] })));
 }
 
-/** The input that the command still waits for: nothing was sent, so there is nothing to end in order. */
+/** The input that the command is still reading. Nothing has been sent yet, so it can exit immediately. */
 interface Reading {
   source: AppendSource["kind"] | undefined;
 }
@@ -196,13 +196,14 @@ async function status(
   { peers, group, json, timeoutMs }: Of<"status">,
   signal: AbortSignal,
 ): Promise<number> {
-  // A node that is stopped in the middle of an answer should not hide the others for the whole timeout.
+  // A node that hangs mid-response should not delay the others for the whole timeout.
   const options = { signal, timeoutMs: Math.min(timeoutMs, 3_000) };
   const named = await nodesOf(client, peers, options);
   const heard = await statusesOf(client, named, options);
   const nodes = votersBy(heard) ?? named;
   const unasked = nodes.filter((node) => !named.includes(node));
-  // One that was named and belongs to another cluster is no node that was removed: the user is to know.
+  // Keep a listed node that belongs to another cluster: it was not simply removed, and the user needs to
+  // know.
   const answers = [...heard, ...(await statusesOf(client, unasked, options))].filter(
     (answer) => nodes.includes(answer.id) || ("error" in answer && answer.error.code === "wrong-cluster"),
   );
@@ -212,12 +213,12 @@ async function status(
   if (errors.length === answers.length) throw nobodyAnswers(nodes, errors, options.timeoutMs);
   const seen = answers.flatMap((answer) => ("error" in answer ? [] : [answer]));
   const highest = Math.max(...seen.map(({ commitIndex }) => commitIndex));
-  // A node that has not joined yet knows none.
+  // A node that has not joined yet has no cluster id.
   const cluster = seen.find(({ cluster: id }) => id !== "")?.cluster ?? null;
   const rows = answers.map((answer): StatusRow => {
     if ("error" in answer) return unreachableRow(answer.id, answer.error.message);
     const { id, role, term, commitIndex, lastIndex, chainCrc, readOnly, intake, pid, standing } = answer;
-    // Behind the whole group, not only behind what the node itself knows to be committed.
+    // Measure lag against the whole group, not only against the node's own commit index.
     const lag = highest - (commitIndex - answer.lag);
     const row = { id, role, term, commitIndex, lastIndex, chainCrc, lag, readOnly, intake, pid };
     return standing === "member" ? row : { ...row, standing };
@@ -230,7 +231,7 @@ async function status(
   return exitCodes.unhealthy;
 }
 
-/** The nodes that were named; where an address alone was given, or may be meant, those that the group has. */
+/** The nodes that were listed or, if plain addresses were or may have been given, the group's voters. */
 async function nodesOf(client: LogClient, peers: string, options: CallOptions): Promise<readonly string[]> {
   const given = parseNodes(peers) ?? [];
   const named = given.map(({ node }) => node);
@@ -247,27 +248,30 @@ function statusesOf(client: LogClient, nodes: readonly string[], options: CallOp
   );
 }
 
-/** The voters as the node knows them that has heard most: since those were named some may have come or gone. */
+/**
+ * The voters according to the most up-to-date node. Membership may have changed since the peer list was
+ * written.
+ */
 function votersBy(answers: readonly Answer[]): readonly string[] | undefined {
   const seen = answers.flatMap((answer) => ("error" in answer ? [] : [answer]));
   seen.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex);
   return seen[0]?.voters;
 }
 
-/** Who leads in the highest term of which anybody knows a leader. */
+/** The leader of the highest term in which any node knows one. */
 function newestLeader(seen: readonly NodeStatus[]): string | null {
   const led = seen.filter(({ leader }) => leader !== "").sort((a, b) => b.term - a.term);
   return led[0]?.leader ?? null;
 }
 
-/** Why no status came: nobody can be reached, or time ran out before that was known. */
+/** The error when no node returned a status: all are unreachable, or the call timed out first. */
 function nobodyAnswers(nodes: readonly string[], errors: readonly LogError[], timeoutMs: number): LogError {
   const late = errors.find(({ code }) => code !== "unavailable");
   const who = nodes.join(", ");
   if (late === undefined)
     return new LogError("unavailable", `none of ${who} can be reached: ${errors[0]?.message}`);
   if (late.code !== "timeout") return late;
-  return new LogError("timeout", `none of ${who} answered within ${timeoutMs}ms`);
+  return new LogError("timeout", `none of ${who} responded within ${timeoutMs}ms`);
 }
 
 async function transfer(
@@ -278,20 +282,23 @@ async function transfer(
   await client.transfer(to, { signal }).catch(async (error: LogError) => {
     throw error.code === "transfer-failed" ? await explained(client, to, error) : error;
   });
-  print(json ? JSON.stringify({ leader: to }) : `${to} leads now`);
+  print(json ? JSON.stringify({ leader: to }) : `${to} is now the leader`);
   return exitCodes.ok;
 }
 
-/** The leader knows only that the node did not take over in time: the node itself may know why. */
+/** The leader knows only that the target did not take over in time. The target itself may know why. */
 async function explained(client: LogClient, to: string, error: LogError): Promise<LogError> {
   const seen = await client.status(to, { timeoutMs: 1_000 }).catch((unheard: LogError) => unheard);
   const because = (why: string, retry = error.retry): LogError =>
     new LogError(error.code, `${error.message}\n${to} ${why}`, { retry, cause: error });
-  if (seen instanceof LogError) return because(`does not answer: ${seen.message}`);
+  if (seen instanceof LogError) return because(`does not respond: ${seen.message}`);
   const { standing, intake } = seen;
   if (standing !== "member")
-    return because(`is ${standing}: such a node does not lead`, standing === "wiped" ? "never" : error.retry);
-  return intake === "open" ? error : because(`is ${intake}: another node leads if it can`);
+    return because(
+      `is ${standing}, so it cannot be the leader`,
+      standing === "wiped" ? "never" : error.retry,
+    );
+  return intake === "open" ? error : because(`is ${intake}, so another node leads if it can`);
 }
 
 async function setReadOnly(
@@ -300,14 +307,14 @@ async function setReadOnly(
   signal: AbortSignal,
 ): Promise<number> {
   await client.setReadOnly(node, readOnly, { signal });
-  const said = readOnly ? "takes no appends now, until its process ends" : "takes appends again";
+  const said = readOnly ? "is read-only until it restarts" : "accepts appends again";
   print(json ? JSON.stringify({ node, readOnly }) : `${node} ${said}`);
   return exitCodes.ok;
 }
 
 async function trim(client: LogClient, { before, json }: Of<"trim">, signal: AbortSignal): Promise<number> {
   const first = await client.trim(before, { signal });
-  const why = first < before ? `: no snapshot lies between that and ${before}` : "";
+  const why = first < before ? `: there is no snapshot between that and ${before}` : "";
   print(json ? JSON.stringify({ first }) : `the log begins at index ${first}${why}`);
   return exitCodes.ok;
 }

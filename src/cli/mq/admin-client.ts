@@ -42,7 +42,7 @@ export const namesrv: DashOption = {
   short: "n",
   long: "namesrvAddr",
   value: "host:port",
-  about: "the name service; by default NAMESRV_ADDR, or 127.0.0.1:9876",
+  about: "the name server; by default NAMESRV_ADDR, or 127.0.0.1:9876",
 };
 export const option = (short: string, long: string, value: string, about: string): DashOption => ({
   short,
@@ -64,14 +64,14 @@ export function required(options: Options, name: string): string {
   return value;
 }
 
-/** Columns by their widths; a negative one is filled up on its left. */
+/** Formats columns by width. A negative width aligns to the right. */
 export const columns = (cells: readonly (readonly [text: string, width: number])[], gap = "  "): string =>
   cells
     .map(([text, width]) => (width < 0 ? text.padStart(-width) : text.padEnd(width)))
     .join(gap)
     .trimEnd();
 
-/** RocketMQ's form of a time. */
+/** Formats a time as RocketMQ does. */
 export function timeText(ms: number, withMs = true): string {
   const at = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString();
   return at
@@ -82,12 +82,12 @@ export function timeText(ms: number, withMs = true): string {
 
 const jsonOf = <T>(body: Uint8Array): T => looseJson<T>(new TextDecoder().decode(body));
 
-/** A group of brokers that has a topic. */
+/** A broker group that hosts a topic. */
 interface TopicGroup {
   readonly name: string;
   readonly queues: number;
   readonly addresses: readonly string[];
-  /** Of its leader. */
+  /** The leader's address. */
   readonly address: string | undefined;
 }
 export type LedGroup = TopicGroup & { readonly address: string };
@@ -99,7 +99,7 @@ const certificates = {
   key: "QUORUMLOG_CLIENT_KEY",
 };
 
-/** The variables that the log's commands have too. @throws LogError bad-configuration. */
+/** Reads the same variables as `quorumlog log`. @throws LogError bad-configuration. */
 function clientTls(): WireTls | undefined {
   const named = (name: keyof typeof certificates) => process.env[certificates[name]] || undefined;
   const [ca, cert, key] = [named("ca"), named("cert"), named("key")];
@@ -109,7 +109,7 @@ function clientTls(): WireTls | undefined {
   return { material: readTls(settings), clientAuth: false };
 }
 
-/** What the commands ask of the cluster. */
+/** The cluster requests that the commands share. */
 export class Admin {
   readonly client: RemotingClient = new RemotingClient(clientTls());
   private readonly service: string;
@@ -118,7 +118,7 @@ export class Admin {
     this.service = service;
   }
 
-  /** @throws LogError with the answer's remark when it is not a success. */
+  /** @throws LogError with the response's remark if it is not a success. */
   async ask(
     address: string,
     code: number,
@@ -127,7 +127,7 @@ export class Admin {
   ): Promise<{ fields: Fields; body: Uint8Array }> {
     const answer = await this.client.ask(address, code, fields, body);
     if (answer.code !== answers.success)
-      throw new LogError("unavailable", answer.remark ?? `${address} answered with code ${answer.code}`);
+      throw new LogError("unavailable", answer.remark ?? `${address} returned code ${answer.code}`);
     return answer;
   }
 
@@ -135,12 +135,12 @@ export class Admin {
     return jsonOf<T>((await this.ask(this.service, code, fields)).body);
   }
 
-  /** Of the leader of each group that has a topic. */
+  /** Queries the leader of each group that hosts a topic. */
   async askLeaders<T>(topic: string, code: number, fields: Fields): Promise<readonly T[]> {
     const found: T[] = [];
     for (const { brokerName, brokerAddrs } of (await this.route(topic)).brokerDatas) {
       const address = brokerAddrs["0"];
-      if (address === undefined) throw new LogError("unavailable", `${brokerName} has no leader now`);
+      if (address === undefined) throw new LogError("unavailable", `${brokerName} currently has no leader`);
       found.push(jsonOf<T>((await this.ask(address, code, fields)).body));
     }
     return found;
@@ -152,7 +152,7 @@ export class Admin {
     if (groups.length === 0) throw new LogError("unavailable", `there is no cluster ${cluster}`);
     return groups.map(({ brokerName, brokerAddrs }) => {
       const address = brokerAddrs["0"];
-      if (address === undefined) throw new LogError("unavailable", `${brokerName} has no leader now`);
+      if (address === undefined) throw new LogError("unavailable", `${brokerName} currently has no leader`);
       return address;
     });
   }
@@ -165,7 +165,7 @@ export class Admin {
     return this.askService<Route>(requests.getRouteOfTopic, { topic });
   }
 
-  /** Every group that has the topic; for one that nobody has made, those that would take it. */
+  /** The groups that host the topic or, if it does not exist yet, those that would create it. */
   private async groupsFor(topic: string): Promise<readonly TopicGroup[]> {
     const route = await this.route(topic).catch(() => undefined);
     const datas = route?.brokerDatas ?? Object.values(await this.brokers());
@@ -175,23 +175,27 @@ export class Admin {
     });
   }
 
-  /** Of some group that takes messages for the topic. */
+  /** A random group that has a leader and accepts messages for the topic. */
   async leaderFor(topic: string): Promise<LedGroup> {
     const led = (await this.groupsFor(topic)).filter(isLed);
     const chosen = led[Math.floor(Math.random() * led.length)];
     if (chosen === undefined)
       throw new LogError(
         "unavailable",
-        "no group of brokers has a leader now: their logs say whom they miss",
+        "no broker group currently has a leader: their logs show which members are unreachable",
       );
     return chosen;
   }
 
-  /** Asks the leader of each group that has the topic. @throws LogError for a group without one, once the others have answered. */
+  /**
+   * Calls the leader of each group that hosts the topic. @throws LogError if a group has no leader, after the
+   * others have responded.
+   */
   async eachLeader(topic: string, ask: (group: LedGroup) => Promise<void>): Promise<void> {
     const groups = await this.groupsFor(topic);
     for (const group of groups.filter(isLed)) await ask(group);
     const missing = groups.filter((group) => !isLed(group)).map(({ name }) => name);
-    if (missing.length > 0) throw new LogError("unavailable", `without a leader now: ${missing.join(", ")}`);
+    if (missing.length > 0)
+      throw new LogError("unavailable", `currently without a leader: ${missing.join(", ")}`);
   }
 }

@@ -56,7 +56,7 @@ async function clusterList(admin: Admin): Promise<void> {
 
 async function brokerStatus(admin: Admin, options: Options): Promise<void> {
   const [address, cluster] = [options.get("b"), options.get("c")];
-  if ((address === undefined) === (cluster === undefined)) throw new UsageError("name -b or -c");
+  if ((address === undefined) === (cluster === undefined)) throw new UsageError("specify either -b or -c");
   const addresses =
     address !== undefined
       ? [address]
@@ -71,9 +71,13 @@ async function brokerStatus(admin: Admin, options: Options): Promise<void> {
 }
 
 export const brokerCommands: AdminCommands = {
-  clusterList: { about: "list all brokers; BID 0 leads its group", options: [namesrv], run: clusterList },
+  clusterList: {
+    about: "list all brokers; BID 0 is its group's leader",
+    options: [namesrv],
+    run: clusterList,
+  },
   brokerStatus: {
-    about: "show how a broker is",
+    about: "show a broker's runtime status",
     options: [
       namesrv,
       option("b", "brokerAddr", "host:port", "this broker"),

@@ -17,7 +17,7 @@ export async function endpointCommand(args: readonly string[]): Promise<number> 
     return {
       start: async () => void (await endpoint.start(host, port)),
       stop: () => endpoint.stop(),
-      serves: () => `serves RocketMQ's newer clients on port ${port}`,
+      serves: () => `serving RocketMQ's gRPC clients on port ${port}`,
     };
   });
 }

@@ -10,7 +10,10 @@ import { daemonCommand } from "../dlog/daemon.ts";
 const files = ["n0", "n1", "n2"].map((id) => path.join(root, `conf/dledger/broker-${id}.conf`));
 const portVariable = "MQ_PORT";
 
-/** `fast-try.sh start|stop`: a name service, a group of three brokers and the endpoint of newer clients, in the background. @returns the exit code. */
+/**
+ * `fast-try.sh start|stop`: a name server, a group of three brokers and the gRPC proxy, in the background.
+ * @returns the exit code.
+ */
 export async function fastTryCommand([action, ...more]: readonly string[]): Promise<number> {
   if ((action !== "start" && action !== "stop") || more.length > 0) {
     process.stderr.write("Usage: fast-try.sh start|stop\n");
@@ -18,7 +21,7 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
   }
   const missing = files.find((file) => !fs.existsSync(file));
   if (missing !== undefined) {
-    process.stderr.write(`there is no ${missing}\n`);
+    process.stderr.write(`${missing} does not exist\n`);
     return exitCodes.failed;
   }
   let brokers: readonly { readonly file: string; readonly port: number }[];
@@ -36,7 +39,7 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
       ],
       program: path.join(root, "dist/cli/mq.js"),
       home: root,
-      // The proxy must ask the name server that starts here, not one that the shell names for its clients.
+      // The proxy must use the name server that starts here, not one that the shell sets for its clients.
       environment: { ...process.env, NAMESRV_ADDR: undefined, [portVariable]: String(port) },
     };
     return daemonCommand([action, name, ...args], setup);

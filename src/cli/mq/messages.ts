@@ -64,7 +64,7 @@ async function consumeMessage(admin: Admin, options: Options): Promise<void> {
   });
 }
 
-/** Shows what one group has. @returns how many messages may still be shown. */
+/** Prints one group's messages. @returns how many more may be printed. */
 async function consumeGroup(
   admin: Admin,
   topic: string,
@@ -83,10 +83,10 @@ async function consumeGroup(
       };
       const answer = await admin.client.ask(address, requests.pullMessage, asked);
       if (answer.code === answers.pullNotFound) break;
-      // The oldest messages are gone already.
+      // The oldest messages have expired.
       const isMoved = answer.code === answers.pullOffsetMoved;
       if (answer.code !== answers.success && !isMoved)
-        throw new LogError("unavailable", answer.remark ?? "nothing can be read");
+        throw new LogError("unavailable", answer.remark ?? "the messages cannot be read");
       for (const message of isMoved ? [] : decodeMessages(answer.body)) {
         const body = new TextDecoder().decode(plainBody(message));
         say(
@@ -129,7 +129,8 @@ function show(message: StoredMessage): void {
 async function queryById(admin: Admin, options: Options): Promise<void> {
   const id = required(options, "i");
   const place = placeOf(id);
-  if (place === undefined) throw new UsageError("-i is the id that the broker gave: 32 hexadecimal digits");
+  if (place === undefined)
+    throw new UsageError("-i must be the id that the broker assigned: 32 hexadecimal digits");
   const topic = required(options, "t");
   const { ip, port } = hostOfId(id);
   const found: { readonly isIts: boolean; readonly messages: readonly StoredMessage[] }[] = [];
@@ -139,14 +140,15 @@ async function queryById(admin: Admin, options: Options): Promise<void> {
     const isIts = addresses.includes(`${ip}:${port}`);
     found.push({ isIts, messages: messages.filter((message) => message.topic === topic) });
   });
-  // Each group counts its messages by itself: the id says which of them it was, unless that broker is gone.
+  // Offsets are per group. The id names the broker that stored the message; if that broker is gone, search
+  // all groups.
   const named = found.filter(({ isIts }) => isIts);
   const seen = (named.length > 0 ? named : found).flatMap(({ messages }) => messages);
   if (seen.length === 0) throw new LogError("unavailable", `topic ${topic} has no message ${id}`);
   for (const message of seen) show(message);
 }
 
-/** Messages with a key, or with the id that their producer gave them. */
+/** Finds messages by key, or by the id that their producer assigned. */
 async function found(admin: Admin, options: Options, key: string): Promise<readonly StoredMessage[]> {
   const topic = required(options, "t");
   const fields = {
@@ -190,35 +192,35 @@ export const messageCommands: AdminCommands = {
     run: sendMessage,
   },
   consumeMessage: {
-    about: "show messages of a topic, the oldest first",
+    about: "show a topic's messages, oldest first",
     options: [
       namesrv,
       topicOption,
-      option("c", "MessageNumber", "number", "at most so many; 128 by default"),
+      option("c", "MessageNumber", "number", "the maximum number; 128 by default"),
     ],
     run: consumeMessage,
   },
   queryMsgById: {
-    about: "show a message by the id that its broker gave it",
+    about: "show a message by the id that its broker assigned",
     options: [namesrv, topicOption, option("i", "msgId", "id", "the id; required")],
     run: queryById,
   },
   queryMsgByUniqueKey: {
-    about: "show a message by the id that its producer gave it",
+    about: "show a message by the id that its producer assigned",
     options: [namesrv, topicOption, option("i", "msgId", "id", "the id; required")],
     run: async (admin, options) => {
       for (const message of await found(admin, options, required(options, "i"))) show(message);
     },
   },
   queryMsgByKey: {
-    about: "list messages by a key",
+    about: "list messages by key",
     options: [
       namesrv,
       topicOption,
       option("k", "msgKey", "key", "the key; required"),
       option("b", "beginTimestamp", "ms", "stored at or after this time"),
       option("e", "endTimestamp", "ms", "stored at or before this time"),
-      option("m", "maxNum", "number", "at most so many; 64 by default"),
+      option("m", "maxNum", "number", "the maximum number; 64 by default"),
     ],
     run: queryByKey,
   },

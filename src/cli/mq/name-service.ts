@@ -30,7 +30,7 @@ export async function nameServiceCommand(args: readonly string[]): Promise<numbe
           close = () => listener.close();
         }),
       stop: async () => close(),
-      serves: () => `name service on port ${port}`,
+      serves: () => `name server is serving on port ${port}`,
     };
   });
 }

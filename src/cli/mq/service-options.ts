@@ -3,7 +3,10 @@ import type { PortSettings } from "../../prod/broker/port-config.ts";
 
 type Options = ReadonlyMap<string, string>;
 
-/** @param allowed what each option may say, by its letter. @returns undefined for a command line that is wrong. */
+/**
+ * @param allowed the pattern of each option's value, by letter. @returns undefined for an invalid command
+ * line.
+ */
 export function optionsOf(
   args: readonly string[],
   allowed: { readonly [letter: string]: RegExp },
@@ -18,7 +21,7 @@ export function optionsOf(
   return options;
 }
 
-/** Logs the warnings of a configuration; the command line's port counts more than its own. */
+/** Logs a configuration's warnings, and lets the command line override its port. */
 export function placeOf<Settings extends PortSettings>(
   options: Options,
   settings: Settings,

@@ -9,10 +9,10 @@ const programs: { readonly [name: string]: string } = {
   proxy: "mqproxy",
 };
 const lookMs = 100;
-/** A service ends by itself within 10 s. */
+/** A service kills itself if it has not stopped within 10 s. */
 const endMsMax = 15_000;
 
-/** Processes of this installation that run a program, in the network and with the rights of whoever asks. */
+/** The processes of this installation that run a program, as far as `ps` shows them to the caller. */
 function running(program: string): readonly number[] {
   const called = `${path.join(root, "dist/cli/mq.js")} ${program}`;
   return execFileSync("ps", ["-eo", "pid,args"], { encoding: "utf8" })
@@ -39,7 +39,7 @@ export async function shutdownCommand([name = "", ...more]: readonly string[]): 
   process.stdout.write(`Send shutdown request to ${program}(${pids.join(" ")}) OK\n`);
   for (const late = performance.now() + endMsMax; running(program).some((pid) => pids.includes(pid)); ) {
     if (performance.now() > late) {
-      process.stderr.write(`${program} has not ended within ${endMsMax / 1_000} s\n`);
+      process.stderr.write(`${program} has not exited within ${endMsMax / 1_000} s\n`);
       return exitCodes.failed;
     }
     await new Promise((resolve) => setTimeout(resolve, lookMs));

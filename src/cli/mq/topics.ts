@@ -2,7 +2,7 @@ import { answers, requests } from "../../core/broker/codes.ts";
 import type { Admin, AdminCommands, Options } from "./admin-client.ts";
 import { clusterOption, namesrv, option, required, say, timeText, topicOption } from "./admin-client.ts";
 
-/** By queue; its key is JSON too. */
+/** Keyed by queue. The key is itself JSON. */
 interface OffsetTable<Row> {
   readonly offsetTable: { readonly [queue: string]: Row };
 }
@@ -68,7 +68,7 @@ async function topicStatus(admin: Admin, options: Options): Promise<void> {
   }
 }
 
-/** Topics that are made for consumer groups name them. */
+/** Finds the consumer groups from the names of their retry topics. */
 async function groupsOf(admin: Admin): Promise<readonly string[]> {
   const { topicList } = await admin.askService<{ topicList: readonly string[] }>(requests.getAllTopics);
   return topicList.filter((topic) => topic.startsWith("%RETRY%")).map((topic) => topic.slice(7));
@@ -81,7 +81,7 @@ async function progressOf(admin: Admin, group: string): Promise<readonly (Queue 
   );
 }
 
-/** Columns with gaps that are not all alike. */
+/** Formats columns with individual gaps. */
 const spaced = (cells: readonly string[], widths: readonly number[], gaps: readonly string[]): string =>
   cells
     .map((text, at) => text.padEnd(widths[at] ?? 0) + (gaps[at] ?? ""))
@@ -159,18 +159,18 @@ export const topicCommands: AdminCommands = {
       say(JSON.stringify(await admin.route(required(options, "t")), undefined, 2)),
   },
   topicStatus: {
-    about: "show how many messages the queues of a topic have",
+    about: "show the offsets of a topic's queues",
     options: [namesrv, topicOption],
     run: topicStatus,
   },
   updateTopic: {
-    about: "make a topic, or change one",
+    about: "create or update a topic",
     options: [
       namesrv,
       topicOption,
       clusterOption,
-      option("r", "readQueueNums", "number", "queues that are read; 8 by default"),
-      option("w", "writeQueueNums", "number", "queues that are written; 8 by default"),
+      option("r", "readQueueNums", "number", "the number of read queues; 8 by default"),
+      option("w", "writeQueueNums", "number", "the number of write queues; 8 by default"),
       option("p", "perm", "number", "2 to write, 4 to read, 6 for both"),
     ],
     run: updateTopic,
@@ -181,8 +181,8 @@ export const topicCommands: AdminCommands = {
     run: deleteTopic,
   },
   consumerProgress: {
-    about: "show how far consumer groups are",
-    options: [namesrv, option("g", "groupName", "name", "queue by queue, of this group")],
+    about: "show the progress of consumer groups",
+    options: [namesrv, option("g", "groupName", "name", "show this group, queue by queue")],
     run: consumerProgress,
   },
 };

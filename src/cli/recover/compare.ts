@@ -3,7 +3,7 @@ import type { Remains } from "../../prod/copy/new-group.ts";
 import { isLonger } from "../../prod/copy/new-group.ts";
 import { table } from "../log/log-output.ts";
 
-/** A directory that was looked at. */
+/** A directory that was inspected. */
 export interface Found {
   readonly directory: string;
   readonly remains: Remains;
@@ -18,7 +18,7 @@ function longestOf(found: readonly Found[]): Found | undefined {
   );
 }
 
-/** What each directory still has, and which has most. */
+/** Each directory's recoverable entries, with the longest log marked. */
 export function remainsTable(found: readonly Found[]): string {
   const longest = longestOf(found);
   const rows = found.map((one) => {
@@ -30,14 +30,14 @@ export function remainsTable(found: readonly Found[]): string {
 }
 
 /**
- * Which of the others has more than the first one.
- * @throws LogError wrong-cluster when they are not of one group: then their lengths say nothing.
+ * The directory with a more up-to-date log than `own`, if any.
+ * @throws LogError wrong-cluster if they belong to different groups, whose logs are not comparable.
  */
 export function longerThan(own: Found, others: readonly Found[]): Found | undefined {
   const { cluster, group } = own.remains;
   const stranger = others.find(({ remains }) => remains.cluster !== cluster || remains.group !== group);
   if (stranger !== undefined) {
-    const text = `${stranger.directory} is of another group than ${own.directory}: their logs cannot be compared`;
+    const text = `${stranger.directory} belongs to a different group than ${own.directory}: their logs cannot be compared`;
     throw new LogError("wrong-cluster", text);
   }
   const longest = longestOf([own, ...others]);

@@ -15,17 +15,19 @@ export interface Plan {
 
 export function planText({ data, from, node, remains, last }: Plan): string {
   const { first, group } = remains;
-  return `${node} is to begin a new group ${group}, with entries ${first} to ${last} of ${from}:
-- It has the only vote at first. Nodes of the former group are refused; with empty directories they join.
-- Entries that only lost nodes had are lost. Some at the end may never have been committed.
-- A log that is in ${data} now is put aside there, not removed. The new one takes ${Math.ceil(remains.bytes / mebibyte)} MiB of the disk.
+  return `${node} will start a new group ${group}, with entries ${first} to ${last} of ${from}:
+- It is the only voter at first. Nodes of the former group are refused until they join with empty directories.
+- Entries that existed only on the lost nodes are gone. The last entries may never have been committed.
+- Any existing log in ${data} is set aside there, not deleted. The new one needs ${Math.ceil(remains.bytes / mebibyte)} MiB of disk space.
 `;
 }
 
-/** @param former where the log is that was put aside. */
+/** @param former the path of the log that was set aside. */
 export function outcomeText({ data, node }: Plan, former: string | undefined): string {
   const aside =
-    former === undefined ? "" : `The log that was there is ${former} now: remove it once nobody needs it.\n`;
+    former === undefined
+      ? ""
+      : `The previous log was moved to ${former}: remove it when it is no longer needed.\n`;
   return `${data} is the directory of a new group's first node, ${node}.
 Start it now, then the others with empty directories.\n${aside}`;
 }

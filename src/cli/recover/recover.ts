@@ -16,14 +16,14 @@ import type { Plan } from "./plan.ts";
 import { outcomeText, planText } from "./plan.ts";
 
 const closing = `
-For a group that has lost the majority of its nodes for good, and to restore a backup (\`quorumlog dump --out\`). Stop every node
-of the group first.
+Use this when a group has permanently lost the majority of its nodes, or to restore a backup (\`quorumlog dump --out\`).
+Stop every node of the group first.
 
-The new group has an id of its own. Its first node is the only one with a vote and keeps every entry with its index. Nodes of the
-former group are refused: start them with empty directories, and they join. What --data held before is put aside, never removed.
+The new group gets a new cluster id. Its first node is the only voter, and keeps every entry with its index. Nodes of the
+former group are refused: start them with empty directories, and they join. An existing log in --data is set aside, never deleted.
 
-Exit codes: 0 done, 1 another directory has a longer log, or you said no, 64 usage, 69 a process uses a directory, 70 the disk
-fails or is full, 78 no log is there or it is damaged, 130 interrupted, 143 terminated.`;
+Exit codes: 0 done, 1 another directory has a longer log, or you answered no, 64 usage, 69 a directory is in use, 70 the disk
+failed or is full, 78 the log is missing or corrupt, 130 interrupted, 143 terminated.`;
 
 interface Values {
   readonly data: string;
@@ -37,13 +37,16 @@ interface Values {
 /** `quorumlog recover`. @returns the exit code. */
 export async function recoverCommand(args: readonly string[]): Promise<number> {
   const program = new Command("quorumlog recover")
-    .description("Make a new group out of what one node still has, or out of a backup.")
-    .requiredOption("--data <directory>", "of the node that begins the new group (storePathRootDir)")
-    .option("--from <directory>", "take the log from here: a backup, or another node's directory")
-    .option("--compare <directory...>", "other nodes' directories: none of them may have a longer log")
-    .option("--self-id <id>", "of the node that begins the new group (default: whose log it is)", idOf)
-    .option("--until <n>", "the last index that is to stay", indexOf)
-    .option("--yes", "do not ask")
+    .description("Create a new group from one surviving node or from a backup.")
+    .requiredOption(
+      "--data <directory>",
+      "the data directory of the new group's first node (storePathRootDir)",
+    )
+    .option("--from <directory>", "read the log from here: a backup, or another node's directory")
+    .option("--compare <directory...>", "other nodes' directories; fail if one has a longer log")
+    .option("--self-id <id>", "the id of the new group's first node (default: the log's owner)", idOf)
+    .option("--until <n>", "the last index to keep", indexOf)
+    .option("--yes", "do not ask for confirmation")
     .addHelpText("after", closing);
   const code = runCommander(program, args);
   if (code !== undefined) return code;
@@ -66,7 +69,7 @@ export async function recoverCommand(args: readonly string[]): Promise<number> {
 async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   const { data, from = data, compare = [], selfId, until, yes = false } = values;
   if (from === data && (await finishInterrupted(data))) {
-    await write(`An earlier recovery of ${data} was interrupted at its end, and is complete now.\n`);
+    await write(`An earlier recovery of ${data} was interrupted at its last step, and is now complete.\n`);
     return exitCodes.ok;
   }
   const found = [];
@@ -81,7 +84,7 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   if (longer !== undefined) {
     const { directory } = longer;
     process.stderr.write(
-      `quorumlog recover: ${directory} has more than ${from}: take it with --from ${directory}\n`,
+      `quorumlog recover: ${directory} has a longer log than ${from}: use it with --from ${directory}\n`,
     );
     return exitCodes.failed;
   }
@@ -92,21 +95,22 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   const node = selfId ?? (await ownerOf(data)) ?? own.remains.node;
   const plan: Plan = { data, from, node, remains: own.remains, last: lastOf(own.remains, until) };
   await write(planText(plan));
-  if (!yes && !process.stdin.isTTY) throw new UsageError("nobody is there to be asked; --yes does without");
-  if (!yes && !(await confirm("Go on?", "--yes"))) return exitCodes.failed;
+  if (!yes && !process.stdin.isTTY)
+    throw new UsageError("standard input is not a terminal; use --yes to skip the prompt");
+  if (!yes && !(await confirm("Continue?", "--yes"))) return exitCodes.failed;
   const former = await tellWhenSlow(
-    () => "copying the log; the command says when it is done",
+    () => "copying the log; this may take a while",
     () => makeNewGroup(own.log, plan),
   );
   await write(outcomeText(plan, former));
   return exitCodes.ok;
 }
 
-/** @throws LogError damaged when entries would be lost that nobody has agreed to lose. */
+/** @throws LogError damaged if entries would be lost without the user's consent. */
 function lastOf({ first, last, end, flaw }: Remains, until: number | undefined): number {
   if (until !== undefined && (until < first - 1 || until > last))
-    throw new UsageError(`--until is ${until}; the log can be taken up to an entry from ${first} to ${last}`);
+    throw new UsageError(`--until is ${until}; allowed: an index from ${first} to ${last}`);
   if (flaw === undefined || until !== undefined) return until ?? last;
-  const text = `${flaw}, and the log goes on to ${end}. Recover from another directory, or lose what is behind ${last} by --until ${last}`;
+  const text = `${flaw}, but the log continues to ${end}. Recover from another directory, or discard the entries after ${last} with --until ${last}`;
   throw new LogError("damaged", text, { retry: "never" });
 }

@@ -4,10 +4,10 @@ import { StreamClient } from "../../prod/stream/stream-client.ts";
 import { Interrupt } from "../interrupt.ts";
 import { UsageError } from "../usage-error.ts";
 
-/** Shows the records of several streams as they come, each from its last one on. */
+/** Prints the records of several streams as they arrive, starting with each stream's last record. */
 export async function multiReader([namespace, names, ...more]: readonly string[]): Promise<number> {
   if (namespace === undefined || names === undefined || more.length > 0)
-    throw new UsageError("it takes a namespace and the names of streams");
+    throw new UsageError("expected a namespace and the names of streams");
   const client = new StreamClient({ namespace });
   const interrupt = new Interrupt();
   const ended = new AbortController();

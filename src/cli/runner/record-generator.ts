@@ -16,19 +16,22 @@ import { UsageError } from "../usage-error.ts";
 
 const rateMax = 1_000_000;
 const stepMs = 5;
-/** Ctrl-C waits no longer than that. */
+/** Bounds the delay before Ctrl-C takes effect. */
 const stepMsMax = 100;
 const connectMsMax = 10_000;
-/** Whoever looks at an empty screen is told why by then. */
+/** After this long without progress, the reason is printed. */
 const quietMsMax = 1_000;
 
-/** Writes records at a rate, by the clock and not by the answers, until it is stopped; then it waits for open answers. */
+/**
+ * Writes records at a fixed rate, without waiting for responses, until it is stopped. Then it waits for those
+ * in flight.
+ */
 export async function recordGenerator([name, stream, rateText, ...more]: readonly string[]): Promise<number> {
   const rate = Number(rateText);
   if (name === undefined || stream === undefined || more.length > 0)
-    throw new UsageError("it takes the proxies, a stream and a rate");
+    throw new UsageError("expected the proxies, a stream and a rate");
   if (!(rate > 0 && rate <= rateMax))
-    throw new UsageError(`the rate is ${rateText}; allowed: more than 0 and at most ${rateMax} a second`);
+    throw new UsageError(`the rate is ${rateText}; allowed: more than 0 and at most ${rateMax} per second`);
   const turns = new Turns();
   const clock = new SystemClock(turns);
   const proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(tlsOptions(process.env))));
@@ -55,23 +58,23 @@ export async function recordGenerator([name, stream, rateText, ...more]: readonl
       open += 1;
       proxies.write(stream, new TextEncoder().encode(`record-${Date.now()}`), undefined, answered);
     }
-    // Few records a second need no more looks than that.
+    // At a low rate, sleep until the next record is due.
     const nextMs = (sent / rate) * 1_000 - (performance.now() - begunAt);
     await pause(Math.min(stepMsMax, Math.max(stepMs, nextMs)));
   }
   const last = new Quiet(performance.now());
   for (; open > 0; await pause(stepMs))
-    last.watch(0, () => `${open} records have no answer yet; Ctrl-C again ends without them`);
+    last.watch(0, () => `${open} records are still in flight; press Ctrl-C again to exit without them`);
   process.stdout.write(`${acknowledged} records acknowledged\n`);
   const failed = sent - acknowledged;
-  if (failed > 0) process.stderr.write(`${failed} were not\n`);
+  if (failed > 0) process.stderr.write(`${failed} records not acknowledged\n`);
   proxies.close();
   await leave();
   interrupt.release();
   return failed > 0 ? exitCodes.failed : exitCodes.ok;
 }
 
-/** Says why nothing goes on, once for each reason. */
+/** Prints why there is no progress, once for each reason. */
 class Quiet {
   private since: number;
   private count = 0;
@@ -81,7 +84,7 @@ class Quiet {
     this.since = now;
   }
 
-  /** @param count of what was done until now. */
+  /** @param count the number of records completed so far. */
   watch(count: number, why: () => string | undefined): void {
     if (count > this.count) [this.count, this.since, this.said] = [count, performance.now(), ""];
     if (performance.now() - this.since < quietMsMax) return;
@@ -92,13 +95,13 @@ class Quiet {
   }
 }
 
-/** The variables of `quorumlog log`, for proxies that speak TLS. */
+/** The TLS variables of `quorumlog log`, for proxies that use TLS. */
 function tlsOptions(environment: NodeJS.ProcessEnv): TlsOptions | undefined {
   const { QUORUMLOG_CLIENT_CA: ca, QUORUMLOG_CLIENT_CERT: cert, QUORUMLOG_CLIENT_KEY: key } = environment;
   return ca ? { ca, ...(cert ? { cert } : {}), ...(key ? { key } : {}) } : undefined;
 }
 
-/** @param name `zk!HOST:PORT,...!PATH` or `inet!HOST:PORT`. @returns what ends the search. */
+/** @param name `zk!HOST:PORT,...!PATH` or `inet!HOST:PORT`. @returns a function that stops the discovery. */
 async function find(
   name: string,
   turns: Turns,

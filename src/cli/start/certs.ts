@@ -20,15 +20,15 @@ const usualClients: readonly ClientCredential[] = [
 ];
 
 const closing = `
-Makes an authority (ca.pem, ca-key.pem), a certificate and a key for each node (n0.pem, n0-key.pem) and for each client
-(client-reader.pem, ...). What is there already stays, so that the same command with another --client adds one; where it
-says something else than what is asked for (another role, another host), nothing is made and the exit code is 78. With
---renew certificates are made anew by the same authority. ca-key.pem signs whatever one gives it: keep it elsewhere.
+Creates a CA (ca.pem, ca-key.pem), and a certificate and key for each node (n0.pem, n0-key.pem) and each client
+(client-reader.pem, ...). Existing files are kept, so run the same command with another --client to add one. If an existing
+certificate does not match the request (another role or host), nothing is created and the exit code is 78. --renew replaces
+certificates, using the same CA. Anyone with ca-key.pem can issue certificates: store it elsewhere.
 
-A role includes those before it: read, append, admin (moves leadership, makes nodes read-only).
+Each role includes those before it: read, append, admin (transfers leadership, makes nodes read-only).
 
-Exit codes: 0 made, 64 usage, 70 the disk is full or a fault of its own, 74 the output cannot be written, 78 the
-directory cannot be used, or what is in it says something else.`;
+Exit codes: 0 done, 64 usage, 70 full disk or internal error, 74 the output cannot be written, 78 the directory
+cannot be used, or its contents do not match the request.`;
 
 interface Values {
   readonly out: string;
@@ -43,22 +43,18 @@ interface Values {
 /** `quorumlog certs`. @returns the exit code. */
 export async function certsCommand(args: readonly string[]): Promise<number> {
   const program = new Command("quorumlog certs")
-    .description("Make the keys and certificates of a cluster and its clients.")
-    .requiredOption("--out <directory>", "where the files go")
+    .description("Create the keys and certificates for a cluster and its clients.")
+    .requiredOption("--out <directory>", "the output directory")
     .addOption(
-      new Option("--peers <list>", "the nodes, and the hosts that others dial")
+      new Option("--peers <list>", "the nodes and their addresses")
         .default(defaultPeers)
         .env("QUORUMLOG_PEERS")
         .argParser(peersOf),
     )
-    .option(
-      "--client <name=role>",
-      "a client (several may be given); default reader, writer, admin",
-      clientOf,
-    )
-    .option("--host <name>", "another name or address of every node (several may be given)", hostOf)
-    .option("--days <n>", "how long certificates are good", daysOf, 825)
-    .option("--renew", "make them anew, by the same authority")
+    .option("--client <name=role>", "a client (repeatable); default reader, writer, admin", clientOf)
+    .option("--host <name>", "an additional host name or address for every node (repeatable)", hostOf)
+    .option("--days <n>", "how long the certificates are valid", daysOf, 825)
+    .option("--renew", "replace existing certificates, using the same CA")
     .option("--json", "one JSON object on one line")
     .addHelpText("after", closing);
   const code = runCommander(program, args);

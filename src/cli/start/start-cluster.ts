@@ -19,7 +19,7 @@ import { defaultBasePort, httpOffset } from "./start-options.ts";
 
 /** How long three nodes may take to elect a leader before the table is printed without one. */
 const leaderMsMax = 10_000;
-/** A start that takes longer has much to read. */
+/** A start that takes longer is probably reading a large log. */
 const startMsUsual = 5_000;
 /** A node that has not stopped by then is killed. */
 const stopMsMax = 10_000;
@@ -29,9 +29,9 @@ export async function startCluster(request: StartRequest): Promise<number> {
   tellLeftOut();
   const setting = dataSetting(request);
   const plans = planNodes(request, setting.value);
-  // All of them before the first node runs: what is wrong with one place leaves nothing to be stopped.
+  // Check all nodes before starting any, so that a bad directory leaves nothing to stop.
   for (const plan of plans) checkLog(plan, setting);
-  // What people are told to type must hold in another terminal, which has not this one's variables.
+  // The commands that we print must work in another terminal, which lacks this one's variables.
   const told = { ...request, flags: { ...ofVariables(), ...request.flags } };
   const signal = firstSignal();
   const running: Running[] = [];
@@ -47,7 +47,7 @@ export async function startCluster(request: StartRequest): Promise<number> {
     process.exit(signal.code);
   };
   const outcome = await tellWhenSlow(
-    () => `still starting: each node reads its log first; ${readyPage(plans)} says how far it is`,
+    () => `still starting: each node reads its log first; ${readyPage(plans)} shows its progress`,
     () => Promise.race([Promise.all(starts), signal.first]),
     { afterMs: startMsUsual },
   );
@@ -76,7 +76,7 @@ export async function startCluster(request: StartRequest): Promise<number> {
     return exitCodes.failed;
   }
   stopping = true;
-  process.stdout.write("\nstopping: leadership is handed over, logs are closed\n");
+  process.stdout.write("\nstopping: transferring leadership and closing logs\n");
   return stopAll(running);
 }
 
@@ -84,7 +84,10 @@ function readyPage([first]: readonly NodePlan[]): string {
   return `http://127.0.0.1:${first?.httpPort}/readyz`;
 }
 
-/** Settings that all three nodes have from variables; a key that is in one itself is for nobody's screen. */
+/**
+ * The settings that all three nodes take from variables. Inline PEM values are omitted, so that no key is
+ * printed.
+ */
 function ofVariables(): StartRequest["flags"] {
   const ofOne = ["dLegerPeers", "dLegerSelfId", "httpPort"];
   return Object.fromEntries(
@@ -95,19 +98,22 @@ function ofVariables(): StartRequest["flags"] {
   );
 }
 
-/** Variables of one node, which three cannot share. A shell may have them for another purpose, so they are no error. */
+/**
+ * Warns about per-node variables, which three nodes cannot share. A shell may set them for another purpose,
+ * so they are not an error.
+ */
 function tellLeftOut(): void {
   for (const { key, env } of configKeys) {
     if (!["dLegerPeers", "httpPort"].includes(key) || process.env[env] === undefined) continue;
     process.stderr.write(
-      `variable ${env} is left out: it is of one node; ports of three follow --base-port\n`,
+      `ignoring ${env}, which applies to a single node; the ports of three nodes follow --base-port\n`,
     );
   }
 }
 
 /**
- * Where the nodes' directories go, and who says so.
- * @throws LogError bad-configuration when it is no place.
+ * The parent of the nodes' directories, and where it was set.
+ * @throws LogError bad-configuration if it is empty.
  */
 function dataSetting({ flags }: StartRequest): DirectorySetting {
   const row = configKeys.find(({ key }) => key === "storePathRootDir");
@@ -121,7 +127,8 @@ function dataSetting({ flags }: StartRequest): DirectorySetting {
           origin: variable === undefined ? "default" : `variable ${row?.env}`,
         };
   if (setting.value !== "") return setting;
-  // Each node would find its directory in the working directory, where nobody looks for it.
+  // An empty value would put the nodes' directories in the working directory, where the user does not expect
+  // them.
   const text = `storePathRootDir is "" (${setting.origin}); allowed: ${row?.allowed}`;
   throw new LogError("bad-configuration", text);
 }
@@ -157,8 +164,9 @@ function flagArguments(flags: StartRequest["flags"]): string[] {
 }
 
 /**
- * Whether a node's log can be written; makes the directory around it. Nothing is written here: another node may use it.
- * @throws LogError bad-configuration when that is no place for data.
+ * Checks that a node's log file is writable, and creates its directory. It writes nothing, because another
+ * node may be using the file.
+ * @throws LogError bad-configuration if the directory cannot hold data.
  */
 function checkLog(plan: NodePlan, setting: DirectorySetting): void {
   try {
@@ -175,13 +183,13 @@ function checkLog(plan: NodePlan, setting: DirectorySetting): void {
   }
 }
 
-/** What stopped several of them for the same reason, as a wrong setting does, is told once. */
+/** Reports a failure that several nodes share, such as a bad setting, only once. */
 function tellFailure(running: readonly Running[], outcome: readonly Started[]): void {
   const failed = new Map<string, string[]>();
   outcome.forEach((started, at) => {
     const node = running[at];
     if (started === "started" || node === undefined) return;
-    // One that left without a word to this process may have said something all the same.
+    // A node that exited without sending a message may still have written to standard error.
     const said = node.ended === started.failed && node.said !== "" ? `\n${node.said.trimEnd()}` : "";
     const why = started.failed + said;
     failed.set(why, [...(failed.get(why) ?? []), node.plan.id]);
@@ -190,16 +198,21 @@ function tellFailure(running: readonly Running[], outcome: readonly Started[]): 
 }
 
 function tellDeath({ plan, child, ended }: Running, left: number, request: StartRequest): void {
-  const others = left === 0 ? "no other is left" : left === 1 ? "the last one goes on" : "the others go on";
+  const others =
+    left === 0
+      ? "no other node is left"
+      : left === 1
+        ? "the last node keeps running"
+        : "the others keep running";
   process.stderr.write(
     `\n${plan.id} (pid ${child.pid}) ${ended}; ${others}. Its log: ${plan.log}\nStart it again: ${restartCommand(plan, request)}\n`,
   );
 }
 
-/** What starts one node of the three again. */
+/** The command that restarts one of the three nodes. */
 function restartCommand(plan: NodePlan, { basePort, flags }: StartRequest): string {
   const plain = basePort === defaultBasePort && Object.keys(flags).length === 0;
-  // The configurations of the repository describe the nodes of a plain start, whatever lies in other directories.
+  // The repository's configuration files match a default start. Files in other directories may not.
   if (plain && command === "bin/quorumlog" && fs.existsSync(`conf/${plan.id}.conf`))
     return `${command} start --config conf/${plan.id}.conf`;
   return `${command} start ${nodeArguments(plan, flags).map(quoted).join(" ")}`;
@@ -255,12 +268,12 @@ function whatNext(running: readonly Running[], request: StartRequest): string {
     `${command} log tail${elsewhere} --follow`,
     `${command} log status${elsewhere}`,
     `curl http://127.0.0.1:${first.plan.httpPort}/metrics`,
-    `kill -9 ${leader.child.pid}        # the leader: another one takes over`,
+    `kill -9 ${leader.child.pid}        # the leader: another node takes over`,
   ];
   return `\nWhat to type next, in another terminal (Ctrl-C here stops all three):\n  ${lines.join("\n  ")}\n`;
 }
 
-/** Stops one node after the other, each time the leader, while there is somebody to hand over to. */
+/** Stops the nodes one at a time, always the leader first, so that it can transfer leadership. */
 async function stopAll(running: readonly Running[]): Promise<number> {
   for (;;) {
     const left = running.filter((node) => node.ended === undefined);

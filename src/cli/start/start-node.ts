@@ -5,7 +5,7 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { logFileVariable } from "../../prod/server/log-file.ts";
 import type { ServerNews } from "../../prod/server/server-news.ts";
 
-/** A node that told why it cannot start has nothing left to do but leave. */
+/** How long a node that has reported a startup failure may take to exit. */
 const leaveMsMax = 3_000;
 const saidCharsMax = 8_192;
 
@@ -21,15 +21,15 @@ export interface NodePlan {
 export interface Running {
   readonly plan: NodePlan;
   readonly child: ChildProcess;
-  /** How it ended; undefined while it runs. */
+  /** How it exited; undefined while it is running. */
   ended: string | undefined;
   code: number;
   role: string;
-  /** The end of what it wrote to standard error before it ran. */
+  /** The last of its standard error output before it started. */
   said: string;
-  /** Who leads, as far as this node knows; empty while it does not. */
+  /** The leader according to this node; empty if unknown. */
   leader: string;
-  /** Told at each change of role or leader. */
+  /** Called on each change of role or leader. */
   onRole: () => void;
   readonly exited: Promise<void>;
 }
@@ -37,14 +37,14 @@ export interface Running {
 export type Started = "started" | { readonly failed: string };
 
 /**
- * Starts a node as a process.
- * @param args of Node.js: the program and what it is told.
+ * Starts a node as a child process.
+ * @param args the arguments for Node.js: the program and its options.
  */
 export function startNode(
   plan: NodePlan,
   args: readonly string[],
 ): { readonly node: Running; readonly started: Promise<Started> } {
-  // A group of its own: Ctrl-C reaches this process only, which then stops the nodes in order.
+  // In its own process group, so that Ctrl-C reaches only this process, which then stops the nodes in order.
   const env = { ...process.env, [logFileVariable]: plan.log };
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
@@ -62,7 +62,7 @@ export function startNode(
   const none = { ended: undefined, code: 0, role: "unknown", leader: "", said: "", onRole: () => undefined };
   const node: Running = { plan, child, exited, ...none };
   let runs = false;
-  // Its log goes to a file of its own once it runs. What it says here is why it does not, or what the host says of it.
+  // Once running, it logs to its own file. Standard error carries only startup failures and runtime messages.
   child.stderr?.on("data", (bytes: Buffer) => {
     if (runs) process.stderr.write(bytes);
     else node.said = (node.said + bytes.toString()).slice(-saidCharsMax);
@@ -84,29 +84,26 @@ export function startNode(
     leave();
   };
   child.once("error", (error) => end(error.message, exitCodes.internal));
-  // Once it has ended and all that it wrote is here.
+  // `close` fires after it has exited and all its output has been read.
   child.once("close", (code, signal) =>
-    end(
-      signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`,
-      code ?? exitCodes.failed,
-    ),
+    end(signal === null ? `exited with code ${code}` : `was killed by ${signal}`, code ?? exitCodes.failed),
   );
   return { node, started };
 }
 
 /**
- * The exit code of the first node that could not start. It says why before it leaves, so its code is waited for: a
- * node that is stopped meanwhile would end with another one.
+ * The exit code of the first node that failed to start. A node reports the failure before it exits, so wait
+ * for the exit: stopping it first would change the code.
  */
 export async function codeOfFailure(
   running: readonly Running[],
   outcome: readonly Started[],
 ): Promise<number> {
   const failed = running.filter((_, at) => outcome[at] !== "started");
-  // A node that still runs keeps this process alive by itself.
+  // Unreferenced, because a running child keeps this process alive anyway.
   const tooLong = pause(leaveMsMax, undefined, { ref: false });
   await Promise.race([Promise.all(failed.map(({ exited }) => exited)), tooLong]);
   const told = failed.find(({ ended }) => ended !== undefined);
-  // One that was told to stop before it had started leaves with 0.
+  // A node that was stopped during startup exits with 0.
   return told === undefined ? exitCodes.internal : told.code || exitCodes.failed;
 }

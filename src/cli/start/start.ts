@@ -9,14 +9,14 @@ export async function startCommand(args: readonly string[]): Promise<number> {
   const request = parseStart(args);
   if (typeof request === "number") return request;
   try {
-    // Each loads what it needs only: three nodes at once share the processors with the process that starts them.
+    // Load only what each mode needs: three nodes starting at once share the CPUs with their parent.
     if (!request.single) {
       const { startCluster } = await import("./start-cluster.ts");
       return await startCluster(request);
     }
     const { loadConfig } = await import("../../prod/config/config.ts");
     const config = loadConfig({ file: request.config, environment: process.env, flags: request.flags });
-    // Not before: whoever has to mend a setting is told at once.
+    // Load the server only now, so that a configuration error is reported immediately.
     const { runServer } = await import("../../prod/server/server.ts");
     const logFile = process.env[logFileVariable];
     return await runServer(config, tellParent, logFile === undefined ? undefined : new LogFile(logFile));
@@ -30,7 +30,7 @@ export async function startCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-/** To the process of `quorumlog start` that started this node, if one did and is still there. */
+/** Sends a message to the `quorumlog start` process that started this node, if there is one. */
 function tellParent(news: ServerNews): void {
   if (process.connected) process.send?.(news);
 }

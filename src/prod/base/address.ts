@@ -15,20 +15,20 @@ export function joinAddress(host: string, port: number): Address {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The front of a URL; in one, RFC 6874 writes the `%` before an interface's name as `%25`. */
+/** The origin of a URL. RFC 6874 requires the `%` before a zone id to be written as `%25`. */
 export function originOf(scheme: "http" | "https", host: string, port: number): string {
   return `${scheme}://${joinAddress(host.replace("%", "%25"), port)}`;
 }
 
-/** Addresses that only this machine reaches. */
+/** Whether the address is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|::1)$/.test(host);
 }
 
-/** A name, or an address of IPv4 or IPv6 without a zone, as it may stand in a certificate. */
+/** Whether the text is valid in a certificate: a host name, or an IPv4 or IPv6 address without a zone. */
 export function isHost(text: string): boolean {
   if (net.isIP(text) !== 0) return !text.includes("%");
-  // What ends in a number is an address or a mistake.
+  // A name that ends in a numeric label is a mistyped IP address.
   return (
     text.length <= 253 &&
     /^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}$/.test(text) &&

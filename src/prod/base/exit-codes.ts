@@ -4,13 +4,15 @@ import type { LogError } from "../../core/base/errors.ts";
 export const exitCodes = {
   ok: 0,
   failed: 1,
-  /** Of `log status`: it shows a group without a leader or a majority. */
+  /** From `log status`: a group has no leader or no majority. */
   unhealthy: 10,
   usage: 64,
   noInput: 66,
   unavailable: 69,
   internal: 70,
-  /** What a command tells cannot be written, as on a full disk; what it did stands. */
+  /**
+   * The command's output could not be written, for example on a full disk. The command itself took effect.
+   */
   output: 74,
   temporary: 75,
   configuration: 78,
@@ -18,11 +20,11 @@ export const exitCodes = {
   terminated: 143,
 } as const;
 
-/** For a server that could not start. */
+/** The exit code for a server that failed to start. */
 export function exitCodeOf(error: LogError): number {
   switch (error.code) {
     case "bad-configuration":
-      // What passes by itself, as a certificate's dates do once the clock is right, is worth another start.
+      // A transient problem is worth a restart: a certificate may become valid once the clock is corrected.
       return error.retry === "later" ? exitCodes.temporary : exitCodes.configuration;
     case "wrong-directory":
     case "wrong-cluster":

@@ -1,14 +1,14 @@
 import * as os from "node:os";
 
 /**
- * Whether a call of the host failed for want of room: a full disk, or a quota that is used up. Node.js has no name for the
- * second one, so its number counts.
+ * Whether a system call failed because the disk is full or a quota is exhausted. Node.js has no name for
+ * EDQUOT, so we also compare the error number.
  */
 export function isNoRoom({ code, errno }: NodeJS.ErrnoException): boolean {
   return code === "ENOSPC" || code === "EDQUOT" || errno === -os.constants.errno.EDQUOT;
 }
 
-/** What the host says of a failed call; of a quota Node.js says "Unknown system error -122". */
+/** The message for a failed system call. Node.js reports EDQUOT as "Unknown system error -122". */
 export function hostMessage(error: NodeJS.ErrnoException): string {
   const { message, errno, syscall, path } = error;
   if (errno !== -os.constants.errno.EDQUOT) return message;

@@ -6,11 +6,11 @@ import { isHost } from "./address.ts";
 
 const peerPattern = /^([A-Za-z0-9][A-Za-z0-9._]{0,31})-(\[[^\]]+\]|[^\s:;[\]]+):(\d{1,5})$/;
 
-export const peerListAllowed = 'id-host:port for each voter, with ";" between them, ports from 1 to 65535';
+export const peerListAllowed = 'id-host:port for each voter, separated by ";", ports from 1 to 65535';
 
 /**
- * DLedger's list of peers: `n0-127.0.0.1:40911;n1-127.0.0.1:40912`. A `;` at the end is let pass.
- * @returns undefined when the text is none.
+ * Parses DLedger's peer list: `n0-127.0.0.1:40911;n1-127.0.0.1:40912`. A trailing `;` is accepted.
+ * @returns undefined if the text is not a valid list.
  */
 export function parsePeers(text: string): PeerAddress[] | undefined {
   const peers: PeerAddress[] = [];
@@ -24,12 +24,12 @@ export function parsePeers(text: string): PeerAddress[] | undefined {
 }
 
 export const nodeListAllowed =
-  'host:port or id-host:port, one or several with "," or ";" between them, ports from 1 to 65535';
+  'one or more of host:port or id-host:port, separated by "," or ";", ports from 1 to 65535';
 
 /**
- * Whom a client asks: a list of peers, or addresses alone. `a-b:1` is node `a` on host `b`, and where there is no such
- * host, whichever node is on `a-b`.
- * @returns undefined when the text is none.
+ * Parses the nodes that a client contacts: a peer list, or plain addresses. `a-b:1` means node `a` on host
+ * `b` or, if that host does not exist, any node on host `a-b`.
+ * @returns undefined if the text is not a valid list.
  */
 export function parseNodes(text: string): ClientPeer[] | undefined {
   const parts = text.split(/[;,\s]+/).filter((part) => part !== "");
@@ -37,7 +37,7 @@ export function parseNodes(text: string): ClientPeer[] | undefined {
   const known = nodes.filter((node) => node !== undefined);
   if (parts.length === 0 || known.length < parts.length) return undefined;
   const ids = known.map(({ node }) => node).filter((id) => id !== "");
-  // No group has an id twice: `log-0.example.org:1,log-1.example.org:1` are hosts.
+  // Ids are unique within a group, so `log-0.example.org:1,log-1.example.org:1` must be host names.
   return new Set(ids).size === ids.length ? known : known.map(({ otherwise, ...peer }) => otherwise ?? peer);
 }
 

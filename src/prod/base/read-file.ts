@@ -1,15 +1,15 @@
 import * as fs from "node:fs";
 
 /**
- * The contents of a file that has few. What is no regular file is refused before it is opened, since a device has no
- * end and a pipe may never have a beginning; what grows meanwhile, or tells no size, is read no further than it takes to
- * know.
- * @throws what the file system says, or Error when it is no file or has more than `bytesMax`.
+ * Reads a small file. Anything but a regular file is rejected before it is opened, because a device may never
+ * end and a pipe may block forever. A file that grows, or reports no size, is read only until it exceeds the
+ * limit.
+ * @throws the file system's error, or Error if it is not a regular file or is larger than `bytesMax`.
  */
 export function readSmallFile(file: string, bytesMax: number): Buffer {
   const found = fs.statSync(file);
   if (found.isDirectory()) throw new Error("it is a directory");
-  if (!found.isFile()) throw new Error("it is no regular file");
+  if (!found.isFile()) throw new Error("it is not a regular file");
   const at = fs.openSync(file, "r");
   try {
     const { size } = fs.fstatSync(at);
@@ -26,19 +26,19 @@ export function readSmallFile(file: string, bytesMax: number): Buffer {
 }
 
 function tooLarge(has: string, bytesMax: number): Error {
-  return new Error(`it has ${has} bytes, and at most ${bytesMax} are read`);
+  return new Error(`it has ${has} bytes, and the limit is ${bytesMax}`);
 }
 
-/** Why a file cannot be read, for whoever named it. */
+/** Explains to the user why a file cannot be read. */
 export function whyUnreadable({ code, message, path }: NodeJS.ErrnoException): string {
   switch (code) {
     case "ENOENT":
-      // The cluster guide writes ${DL_HOME}/distributedlog-service/... and expects that somebody has set it.
+      // The cluster guide uses ${DL_HOME}/distributedlog-service/... and assumes that DL_HOME is set.
       return `there is no such file${path?.startsWith("/distributedlog-service/") ? "; DL_HOME is not set: export DL_HOME=$PWD" : ""}`;
     case "EISDIR":
       return "it is a directory";
     case "EACCES":
-      return "this user may not read it";
+      return "permission denied";
     default:
       return message;
   }

@@ -1,6 +1,6 @@
-/** Changes of one letter (insert, remove, replace, swap neighbours) that make `b` of `a`. */
+/** The number of single-character edits (insert, delete, replace, transpose) that turn `a` into `b`. */
 export function editDistance(a: string, b: string): number {
-  // Three rows that take turns: a file may hold many words that nobody knows.
+  // Reuse three rows instead of allocating a matrix: a file may contain many unknown keys.
   const newRow = (): number[] => Array.from({ length: b.length + 1 }, (_, j) => j);
   let [before, row, next] = [newRow(), newRow(), newRow()];
   for (let i = 1; i <= a.length; i++) {
@@ -18,19 +18,19 @@ export function editDistance(a: string, b: string): number {
   return row[b.length] ?? 0;
 }
 
-/** Of a word that somebody typed; nobody types more, and a longer one would take long to compare. */
+/** Input is truncated to this length, to bound the cost of a comparison. */
 const wordCharsMax = 64;
 
-/** The candidate that was probably meant; undefined when none is near. Case counts for nothing. */
+/** The closest candidate, ignoring case; undefined if none is close. */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   const lower = word.slice(0, wordCharsMax).toLowerCase();
   let best: string | undefined;
   let bestDistance = Math.max(2, Math.floor(lower.length / 2)) + 1;
   for (const candidate of candidates) {
     const name = candidate.toLowerCase();
-    // The last part of a dotted path, or the start of a name, is often all that one remembers.
+    // Users often remember only a prefix, or the last part of a dotted path.
     const partial = lower.length >= 3 && (name.startsWith(lower) || name.endsWith(`.${lower}`));
-    // Two words differ in their lengths by so many changes at least.
+    // The difference in length is a lower bound on the edit distance.
     if (!partial && Math.abs(name.length - lower.length) >= bestDistance) continue;
     const distance = partial ? 1 : editDistance(lower, name);
     if (distance >= bestDistance) continue;
@@ -40,10 +40,10 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
   return best;
 }
 
-/** ` Did you mean x?`, or what there is. */
+/** ` Did you mean x?`, followed by the valid choices if there are few. */
 export function meant(word: string, candidates: readonly string[]): string {
   const near = nearest(word, candidates);
-  const all = candidates.length <= 12 ? ` There are: ${candidates.join(", ")}.` : "";
+  const all = candidates.length <= 12 ? ` Available: ${candidates.join(", ")}.` : "";
   return near === undefined ? all : ` Did you mean ${near}?${all}`;
 }
 

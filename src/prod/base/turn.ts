@@ -1,8 +1,9 @@
 import type { Micros } from "../../core/base/units.ts";
 
 /**
- * The turn that all ports of one node share. Each callback of a port begins with `enter`, and time keeps its value
- * until the next one: reading the clock is a field, and whatever happens in one turn happened at one time.
+ * The event-loop turn shared by all ports of one node. Every port callback begins with `enter`, and the time
+ * stays constant until the next one. Reading the clock is therefore cheap, and all events of a turn have the
+ * same timestamp.
  */
 export class Turns {
   private sampled: Micros;
@@ -14,7 +15,7 @@ export class Turns {
     this.sampledWall = Date.now() * 1_000;
   }
 
-  /** Begins a turn: the next read samples the host's clocks anew. */
+  /** Begins a turn: the next read samples the system clocks again. */
   enter(): void {
     this.fresh = false;
   }
@@ -38,7 +39,7 @@ export class Turns {
   }
 }
 
-/** The monotonic clock itself, between turns. */
+/** Reads the monotonic clock directly, outside a turn. */
 export function hostMicros(): Micros {
   return Math.floor(performance.now() * 1_000);
 }

@@ -1,2 +1,4 @@
-/** The package's version, as in package.json (a test compares them): a file that is read would be missing from a bundle. */
+/**
+ * The package version. It duplicates package.json, which a bundle would not include; a test compares the two.
+ */
 export const version: string = "0.1.0";

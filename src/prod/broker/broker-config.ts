@@ -11,34 +11,37 @@ import { readServerTls, tlsRules } from "../config/original-tls.ts";
 import { nameServersOf, nameServersRule } from "./port-config.ts";
 import { storeDirectory } from "./store-directory.ts";
 
-/** What a broker's configuration file says, as far as it has a meaning here. */
+/** The supported settings of a broker's configuration file. */
 export interface BrokerSettings {
   readonly cluster: string;
   readonly name: string;
   readonly port: number;
-  /** Where clients reach it. */
+  /** The address that clients connect to. */
   readonly host: string;
   readonly nameServices: readonly string[];
   readonly directory: string;
-  /** Where the commit log of an old broker lies, if there was one. */
+  /** The directory of a legacy broker's commit log, if there is one. */
   readonly commitLog: string;
   readonly self: string;
   readonly peers: readonly PeerAddress[];
-  /** Of all its ports. */
+  /** Applies to all of the broker's ports. */
   readonly tls: ServerTls | undefined;
-  /** Messages are kept for so long. */
+  /** How long messages are retained. */
   readonly keptHours: number;
   readonly warnings: readonly string[];
 }
 
-/** Of a group of brokers; with the digest of an old commit log it is still the name of a Raft group. */
+/**
+ * The rule for a broker group's name. It must remain a valid Raft group name with a legacy commit log's
+ * digest appended.
+ */
 const groupName = (fallback: string) => ({
   fallback,
-  allowed: "at most 48 letters, digits, _ and -, of which the first is a letter or digit",
+  allowed: "at most 48 letters, digits, _ and -, starting with a letter or digit",
   fits: (value: string) => /^[A-Za-z0-9][\w-]{0,47}$/.test(value),
 });
 
-/** RocketMQ's keys that mean something here or stand in its deployment guide, and some of our own. */
+/** RocketMQ's keys that we support or that its deployment guide uses, plus quorumlog's own. */
 const rules = {
   brokerClusterName: {
     fallback: "DefaultCluster",
@@ -85,7 +88,7 @@ type Config = OriginalConfig<keyof typeof rules>;
 /** The keys that a broker honours. */
 export const brokerSettingKeys: readonly string[] = Object.keys(rules);
 
-/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+/** @throws LogError bad-configuration, with one line per problem. */
 export function loadBrokerSettings(file: string, machine: Machine = thisMachine()): BrokerSettings {
   const config: Config = new OriginalConfig(file, rules, rocketmqBrokerKeys, machine.environment);
   const peers = parsePeers(config.value("dLegerPeers")) ?? [];
@@ -100,7 +103,7 @@ export function loadBrokerSettings(file: string, machine: Machine = thisMachine(
   const group = config.value("dLegerGroup");
   if (group !== "" && group !== name)
     config.warnings.push(
-      `dLegerGroup is ${group}: the group has the name of the broker here, as RocketMQ advises`,
+      `dLegerGroup is ${group} and is ignored: the group is named after the broker, as RocketMQ recommends`,
     );
   const places = [
     { key: "brokerIP1", host },
@@ -130,8 +133,10 @@ function checkReplication(config: Config, members: number): void {
   if (!isEnabled && members > 1)
     config.refuse("enableDLegerCommitLog", "The members of dLegerPeers always replicate. Set it to true.");
   else if (!isEnabled)
-    config.warnings.push("enableDLegerCommitLog is false: this broker keeps a replicated log all the same");
-  // In a group of several the election assigns role and id, as in RocketMQ.
+    config.warnings.push(
+      "enableDLegerCommitLog is false and is ignored: this broker always uses a replicated log",
+    );
+  // With several members, the election assigns the role and id, as in RocketMQ.
   const alone = `This broker would run as the only member of its group. ${raftOnly}`;
   if (config.value("brokerRole") !== "ASYNC_MASTER" && members === 1) config.refuse("brokerRole", alone);
   if (config.number("brokerId") > 0 && members === 1) config.refuse("brokerId", alone);

@@ -6,10 +6,10 @@ import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 import { RemotingClient } from "./remoting-client.ts";
 
-/** A group of brokers that has a topic. */
+/** A broker group that hosts a topic. */
 export interface TopicRoute {
   readonly name: string;
-  /** Undefined between two leaders. */
+  /** Undefined during an election. */
   readonly leader: string | undefined;
   readonly queues: number;
 }
@@ -22,13 +22,16 @@ interface RouteAnswer {
   readonly queueDatas: readonly { readonly brokerName: string; readonly readQueueNums: number }[];
 }
 
-/** A group by its name; any without one. */
+/** Selects the group with this name, or any group if no name is given. */
 export const called =
   (name: string | undefined) =>
   (routes: readonly TopicRoute[]): TopicRoute | undefined =>
     routes.find((one) => !name || one.name === name);
 
-/** Whether an answer is true whatever an earlier attempt did. Messages that a lost pop took come again anyway. */
+/**
+ * Whether a response is valid regardless of what an earlier attempt did. Messages taken by a lost pop are
+ * redelivered anyway.
+ */
 const isFinal = (request: number, answer: number): boolean =>
   answer === answers.success || request === requests.popMessage;
 
@@ -36,22 +39,23 @@ const keptMs = 5_000;
 const retryMs = 50;
 const connectMs = 1_000;
 
-/** Finds the leader of a topic's group, and finds the next one when it is gone. */
+/** Finds the leader of a topic's broker group, and follows leader changes. */
 export class BrokerRoutes {
   private readonly client: RemotingClient;
   private readonly services: readonly string[];
   private isClosed = false;
   private readonly kept = new Map<string, { readonly routes: readonly TopicRoute[]; readonly at: number }>();
 
-  /** @param tls for services that speak it. */
+  /** @param tls for servers that use TLS. */
   constructor(services: readonly string[], tls?: WireTls) {
     this.client = new RemotingClient(tls);
     this.services = services;
   }
 
   /**
-   * While no name service answers, what was said last counts: the brokers themselves may well go on.
-   * @returns nothing for a topic that no broker has. @throws LogError unavailable when nothing is known either.
+   * Falls back on the cached routes while no name server responds, because the brokers may still be running.
+   * @returns an empty list if no broker has the topic.
+   * @throws LogError unavailable if no name server responds and nothing is cached.
    */
   async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
     const kept = this.kept.get(topic);
@@ -67,14 +71,15 @@ export class BrokerRoutes {
           connectMs,
         );
         if (code === answers.noTopic) return [];
-        if (code !== answers.success) throw new LogError("unavailable", remark ?? `it answered ${code}`);
+        if (code !== answers.success)
+          throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
         const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteAnswer;
         const routes = queueDatas.map(({ brokerName: name, readQueueNums: queues }) => ({
           name,
           queues,
           leader: brokerDatas.find(({ brokerName }) => brokerName === name)?.brokerAddrs["0"],
         }));
-        // Message groups are divided among them by their places here.
+        // Message groups are assigned by index into this list, so its order must be stable.
         routes.sort((a, b) => (a.name < b.name ? -1 : 1));
         this.kept.set(topic, { routes, at: performance.now() });
         return routes;
@@ -86,15 +91,15 @@ export class BrokerRoutes {
       this.kept.set(topic, { routes: kept.routes, at: performance.now() });
       return kept.routes;
     }
-    throw new LogError("unavailable", `no name service answers at ${this.services.join(" and ")}`, {
+    throw new LogError("unavailable", `no name server responds at ${this.services.join(" or ")}`, {
       cause: fault,
     });
   }
 
   /**
-   * Asks the leader of a topic's group; while there is none, the next one, until the time is over.
-   * @param choose one of the groups that have the topic, each time anew.
-   * @throws LogError unavailable when nothing has happened, outcome-unknown when the request may have taken effect.
+   * Sends a request to the leader of a topic's group, retrying until the timeout while there is no leader.
+   * @param choose selects one of the groups that host the topic; called for each attempt.
+   * @throws LogError unavailable if the request had no effect, outcome-unknown if it may have taken effect.
    */
   async askLeader(
     topic: string,
@@ -103,8 +108,8 @@ export class BrokerRoutes {
     { msMax, answerMsMax }: { readonly msMax: number; readonly answerMsMax: number },
   ): Promise<RemotingCommand> {
     const until = performance.now() + msMax;
-    let why = `no group of brokers has the topic ${topic}`;
-    /** Why an attempt may have taken effect. No later refusal proves that it has not. */
+    let why = `no broker group has the topic ${topic}`;
+    /** Why an attempt may have taken effect. A later rejection does not prove that it did not. */
     let uncertain: string | undefined;
     for (let isFresh = false; performance.now() < until && !this.isClosed; isFresh = true) {
       const routes = await this.routes(topic, isFresh);
@@ -124,7 +129,7 @@ export class BrokerRoutes {
           why = error.message;
           if (error.retry === "unknown") uncertain = why;
         }
-      } else if (routes.length > 0) why = "the group has no leader now";
+      } else if (routes.length > 0) why = "the group currently has no leader";
       await pause(retryMs);
     }
     if (uncertain === undefined) throw new LogError("unavailable", why);

@@ -27,14 +27,14 @@ import { OldStore } from "./old-store.ts";
 
 const connectionsMax = 10_000;
 const hourMs = 3_600_000;
-/** Within the store's directory, beside what the original keeps there. */
+/** Inside the store directory, next to RocketMQ's own files. */
 const directory = "quorumlog";
 const groupDirectory = "log";
 /** A foreign entry could stop every broker or delete a topic, and a trim would delete messages before they expire. */
 const whyClientsCannotWrite =
   "this log belongs to a broker group, so log clients cannot append to it or trim it. " +
   "Send messages with a RocketMQ client, and set fileReservedTime to delete them sooner";
-/** The original's tools expect them. */
+/** RocketMQ's tools expect these fields. */
 const withoutMeaning = {
   sendThreadPoolQueueSize: "0",
   sendThreadPoolQueueHeadWaitTimeMills: "0",
@@ -49,7 +49,7 @@ const withoutMeaning = {
   timerDequeueTps: "0.0",
 };
 
-/** A broker of this process, with the node of its group. */
+/** A broker in this process, with its Raft node. */
 export class BrokerServer {
   private readonly settings: BrokerSettings;
   private readonly node: Node;
@@ -59,7 +59,7 @@ export class BrokerServer {
   private readonly old: OldStore | undefined;
   private readonly startedAt = Date.now();
 
-  /** Takes over the commit log of an old broker first, if there is one. @throws LogError when that cannot be used. */
+  /** First imports a legacy commit log, if there is one. @throws LogError if that log cannot be used. */
   static async open(settings: BrokerSettings, logger: Logger): Promise<BrokerServer> {
     const turns = new Turns();
     const own = path.join(settings.directory, directory);
@@ -82,7 +82,7 @@ export class BrokerServer {
     this.logger = logger;
     this.old = old;
     const clock = new SystemClock(turns);
-    // Only nodes with the same old commit log are one group.
+    // Nodes form a group only if they have the same legacy commit log.
     const group = groupId(old === undefined ? settings.name : `${settings.name}.${old.digest.slice(0, 12)}`);
     const self = nodeId(settings.self);
     const { peers, host, port, tls } = settings;
@@ -100,11 +100,11 @@ export class BrokerServer {
       delayMsMax: Math.min(delayMsMax, keptMs),
       connectionsMax,
       warn: (text) => logger.warn(text),
-      about: () => this.about(),
+      about: () => this.runtimeInfo(),
     });
     if (old !== undefined) this.service.state.forgotten = (place) => old.forget(place);
     this.disk = new FileDisk(path.join(settings.directory, directory), turns);
-    // A message that is delayed for as long as messages are kept has to be there for a while longer.
+    // A message delayed for the full retention period must survive long enough to be consumed.
     const keeping = { ageMax: (keptMs + hourMs) * millisecond };
     const application = this.service.state;
     const groups = [
@@ -134,8 +134,8 @@ export class BrokerServer {
     );
   }
 
-  /** What `mqadmin clusterList` and `brokerStatus` show; what has no meaning here is 0. */
-  private about(): { readonly [name: string]: string } {
+  /** The data for `mqadmin clusterList` and `brokerStatus`. Fields that do not apply are 0. */
+  private runtimeInfo(): { readonly [name: string]: string } {
     const { broker, state } = this.service;
     return {
       ...withoutMeaning,

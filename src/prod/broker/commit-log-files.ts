@@ -5,7 +5,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { RecordsEnd } from "../../core/broker/old-records.ts";
 import { dledgerRecords, findRecord, oldMessageBytesMax, oldRecords } from "../../core/broker/old-records.ts";
 
-/** A file of RocketMQ's commit log. Its name says at which byte of the log it begins. */
+/** A file of RocketMQ's commit log. Its name is the log offset at which it begins. */
 export interface CommitLogFile {
   readonly file: string;
   readonly start: number;
@@ -14,7 +14,7 @@ export interface CommitLogFile {
   readonly isDledger: boolean;
 }
 
-/** Messages of one file that stand one behind the other. They can be read until the next ones are asked for. */
+/** Consecutive messages of one file. The buffers are valid only until the next part is requested. */
 export interface CommitLogPart {
   readonly file: CommitLogFile;
   readonly messages: readonly Uint8Array[];
@@ -25,10 +25,10 @@ const damaged = (message: string): LogError => new LogError("damaged", message, 
 
 const hole = (end: number, next: number): LogError =>
   damaged(
-    `the commit log cannot be read at byte ${end}, and goes on at byte ${next}: take the file from another copy, or start the old broker once, which cuts its log there`,
+    `the commit log is corrupt at byte ${end} and resumes at byte ${next}: restore the file from another copy, or start the old broker once, which truncates its log there`,
   );
 
-/** Where a broker in DLedger mode kept what it wrote; undefined where none did. */
+/** The data directory of a broker in DLedger mode; undefined if there is none. */
 export async function dledgerDirectory(root: string): Promise<string | undefined> {
   const [found] = (await namesIn(root)).filter((name) => /^dledger-/.test(name)).sort();
   return found === undefined ? undefined : path.join(root, found, "data");
@@ -42,10 +42,10 @@ async function namesIn(directory: string): Promise<readonly string[]> {
 }
 
 /**
- * The files of an old broker's commit log: those that it wrote as a master, and behind them those of DLedger mode.
+ * The files of a legacy commit log: those written in master mode, followed by those written in DLedger mode.
  * @param root `storePathRootDir`.
- * @returns none where there is no commit log.
- * @throws LogError damaged when a file between two others is missing.
+ * @returns an empty list if there is no commit log.
+ * @throws LogError damaged if a file in the middle is missing.
  */
 export async function commitLogFiles(root: string, commitLog: string): Promise<readonly CommitLogFile[]> {
   const files: CommitLogFile[] = [];
@@ -65,12 +65,12 @@ export async function commitLogFiles(root: string, commitLog: string): Promise<r
   return files;
 }
 
-/** Reads a commit log of RocketMQ's, from its first message to its last. */
+/** Reads a RocketMQ commit log from its first message to its last. */
 export class CommitLogReader {
   readonly files: readonly CommitLogFile[];
   /** Where the last message ends. */
   end: number;
-  /** Told of what is left out at the end, because it is no whole message. */
+  /** Called when an incomplete message at the end is ignored. */
   private readonly warn: (warning: string) => void;
 
   constructor(files: readonly CommitLogFile[], warn: (warning: string) => void) {
@@ -79,7 +79,7 @@ export class CommitLogReader {
     this.warn = warn;
   }
 
-  /** @throws LogError damaged when messages follow behind something that is none. */
+  /** @throws LogError damaged if valid messages follow unreadable data. */
   async *parts(): AsyncGenerator<CommitLogPart> {
     let stopped: { readonly file: CommitLogFile; readonly end: RecordsEnd; readonly at: number } | undefined;
     for (const file of this.files) {
@@ -110,7 +110,7 @@ export class CommitLogReader {
     for (let at = 0, kept = 0; ; ) {
       const { bytesRead } = await handle.read(buffer, kept, buffer.length - kept, at + kept);
       const filled = kept + bytesRead;
-      if (bytesRead === 0 && at + filled < bytes) throw damaged(`${file} became shorter meanwhile`);
+      if (bytesRead === 0 && at + filled < bytes) throw damaged(`${file} shrank while it was being read`);
       const view = buffer.subarray(0, filled);
       const records = isDledger ? dledgerRecords : oldRecords;
       const { messages, used, end } = records(view, start + at, at + filled >= bytes);
@@ -119,7 +119,7 @@ export class CommitLogReader {
         yield messages;
       }
       if (end !== undefined) return end;
-      // The next message may be larger than all that is read at once.
+      // The next message may be larger than the buffer.
       const next =
         used > 0 ? buffer : new Uint8Array(Math.min(2 * buffer.length, oldMessageBytesMax + chunkBytes));
       next.set(view.subarray(used));
@@ -129,22 +129,21 @@ export class CommitLogReader {
     }
   }
 
-  /** A crash leaves the last message half written. Whole ones behind it are no such thing. */
+  /** A crash can tear the last message. Valid messages after the tear indicate corruption instead. */
   private async lookBehind(file: CommitLogFile, handle: FileHandle, end: RecordsEnd): Promise<void> {
     const buffer = Buffer.alloc(chunkBytes);
     const zeros = Buffer.alloc(chunkBytes);
     for (let at = Math.max(0, this.end - file.start); at < file.bytes; ) {
       const { bytesRead } = await handle.read(buffer, 0, buffer.length, at);
       const read = buffer.subarray(0, bytesRead);
-      // A master makes its files ahead, 1 GiB each: most of the last one is empty. Only a message's first bytes may be zeros.
+      // A master preallocates 1 GiB files, so most of the last one is zeros. Only a message's first bytes can
+      // be zeros.
       const isEmpty = read.equals(zeros.subarray(0, bytesRead));
       const found = isEmpty ? undefined : findRecord(read, file.start + at);
       if (found !== undefined) throw hole(this.end, found);
       at += isEmpty ? buffer.length - 4 : buffer.length / 2;
     }
     if (end === "broken")
-      this.warn(
-        `${file.file} ends at byte ${this.end}: what follows there is no whole message, and is left out`,
-      );
+      this.warn(`${file.file} ends at byte ${this.end}: ignoring the incomplete message that follows`);
   }
 }

@@ -7,19 +7,19 @@ import { decodeMessage } from "../../core/broker/message.ts";
 import { CommitLogReader, commitLogFiles } from "./commit-log-files.ts";
 import { readOldConfig } from "./old-config-files.ts";
 
-/** What two copies of an old broker's commit log have in common, and where they first differ. */
+/** The common prefix of two copies of a legacy commit log, and their first difference. */
 export interface Comparison {
-  /** Messages that are the same in both, from the first one on. */
+  /** The number of messages in the common prefix. */
   readonly same: number;
-  /** The place behind them. */
+  /** The offset at which the common prefix ends. */
   readonly to: number;
-  /** The next message of each copy; undefined where its log ends. Left out when they agree. */
+  /** The next message of each copy; undefined if its log ends there. Absent if the copies are identical. */
   readonly next?: readonly [StoredMessage | undefined, StoredMessage | undefined];
-  /** Tables of the two `config` folders that differ. Left out unless both have one. */
+  /** The tables that differ between the two `config` folders. Absent unless both copies have that folder. */
   readonly config?: readonly string[];
 }
 
-/** The messages of one copy, one by one. */
+/** A cursor over the messages of one copy. */
 class Copy {
   readonly reader: CommitLogReader;
   private readonly parts: ReturnType<CommitLogReader["parts"]>;
@@ -35,7 +35,7 @@ class Copy {
     return this.part[this.at];
   }
 
-  /** @returns false when more has to be read first. */
+  /** @returns false if `more` must be called first. */
   step(): boolean {
     this.at += 1;
     return this.at < this.part.length;
@@ -52,7 +52,7 @@ class Copy {
   }
 }
 
-/** @param directory a store, or the commit log in it. @throws LogError when there is none. */
+/** @param directory a store, or its commit log directory. @throws LogError if there is no commit log. */
 async function openCopy(
   directory: string,
   warn: (text: string) => void,
@@ -61,7 +61,10 @@ async function openCopy(
   const inside = path.join(root, "commitlog");
   const files = await commitLogFiles(root, fs.existsSync(inside) ? inside : directory);
   if (files.length === 0)
-    throw new LogError("wrong-directory", `${directory} has no commit log: its files are named by 20 digits`);
+    throw new LogError(
+      "wrong-directory",
+      `${directory} has no commit log: expected files with 20-digit names`,
+    );
   return { copy: new Copy(new CommitLogReader(files, warn)), config: path.join(root, "config") };
 }
 
@@ -99,7 +102,7 @@ async function compareMessages(a: Copy, b: Copy): Promise<Comparison> {
   }
 }
 
-/** Compares what a group takes over, not how it is written. */
+/** Compares the imported content of the tables, ignoring their formatting. */
 function differentTables(a: string, b: string, warn: (text: string) => void): readonly string[] {
   const tablesOf = (directory: string): ReadonlyMap<string, string> => {
     const { topics, groups, offsets, delayed } = readOldConfig(directory, warn);
@@ -111,8 +114,8 @@ function differentTables(a: string, b: string, warn: (text: string) => void): re
     return new Map([
       ["topics", lines(topics?.table ?? [])],
       ["consumer groups", lines(groups)],
-      ["positions of consumers", lines(offsets)],
-      ["positions of delay levels", lines(delayed)],
+      ["consumer offsets", lines(offsets)],
+      ["delay level offsets", lines(delayed)],
     ]);
   };
   const others = tablesOf(b);

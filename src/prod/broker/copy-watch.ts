@@ -2,7 +2,7 @@ import type { Logger } from "pino";
 import type { Trace, TraceEvent } from "../../core/io/trace.ts";
 import { peerSilenceMs, Silence } from "../server/logging.ts";
 
-/** Says in plain words why nodes with different old commit logs do not become a group. */
+/** Logs an explanation when nodes cannot form a group because their legacy commit logs differ. */
 export class CopyWatch implements Trace {
   readonly detailed = false;
   private readonly log: Trace;
@@ -22,8 +22,8 @@ export class CopyWatch implements Trace {
     const { peer } = event;
     if (this.silence.heard(peer, peerSilenceMs) === undefined) return;
     const difference = this.hasOld
-      ? `${peer} has no copy of the old commit log that this node took over, or another one`
-      : `${peer} took over an old commit log that this node does not have, or has another brokerName`;
+      ? `${peer} has no copy, or a different copy, of the old commit log that this node imported`
+      : `${peer} imported an old commit log that this node does not have, or has a different brokerName`;
     const advice = "every node needs the same commitlog and config folders";
     this.logger.error(`${difference}: ${advice}; quorumlog log compare-commitlog shows where two differ`);
   }

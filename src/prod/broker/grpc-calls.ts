@@ -21,7 +21,10 @@ export interface CallRule {
 
 export const clientOf = ({ metadata }: Call): string => String(metadata.get("x-mq-client-id")[0] ?? "");
 
-/** Makes the handlers of the endpoint. Each checks the caller's role and the request first, and answers any failure with a status. */
+/**
+ * Creates the proxy's handlers. Each one checks the caller's role, validates the request, and turns any
+ * failure into a status.
+ */
 export class GrpcCalls {
   private readonly tls: ServerTls | undefined;
   private readonly contained: Contained;
@@ -44,7 +47,7 @@ export class GrpcCalls {
     };
   }
 
-  /** @param run gives the parts of the answer. Each is produced only when the client has taken those before it. */
+  /** @param run returns the parts of the response. They are produced lazily, as the client consumes them. */
   streaming<Request>(
     rule: CallRule,
     run: (request: Request, client: string, language: string) => Promise<Iterable<object>>,
@@ -64,7 +67,9 @@ export class GrpcCalls {
     };
   }
 
-  /** @param open is called once the client is admitted. It gives the function that answers each of its commands. */
+  /**
+   * @param open is called once the client is authorized. It returns the handler for the client's commands.
+   */
   duplex<Request>(
     needs: Permission,
     open: (call: ServerDuplexStream<Request, object>) => (command: Request) => object | undefined,
@@ -86,7 +91,7 @@ export class GrpcCalls {
         call.on("data", (command: Request) =>
           attempt(() => {
             const response = answer(command);
-            // A client that does not read is not read from.
+            // Backpressure: stop reading from a client that does not read its responses.
             if (response !== undefined && !call.write(response)) call.pause();
           }),
         );

@@ -44,13 +44,13 @@ interface Telling {
   readonly settings?: Settings | null;
 }
 
-/** Java clients start slowly, and one that is cut off while it does so fails for good. */
+/** Java clients start slowly, and fail permanently if they are disconnected during startup. */
 const options = { ...serverOptions, "grpc.keepalive_time_ms": 30_000, "grpc.keepalive_timeout_ms": 20_000 };
 const farEndS = 1_000_000;
 const readWrite = 4;
 const acceptMessageTypes = [messageTypes.normal, messageTypes.ordered, messageTypes.delayed];
 
-/** What RocketMQ's newer clients connect to. It keeps nothing, and outlives every broker. */
+/** The proxy for RocketMQ's gRPC clients. It stores no data, and survives broker failures. */
 export class GrpcEndpoint {
   private readonly server = new Server(options);
   private readonly routes: BrokerRoutes;
@@ -61,7 +61,7 @@ export class GrpcEndpoint {
   private readonly sockets = new Set<Socket>();
   private looks: NodeJS.Timeout | undefined;
 
-  /** @param tls for its clients, and as a client of brokers and name services. */
+  /** @param tls used both for its clients and for its connections to brokers and name servers. */
   constructor(nameServices: readonly string[], tls?: ServerTls, contained: Contained = logContained()) {
     this.calls = new GrpcCalls(tls, contained);
     this.tls = tls;
@@ -130,7 +130,7 @@ export class GrpcEndpoint {
     });
   }
 
-  /** Every client is sent back to this endpoint, by the address that it used. */
+  /** Routes every client back to this proxy, at the address that the client used. */
   private async route({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
     const routes = await this.routes.routes(topic.name);
     if (routes.length === 0)
@@ -149,7 +149,7 @@ export class GrpcEndpoint {
 
   private async assignment({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
     const routes = await this.routes.routes(topic.name);
-    // -1: the broker gives each consumer something of all queues.
+    // With queue id -1, the broker serves each consumer from all queues.
     const assignments = routes.map(({ name }) => ({
       messageQueue: { topic, id: -1, permission: readWrite, broker: { name, id: 0, endpoints } },
     }));
@@ -159,7 +159,7 @@ export class GrpcEndpoint {
   async stop(): Promise<void> {
     clearInterval(this.looks);
     this.server.forceShutdown();
-    // Clients that wait for a message would keep their connections, and this process.
+    // Long-polling clients would otherwise keep their connections, and this process, alive.
     for (const socket of this.sockets) socket.destroy();
     await this.routes.close();
   }
@@ -173,7 +173,8 @@ function credentialsOf(tls: ServerTls | undefined): ServerCredentials {
 }
 
 /**
- * Java clients allow the telemetry call 292 years. grpc-js counts milliseconds in 32 bits, and would end it at once.
+ * Java clients give the telemetry call a deadline of 292 years. grpc-js stores milliseconds in 32 bits, and
+ * would cancel the call immediately.
  */
 function forgetFarEnd(headers: IncomingHttpHeaders): void {
   const [, count, unit = ""] = /^(\d{1,8})([HMS])$/.exec(String(headers["grpc-timeout"])) ?? [];
@@ -181,7 +182,7 @@ function forgetFarEnd(headers: IncomingHttpHeaders): void {
   if (Number(count) * seconds > farEndS) delete headers["grpc-timeout"];
 }
 
-/** Clients tell their settings and wait for them to come back, completed. */
+/** Clients send their settings and wait for the server to return them with the rest filled in. */
 function completed(settings: Settings): object {
   const added = settings.publishing
     ? {

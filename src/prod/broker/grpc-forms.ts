@@ -2,7 +2,7 @@ import type { LogError } from "../../core/base/errors.ts";
 import { answers } from "../../core/broker/codes.ts";
 import type { RemotingCommand } from "../../core/broker/remoting.ts";
 
-/** What the gRPC calls of RocketMQ's newer clients share. */
+/** Types and status codes shared by the handlers of RocketMQ's gRPC API. */
 export interface Named {
   readonly name: string;
 }
@@ -18,7 +18,7 @@ export const codes = {
   noTopic: 40_402,
   tooLarge: 41_301,
   propertiesTooLarge: 43_101,
-  /** Nothing has happened. */
+  /** The request had no effect. */
   unavailable: 50_001,
   /** PROXY_TIMEOUT: the request may or may not have taken effect. */
   outcomeUnknown: 50_400,
@@ -28,7 +28,7 @@ export const ok: Status = { code: codes.ok, message: "OK" };
 export const refusal = (code: number, message: string): Status => ({ code, message });
 export const noTransactions: Status = refusal(codes.unsupported, "transactions are not supported");
 
-/** How long a send, or a receipt, looks for a leader: clients wait for 3 s by default. */
+/** How long a send or an acknowledgement waits for a leader. Clients time out after 3 s by default. */
 export const patience = { msMax: 2_800, answerMsMax: 2_800 } as const;
 /** Requests to brokers that one call has in flight. */
 const lanesMax = 256;
@@ -38,9 +38,9 @@ export function faultOf({ code, retry, message }: LogError): Status {
   return refusal(retry === "unknown" ? codes.outcomeUnknown : codes.unavailable, message);
 }
 
-/** Why a broker refused. */
+/** Converts a broker's error response. */
 export function statusOf({ code, remark }: RemotingCommand): Status {
-  const message = remark ?? `the broker answered ${code}`;
+  const message = remark ?? `the broker returned code ${code}`;
   if (code === answers.noTopic) return refusal(codes.noTopic, message);
   if (code === answers.staleReceipt) return refusal(codes.staleReceipt, message);
   if (code === answers.forbidden) return refusal(codes.forbidden, message);
@@ -54,7 +54,7 @@ export function overall(entries: readonly { readonly status: Status }[]): Status
   return isUniform ? first : refusal(codes.multipleResults, "the entries have different results");
 }
 
-/** Runs the items of a call, a bounded number at a time. Once no broker answers, the rest are not started. */
+/** Runs the items of a call with bounded concurrency. Skips the remaining items once no broker responds. */
 export async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<Status>): Promise<void> {
   let next = 0;
   const lane = async (): Promise<void> => {

@@ -18,11 +18,11 @@ export interface ReceiveRequest {
   readonly batchSize: number;
   readonly invisibleDuration?: Time | null;
   readonly longPollingTimeout?: Time | null;
-  /** Of push consumers: the message is theirs for as long as they work on it. */
+  /** Set by push consumers: the message stays invisible to others while they process it. */
   readonly autoRenew?: boolean;
 }
 
-/** A delivery of one message, as its consumer names it. */
+/** Identifies one delivery of a message. */
 export interface SettleRequest {
   readonly group: Named;
   readonly topic: Named;
@@ -46,7 +46,7 @@ interface Receiver {
 const pollMsMax = 30_000;
 const byTag = 1;
 
-/** Messages for gRPC consumers, and what the consumers report of them. */
+/** Delivers messages to gRPC consumers and handles their acknowledgements. */
 export class GrpcMessages {
   readonly renewals: Renewals = new Renewals();
   private readonly routes: BrokerRoutes;
@@ -55,7 +55,7 @@ export class GrpcMessages {
     this.routes = routes;
   }
 
-  /** @param client as it calls itself. */
+  /** @param client the id that the client reports. */
   async receive(request: ReceiveRequest, client: string, language: string): Promise<Iterable<object>> {
     const { group, messageQueue, batchSize, longPollingTimeout, filterExpression } = request;
     const { topic, broker } = messageQueue;
@@ -87,7 +87,7 @@ export class GrpcMessages {
     return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language) });
   }
 
-  /** One message at a time, for a body may grow when it is decompressed. */
+  /** Yields one message at a time, because a body may grow when it is decompressed. */
   private *parts(
     answer: RemotingCommand,
     { group, messageQueue: { topic, broker }, autoRenew }: ReceiveRequest,
@@ -100,7 +100,8 @@ export class GrpcMessages {
       const message = deliveredMessage(stored, delivery, limits);
       const receipt = { group, topic, receiptHandle: receiptHandleOf(delivery) };
       if (message === undefined) {
-        // No later attempt could deliver it, and it would hold back its queue. If this fails, the next attempt tries again.
+        // The message can never be delivered and would block its queue. If dead-lettering fails, the next
+        // delivery retries it.
         this.giveUp(receipt).catch(() => undefined);
         continue;
       }
@@ -118,7 +119,7 @@ export class GrpcMessages {
     this.renewals.add({ client, receipt: receiptKey(delivery), hold }, performance.now());
   }
 
-  /** The consumer says what became of a delivery. */
+  /** Reports the outcome of a delivery, and stops renewing it. */
   private async settle(code: number, request: SettleRequest): Promise<Status> {
     await this.renewals.end(receiptKey(request));
     return await this.tell(code, request);
@@ -128,7 +129,7 @@ export class GrpcMessages {
     const { group, topic, receiptHandle, invisibleDuration } = request;
     const [name, extraInfo = ""] = receiptHandle.split(" ");
     if (!isReceipt(extraInfo))
-      return refusal(codes.staleReceipt, "the receipt handle was not issued by this endpoint");
+      return refusal(codes.staleReceipt, "the receipt handle was not issued by this proxy");
     const fields = {
       consumerGroup: group.name,
       topic: topic.name,
@@ -142,7 +143,7 @@ export class GrpcMessages {
   async acknowledge({ group, topic, entries: asked }: AckRequest): Promise<object> {
     const skipped = refusal(
       codes.unavailable,
-      "not acknowledged, because no broker answered for an earlier entry",
+      "not acknowledged, because no broker responded for an earlier entry",
     );
     const entries = asked.map(({ messageId, receiptHandle }) => ({
       messageId,
@@ -162,7 +163,7 @@ export class GrpcMessages {
       }
       return entry.status;
     });
-    // Clients look at this status alone, so any failure must show in it.
+    // Clients check only this status, so it must reflect any failure.
     return { status: entries.find(({ status }) => status.code !== codes.ok)?.status ?? ok, entries };
   }
 

@@ -4,11 +4,12 @@ import type { Shape } from "../../core/broker/shapes.ts";
 import { InvalidRequest, integer, list, optional, record, text } from "../../core/broker/shapes.ts";
 
 /**
- * What the requests of gRPC clients must hold. Protobuf settles the types of fields, but any nested message may be
- * absent, and nothing limits a size. Calls share their connections to brokers, so an oversized one must end here.
+ * Validation of gRPC requests. Protobuf guarantees field types, but any nested message may be absent and
+ * sizes are unlimited. Calls share their connections to brokers, so an oversized request must be rejected
+ * here.
  */
 
-/** Messages of one send, and receipts of one acknowledgement. */
+/** The limit on messages per send, and on receipts per acknowledgement. */
 const itemsMax = 16_000;
 /** Every queue of a route repeats the client's endpoints. */
 const endpointsBytesMax = 4_096;

@@ -21,7 +21,7 @@ import {
 import type { ClientMessage } from "./message-form.ts";
 import { encodings, messageTypes, msOf, storedProperties } from "./message-form.ts";
 
-/** The bodies of one request, after decompression. */
+/** The limit on the total size of a request's bodies, after decompression. */
 const requestBytesMax = 16 * mebibyte;
 
 interface Prepared {
@@ -37,7 +37,7 @@ interface Sent {
   readonly offset?: number;
 }
 
-/** Messages of gRPC producers, on their way to the leaders of broker groups. */
+/** Forwards messages from gRPC producers to the leaders of broker groups. */
 export class GrpcSends {
   private readonly routes: BrokerRoutes;
   private sends = 0;
@@ -46,7 +46,7 @@ export class GrpcSends {
     this.routes = routes;
   }
 
-  /** Each message has a status of its own. If one is invalid, none is sent. */
+  /** Each message gets its own status. If any message is invalid, none is sent. */
   async send({ messages }: { readonly messages: readonly ClientMessage[] }): Promise<object> {
     const prepared: Prepared[] = [];
     let bytes = 0;
@@ -56,7 +56,7 @@ export class GrpcSends {
       bytes += one.body.length;
       prepared.push(one);
     }
-    // The messages of a message group are sent one at a time: a retry of one must not fall behind the next.
+    // Send the messages of a message group one at a time, so that a retry cannot reorder them.
     const sequences = new Map<string | number, Prepared[]>();
     for (const [at, one] of prepared.entries()) {
       const key = one.message.systemProperties.messageGroup || at;
@@ -114,7 +114,10 @@ export class GrpcSends {
     }
   }
 
-  /** Messages of one message group go to one group of brokers, others to each in turn that has a leader. */
+  /**
+   * A message group always maps to the same broker group. Other messages go round-robin to the groups that
+   * have a leader.
+   */
   private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
     if (messageGroup) return routes[hashOf(messageGroup) % routes.length];
     const led = routes.filter(({ leader }) => leader !== undefined);
@@ -123,26 +126,26 @@ export class GrpcSends {
   }
 }
 
-/** @returns the message as a broker takes it, or why it is refused. */
+/** @returns the message in the broker's format, or the reason for rejecting it. */
 function prepare(message: ClientMessage, bytesLeft: number): Prepared | Status {
   const { messageType } = message.systemProperties;
   if (messageType === messageTypes.transaction) return noTransactions;
   if (messageType > messageTypes.transaction)
-    return refusal(codes.unsupported, "only normal, ordered and delayed messages are taken");
+    return refusal(codes.unsupported, "only normal, ordered and delayed messages are supported");
   const body = plainBody(message);
   if (body === "corrupt") return refusal(codes.badRequest, "the body is marked as gzip, but is not");
   if (body === "too-large" || body.length > Math.min(bodyBytesMax, bytesLeft))
     return refusal(
       codes.tooLarge,
-      `a message has at most ${bodyBytesMax} bytes, and a request ${requestBytesMax}`,
+      `a message is limited to ${bodyBytesMax} bytes, and a request to ${requestBytesMax}`,
     );
   const properties = storedProperties(message);
   if (properties === undefined)
-    return refusal(codes.badRequest, "properties may not have the characters U+0001 and U+0002");
+    return refusal(codes.badRequest, "properties must not contain the characters U+0001 and U+0002");
   if (bytesOf(properties) > propertiesBytesMax)
     return refusal(
       codes.propertiesTooLarge,
-      `the properties, tag, keys and message group have at most ${propertiesBytesMax} bytes together`,
+      `the properties, tag, keys and message group are limited to ${propertiesBytesMax} bytes in total`,
     );
   return { message, body, properties };
 }

@@ -11,7 +11,7 @@ export interface Time {
   readonly nanos: number;
 }
 
-/** A message as the gRPC clients have it. */
+/** A message in the gRPC clients' format. */
 export interface ClientMessage {
   readonly topic: { readonly name: string };
   readonly userProperties: { readonly [name: string]: string };
@@ -30,10 +30,10 @@ export interface ClientMessage {
 }
 
 export const messageTypes = { normal: 1, ordered: 2, delayed: 3, transaction: 4 } as const;
-/** What `bodyEncoding` says of a body. */
+/** The values of `bodyEncoding`. */
 export const encodings = { plain: 1, gzip: 2 } as const;
 const md5 = 2;
-/** Properties of the original's, which are no user's. */
+/** RocketMQ's system properties, which are not user properties. */
 const own = new Set<string>([...Object.values(propertyNames), "WAIT", "MSG_REGION", "TRACE_ON", "CLUSTER"]);
 
 export const timeOf = (ms: number): Time => ({
@@ -43,7 +43,7 @@ export const timeOf = (ms: number): Time => ({
 export const msOf = (time: Time | null | undefined): number =>
   time ? Number(time.seconds) * 1_000 + Math.floor(time.nanos / 1_000_000) : 0;
 
-/** Properties as they are stored. @returns undefined when a name or value has the characters that divide them. */
+/** Encodes properties for storage. @returns undefined if a name or value contains a separator character. */
 export function storedProperties({ userProperties, systemProperties }: ClientMessage): string | undefined {
   const { messageId, tag, keys = [], messageGroup, deliveryTimestamp } = systemProperties;
   const all = new Map(Object.entries(userProperties));
@@ -65,7 +65,7 @@ const gzipHeader = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255);
 
 /** The largest bodies that a gRPC client can receive. */
 export interface BodyLimits {
-  /** As it is sent. */
+  /** The size on the wire. */
   readonly sentBytesMax: number;
   /** A compressed body is sent as gzip if it decompresses to more than this. */
   readonly gzipAbove: number;
@@ -87,8 +87,9 @@ export function bodyLimitsOf(language: string): BodyLimits {
 }
 
 /**
- * What the body was before a client of the remoting protocol compressed it. LZ4 and Zstandard stay as they are.
- * @returns undefined for one above `bytesMax`. `zlib` is the stream that was decompressed, without any bytes after it.
+ * Decompresses a body that a remoting client compressed. LZ4 and Zstandard bodies are returned unchanged.
+ * @returns undefined if the result exceeds `bytesMax`. `zlib` is the compressed stream, without trailing
+ * bytes.
  */
 function bodyUpTo(
   { sysFlag, body }: StoredMessage,
@@ -98,7 +99,7 @@ function bodyUpTo(
   if ((sysFlag & sysFlags.compressed) === 0 || (kind !== 0 && kind !== 3))
     return body.length > bytesMax ? undefined : { plain: body };
   try {
-    // Node's type declarations do not know the result of `info`.
+    // Node's type declarations do not cover the `info` option.
     const { buffer, engine } = inflateSync(body, { maxOutputLength: bytesMax, info: true }) as unknown as {
       buffer: Uint8Array;
       engine: Zlib;
@@ -109,7 +110,7 @@ function bodyUpTo(
   }
 }
 
-/** For tools: a body that is too large to decompress stays as it is. */
+/** For tools: a body that is too large to decompress is returned unchanged. */
 export const plainBody = (message: StoredMessage): Uint8Array =>
   bodyUpTo(message, 64 * mebibyte)?.plain ?? message.body;
 
@@ -135,11 +136,11 @@ function sentBody(
   return sent.body.length > limits.sentBytesMax ? undefined : sent;
 }
 
-/** One message on its way to a consumer. */
+/** One delivery of a message to a consumer. */
 export interface FormedDelivery {
   /** `QUEUE:OFFSET:ATTEMPT`. */
   readonly receipt: string;
-  /** Of brokers. */
+  /** The broker group. */
   readonly group: string;
   readonly invisibleMs: number;
 }

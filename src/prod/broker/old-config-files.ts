@@ -5,15 +5,17 @@ import { oldConfigNames, oldConfigOf } from "../../core/broker/old-config.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 
 const bytesMax = 256 * 1_024 * 1_024;
-/** What goes wrong without a file. */
+/** The consequence of each file being unreadable. */
 const lost: { readonly [name in OldConfigName]: string } = {
-  topics: "topics are those that have messages",
-  subscriptionGroup: "consumer groups are those that have noted positions",
-  consumerOffset: "every consumer group begins with the oldest message again",
-  delayOffset: "delayed messages without an id may come twice",
+  topics: "only topics that have messages are imported",
+  subscriptionGroup: "only consumer groups that have stored offsets are imported",
+  consumerOffset: "every consumer group restarts from the oldest message",
+  delayOffset: "delayed messages without an id may be delivered twice",
 };
 
-/** Reads the `config` folder of an old master. Its `.bak` files stand in for those that are missing or damaged. */
+/**
+ * Reads the `config` folder of a legacy master. Falls back on the `.bak` copy of a missing or corrupt file.
+ */
 export function readOldConfig(directory: string, warn: (warning: string) => void): OldConfig {
   const tables: { [name in OldConfigName]?: unknown } = {};
   for (const name of oldConfigNames) {
@@ -22,7 +24,7 @@ export function readOldConfig(directory: string, warn: (warning: string) => void
     for (const one of [file, `${file}.bak`]) {
       try {
         const table = looseJson<unknown>(new TextDecoder().decode(readSmallFile(one, bytesMax)));
-        if (typeof table !== "object" || table === null) throw new Error("it holds no table");
+        if (typeof table !== "object" || table === null) throw new Error("it does not contain a table");
         tables[name] = table;
         break;
       } catch (error) {
@@ -30,8 +32,8 @@ export function readOldConfig(directory: string, warn: (warning: string) => void
       }
     }
     if (tables[name] === undefined)
-      warn(`cannot read ${file}: ${whys.join("; its .bak: ")}. So ${lost[name]}`);
-    else if (whys.length > 0) warn(`cannot read ${file}: ${whys[0]}. Its .bak stands in for it`);
+      warn(`cannot read ${file}: ${whys.join("; its .bak: ")}. As a result, ${lost[name]}`);
+    else if (whys.length > 0) warn(`cannot read ${file}: ${whys[0]}. Using its .bak instead`);
   }
   return oldConfigOf(tables as OldTables);
 }

@@ -4,24 +4,24 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { syncDirectory } from "../ports/directory.ts";
 
-/** One file of the old commit log, as it was taken over. */
+/** One file of the legacy commit log, as it was at import. */
 export interface TakenFile {
   readonly start: number;
   readonly bytes: number;
   readonly isDledger: boolean;
-  /** Of its messages. */
+  /** The digest of its messages. */
   readonly digest: string;
   /** When its newest message was stored. */
   readonly newestAt: number;
 }
 
-/** What stands beside the group's log once an old commit log is taken over. */
+/** Stored next to the group's log once a legacy commit log has been imported. */
 export interface Manifest {
   readonly version: 1;
-  /** Copies with the same one agree, with all that follows from them. */
+  /** Copies with the same digest are identical, including all state derived from them. */
   readonly digest: string;
   readonly files: readonly TakenFile[];
-  /** The files before this place were too old to be kept. */
+  /** The files before this offset have expired. */
   readonly keptFrom: number;
 }
 
@@ -46,7 +46,7 @@ export async function writeManifest(directory: string, manifest: Manifest): Prom
   await writeDurably(directory, name, [new TextEncoder().encode(JSON.stringify(manifest))]);
 }
 
-/** Writes a file whole or not at all. */
+/** Writes a file atomically and durably. */
 export async function writeDurably(
   directory: string,
   name: string,

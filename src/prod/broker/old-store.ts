@@ -17,16 +17,16 @@ import type { OldStoreOptions } from "./take-over.ts";
 import { digestsOf, stateName, takeOver } from "./take-over.ts";
 
 const openMax = 32;
-/** So much is read at first: most messages are smaller. */
+/** The size of the first read, which covers most messages. */
 const firstReadBytes = 4_096;
 const misplaced = (message: string): LogError => new LogError("wrong-directory", message);
 
 type FileOf = (taken: Pick<TakenFile, "start" | "isDledger">) => string;
 
-/** The commit log of an old RocketMQ broker. It stays where it is; the broker reads its messages from there. */
+/** The commit log of a legacy RocketMQ broker. It is not copied: the broker reads its messages in place. */
 export class OldStore implements OldLog {
   readonly end: number;
-  /** Names this copy among others. */
+  /** Identifies this copy. */
   readonly digest: string;
   private readonly options: OldStoreOptions;
   private readonly fileOf: FileOf;
@@ -44,9 +44,9 @@ export class OldStore implements OldLog {
   }
 
   /**
-   * Takes over an old commit log, or goes on with the one that was taken over.
-   * @returns undefined where there is none.
-   * @throws LogError when it is damaged, or is not the one that the group began with.
+   * Imports a legacy commit log, or reopens one that was imported earlier.
+   * @returns undefined if there is none.
+   * @throws LogError if it is corrupt, or is not the one that the group was created with.
    */
   static async open(options: OldStoreOptions): Promise<OldStore | undefined> {
     const { root, directory, commitLog, hasBegun } = options;
@@ -62,12 +62,12 @@ export class OldStore implements OldLog {
     if (!(await hasMessages(files))) return undefined;
     if (hasBegun)
       throw misplaced(
-        `${path.dirname(files[0]?.file ?? commitLog)} has messages of an old broker, and this group began without them: take them elsewhere, or begin anew without ${path.dirname(directory)} on every node of the group`,
+        `${path.dirname(files[0]?.file ?? commitLog)} has messages of an old broker, but this group was created without them: move them elsewhere, or remove ${path.dirname(directory)} on every node of the group and start again`,
       );
     return new OldStore(options, fileOf, await takeOver(options, files));
   }
 
-  /** What the group begins with. @throws LogError damaged. */
+  /** Restores the group's initial state. @throws LogError damaged. */
   async restore(state: BrokerState): Promise<void> {
     const file = path.join(this.options.directory, stateName);
     const bytes = await readFile(file).catch((error: Error) => {
@@ -75,7 +75,7 @@ export class OldStore implements OldLog {
     });
     const [digest, whole] = [bytes.subarray(0, 32), bytes.subarray(32)];
     if (!createHash("sha256").update(whole).digest().equals(digest))
-      throw new LogError("damaged", `${file} is damaged: copy it from another broker of the group`, {
+      throw new LogError("damaged", `${file} is corrupt: copy it from another broker of the group`, {
         retry: "never",
       });
     state.restore([whole]);
@@ -107,7 +107,7 @@ export class OldStore implements OldLog {
     const handle = await this.handle(file);
     const head = new Uint8Array(firstReadBytes);
     const { bytesRead } = await handle.read(head, 0, head.length, place - file.start);
-    // Clients name places too, in message ids.
+    // The offset may be invalid: clients supply offsets in message ids.
     if (!beginsMessage(head, place)) return undefined;
     const size = getU32(head, 0);
     if (size <= bytesRead) return head.subarray(0, size);
@@ -131,7 +131,7 @@ export class OldStore implements OldLog {
   }
 
   private close(start: number): void {
-    // It waits for reads that are under way.
+    // `close` waits for reads in flight.
     this.files
       .get(start)
       ?.then((handle) => handle.close())
@@ -139,7 +139,7 @@ export class OldStore implements OldLog {
     this.files.delete(start);
   }
 
-  /** Removes the files that stand wholly before a place: nobody reads them any more. */
+  /** Deletes the files that end at or before an offset. They are no longer read. */
   forget(place: number): void {
     const { files, keptFrom } = this.manifest;
     const gone = files.filter(({ start, bytes }) => start >= keptFrom && start + bytes <= place);
@@ -147,7 +147,7 @@ export class OldStore implements OldLog {
     this.isForgetting = true;
     const last = gone.at(-1) as TakenFile;
     const remove = async (): Promise<void> => {
-      // What is noted to be gone is not missed by the next start.
+      // Update the manifest first, so that a restart does not report the files as missing.
       await writeManifest(this.options.directory, { ...this.manifest, keptFrom: last.start + last.bytes });
       this.manifest = { ...this.manifest, keptFrom: last.start + last.bytes };
       for (const file of gone) {
@@ -172,7 +172,10 @@ async function hasMessages(files: readonly CommitLogFile[]): Promise<boolean> {
   return false;
 }
 
-/** A group that has begun counts on its files. Before that they may be copies, which somebody made by hand. */
+/**
+ * Checks the files' sizes. Until the group has started, also checks their digests, because they may have been
+ * copied by hand.
+ */
 async function check(options: OldStoreOptions, fileOf: FileOf, { files, keptFrom }: Manifest): Promise<void> {
   for (const taken of files.filter(({ start }) => start >= keptFrom)) {
     const file = fileOf(taken);
@@ -180,11 +183,10 @@ async function check(options: OldStoreOptions, fileOf: FileOf, { files, keptFrom
     const advice = "copy it from another broker of the group";
     if (size !== taken.bytes)
       throw misplaced(
-        `${file} belongs to this group, and ${size < 0 ? "is missing" : `has ${size} bytes instead of ${taken.bytes}`}: ${advice}`,
+        `${file} belongs to this group, but ${size < 0 ? "is missing" : `has ${size} bytes instead of ${taken.bytes}`}: ${advice}`,
       );
     if (options.hasBegun) continue;
     const [found] = await digestsOf(options, [{ ...taken, file }], () => undefined);
-    if (found?.digest !== taken.digest)
-      throw misplaced(`${file} is not the one that this group has: ${advice}`);
+    if (found?.digest !== taken.digest) throw misplaced(`${file} differs from this group's copy: ${advice}`);
   }
 }

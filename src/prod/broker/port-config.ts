@@ -6,7 +6,7 @@ import type { Rule } from "../config/original-rules.ts";
 import { hostName, serverList, wholeNumber } from "../config/original-rules.ts";
 import { readServerTls, tlsRules } from "../config/original-tls.ts";
 
-/** Where a name service or an endpoint listens. */
+/** Where a name server or a gRPC proxy listens. */
 export interface PortSettings {
   readonly host: string;
   readonly port: number;
@@ -38,7 +38,7 @@ type Reader<Key extends string> = Pick<
   "file" | "has" | "value" | "problems" | "warnings"
 >;
 
-/** As in RocketMQ, the variable `NAMESRV_ADDR` counts when the file has no `namesrvAddr`. */
+/** As in RocketMQ, the variable `NAMESRV_ADDR` applies if the file has no `namesrvAddr`. */
 export function nameServersOf(config: Reader<"namesrvAddr">, environment: Environment): readonly string[] {
   const variable = environment["NAMESRV_ADDR"]?.trim() ?? "";
   if (config.has("namesrvAddr") || variable === "") return config.value("namesrvAddr").split(";");
@@ -55,7 +55,7 @@ function listening(config: Reader<keyof typeof portRules>): Omit<PortSettings, "
   return { host, tls, warnings: config.warnings };
 }
 
-/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+/** @throws LogError bad-configuration, with one line per problem. */
 export function loadNameServerSettings(
   file: string | undefined,
   environment: Environment = process.env,

@@ -10,24 +10,27 @@ import { WireTcp } from "../wire/wire-tcp.ts";
 interface Link {
   readonly ready: Promise<DialledWire>;
   readonly waiting: Map<number, (answer: RemotingCommand | LogError) => void>;
-  /** Requests for which the connection has no buffer space yet, in order, by their ids. */
+  /** Requests waiting for buffer space on the connection, in order, keyed by request id. */
   readonly unsent: Map<number, Uint8Array>;
 }
 
 const answerMsMax = 5_000;
 
-/** Asks brokers and name services, for command lines. */
+/** A client of brokers and name servers, for the command-line tools. */
 export class RemotingClient {
   private readonly wires: WireTcp;
   private readonly links = new Map<string, Link>();
   private requests = 0;
 
-  /** @param tls for services that speak it. */
+  /** @param tls for servers that use TLS. */
   constructor(tls?: WireTls) {
     this.wires = new WireTcp({ turns: new Turns(), tls });
   }
 
-  /** @throws LogError unavailable, when no server answers. Its `retry` is `unknown` once the request has left. */
+  /**
+   * @throws LogError unavailable if the server does not respond. Its `retry` is `unknown` once the request
+   * has been sent.
+   */
   async ask(
     address: string,
     code: number,
@@ -35,10 +38,10 @@ export class RemotingClient {
     body: Uint8Array = noBody,
     msMax: number = answerMsMax,
   ): Promise<RemotingCommand> {
-    // Request ids have 32 bits, and 0 is that of a broker's notices.
+    // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
     this.requests = (this.requests % 0x7fff_ffff) + 1;
     const opaque = this.requests;
-    // Before the first await: the caller may reuse its buffer.
+    // Encode before the first await: the caller may reuse its buffer.
     const frame = encodeCommand({ code, opaque, isAnswer: false, isOneWay: false, fields, body });
     const link = this.links.get(address) ?? this.dial(address);
     const connection = await link.ready;
@@ -47,10 +50,11 @@ export class RemotingClient {
         reject(new LogError(fault, why, { retry: link.unsent.delete(opaque) ? "later" : "unknown" }));
       const late = setTimeout(() => {
         link.waiting.delete(opaque);
-        // The other end may be gone without a word. What else is under way on this connection may still be answered.
+        // The server may have died silently, so stop using this connection. Keep it open for requests still
+        // in flight.
         this.forget(address, link);
         if (link.waiting.size === 0) connection.close();
-        fail("unavailable", `${address} has not answered within ${msMax} ms`);
+        fail("unavailable", `${address} did not respond within ${msMax} ms`);
       }, msMax);
       link.waiting.set(opaque, (answer) => {
         clearTimeout(late);
@@ -67,7 +71,7 @@ export class RemotingClient {
     const ready = new Promise<DialledWire>((resolve, reject) => {
       const lost = (why: string): void => {
         this.forget(address, link);
-        const error = new LogError("unavailable", `${address} does not answer: ${why}`);
+        const error = new LogError("unavailable", `${address} does not respond: ${why}`);
         reject(error);
         for (const tell of waiting.values()) tell(error);
       };
@@ -97,7 +101,7 @@ export class RemotingClient {
     if (this.links.get(address) === link) this.links.delete(address);
   }
 
-  /** Whoever still waits for an answer is told that none will come. */
+  /** Rejects all pending requests. */
   async close(): Promise<void> {
     for (const { ready, waiting } of [...this.links.values()]) {
       for (const tell of waiting.values()) tell(new LogError("stopping", "this client was closed"));

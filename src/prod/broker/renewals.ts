@@ -1,10 +1,13 @@
-/** A message that a push consumer works on. */
+/** A message that a push consumer is processing. */
 export interface Held {
-  /** Of the consumer, as its client calls itself. */
+  /** The consumer's client id. */
   readonly client: string;
-  /** Names this delivery among all. */
+  /** Uniquely identifies this delivery. */
   readonly receipt: string;
-  /** Asks the broker for another time in which nobody else gets the message. @returns false when somebody else has it. */
+  /**
+   * Asks the broker to extend the invisibility period. @returns false if the message was redelivered to
+   * another consumer.
+   */
   readonly hold: (ms: number) => Promise<boolean>;
 }
 
@@ -14,34 +17,34 @@ interface Renewed extends Held {
   underway: Promise<void> | undefined;
 }
 
-/** A push consumer names no time: its messages are held for this long, again and again. */
+/** Push consumers specify no invisibility period, so their messages are renewed repeatedly for this long. */
 export const heldMs = 60_000;
 const renewBeforeMs = 10_000;
 export const renewalsLookMs = 5_000;
-/** A consumer that has worked on a message for so long is stuck: somebody else gets it. */
+/** A consumer that takes this long over a message is considered stuck, and the message is redelivered. */
 const heldMsMax = 3 * 3_600_000;
-/** A client whose connection was lost comes back within this time. */
+/** How long a disconnected client has to reconnect. */
 const awayMsMax = 15_000;
-/** Messages of a client that is gone come again after this long. */
+/** The delay before the messages of a terminated client are redelivered. */
 const givenBackMs = 1_000;
 
-/** Holds messages for push consumers, as long as they work on them and are there. */
+/** Keeps messages invisible while their push consumers are connected and still processing them. */
 export class Renewals {
   private readonly held = new Map<string, Renewed>();
-  /** Open connections of clients by which they would be told of changes, and since when there is none. */
+  /** For each client, the number of open telemetry streams and the time of the last disconnect. */
   private readonly clients = new Map<string, { open: number; awaySince: number }>();
 
-  /** A client that nobody knows is not waited for: it has the usual time. */
+  /** Messages of an unknown client are not renewed: they get a single invisibility period. */
   add(one: Held, now: number): void {
     if (!this.clients.has(one.client)) return;
     this.held.set(one.receipt, { ...one, since: now, until: now + heldMs, underway: undefined });
   }
 
-  /** The consumer says itself what becomes of the message. */
+  /** Stops renewing, because the consumer is settling the message. */
   async end(receipt: string): Promise<void> {
     const one = this.held.get(receipt);
     this.held.delete(receipt);
-    // A renewal that arrives later would count instead.
+    // A renewal that reached the broker later would override the consumer's request.
     await one?.underway;
   }
 
@@ -55,7 +58,7 @@ export class Renewals {
     if (known !== undefined) this.clients.set(client, { open: known.open - 1, awaySince: now });
   }
 
-  /** A client says that it ends. */
+  /** The client announced its termination. */
   ended(client: string): void {
     this.clients.delete(client);
     for (const one of this.held.values()) if (one.client === client) this.giveBack(one);
@@ -63,11 +66,11 @@ export class Renewals {
 
   private giveBack(one: Renewed): void {
     this.held.delete(one.receipt);
-    // If that fails it comes again once its time is over.
+    // If this fails, the message is redelivered when its invisibility period expires.
     one.hold(givenBackMs).catch(() => undefined);
   }
 
-  /** Renews what is about to run out. */
+  /** Renews the messages that are about to expire. */
   look(now: number): void {
     for (const [client, { open, awaySince }] of this.clients)
       if (open <= 0 && now - awaySince > awayMsMax) this.ended(client);
@@ -83,7 +86,7 @@ export class Renewals {
       if (await one.hold(heldMs)) one.until = now + heldMs;
       else this.held.delete(one.receipt);
     } catch {
-      // The next look tries again; the broker has given the message to somebody else when that is too late.
+      // The next check retries. If that is too late, the broker redelivers the message.
     } finally {
       one.underway = undefined;
     }

@@ -24,7 +24,7 @@ function namesIn(directory: string): readonly string[] {
   try {
     return fs.readdirSync(directory);
   } catch (error) {
-    // What cannot be listed may hold data.
+    // Assume that a directory that cannot be listed holds data.
     return (error as NodeJS.ErrnoException).code === "ENOENT" ? [] : ["quorumlog"];
   }
 }
@@ -41,7 +41,7 @@ function identityIn(root: string): Identity | undefined {
   }
 }
 
-/** Where a broker keeps its data, and where it looks for a commit log to take over. */
+/** Where a broker stores its data, and where it looks for a commit log to import. */
 export function storeDirectory(
   config: Config,
   member: Member,
@@ -67,14 +67,14 @@ export function storeDirectory(
 }
 
 /**
- * RocketMQ's default, `~/store`. That of earlier releases was in /tmp: data there stays in use when its identity is this
- * broker's, and the file is refused when it is unclear which directory is meant.
+ * RocketMQ's default, `~/store`. Earlier releases defaulted to /tmp: data there stays in use if it belongs to
+ * this broker, and the configuration is rejected if it is unclear which directory is meant.
  */
 function defaultDirectory(config: Config, { name, self }: Member, machine: Machine): string {
   const former = path.join(machine.temporary, "rmqstore/node00");
   const usual = path.join(machine.home, "store");
   const identity = identityIn(former);
-  // After a take-over the group's name ends in a digest.
+  // After an import, the group's name ends in a digest.
   const isOwn = identity?.node === self && identity.group.split(".")[0] === name;
   const choose = (why: string, first: string, second: string): void =>
     config.refuse(
@@ -94,7 +94,7 @@ function defaultDirectory(config: Config, { name, self }: Member, machine: Machi
     choose(why, former, `storePathRootDir=${usual}`);
   } else if (!hasOwnLog(usual) && hasApacheLog(usual))
     choose(
-      `${usual} holds a commit log of RocketMQ, which this broker would take over.`,
+      `${usual} holds a RocketMQ commit log, which this broker would import.`,
       usual,
       "another directory",
     );

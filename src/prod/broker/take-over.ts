@@ -16,9 +16,9 @@ export interface OldStoreOptions {
   readonly root: string;
   /** `storePathCommitLog`. */
   readonly commitLog: string;
-  /** Beside the group's log. */
+  /** Next to the group's log. */
   readonly directory: string;
-  /** The group has a log already. */
+  /** Whether the group already has a log. */
   readonly hasBegun: boolean;
   readonly keptMs: number;
   readonly turns: Turns;
@@ -26,10 +26,10 @@ export interface OldStoreOptions {
 }
 
 const sayEveryMs = 10_000;
-/** What the group begins with, behind its own SHA-256. */
+/** The file with the group's initial state, prefixed with its SHA-256. */
 export const stateName = "state";
 
-/** Reads files of an old commit log. @param see gets each message. */
+/** Reads and hashes the files of a legacy commit log. @param onMessage is called for each message. */
 export async function digestsOf(
   { say }: OldStoreOptions,
   files: readonly CommitLogFile[],
@@ -49,7 +49,7 @@ export async function digestsOf(
     if (last !== undefined) newest[at] = Math.max(newest[at] ?? 0, decodeMessage(last).storedAt);
     if (performance.now() - saidAt < sayEveryMs) continue;
     saidAt = performance.now();
-    say("info", `takes over ${file.file}, file ${at + 1} of ${files.length}`);
+    say("info", `importing ${file.file}, file ${at + 1} of ${files.length}`);
   }
   return files.map(({ start, bytes, isDledger }, at) => ({
     start,
@@ -60,19 +60,22 @@ export async function digestsOf(
   }));
 }
 
-/** Notes what a group of brokers has to know of an old commit log, so that it is read only once. */
+/**
+ * Scans a legacy commit log and saves the state that the broker group needs, so that the scan happens only
+ * once.
+ */
 export async function takeOver(options: OldStoreOptions, all: readonly CommitLogFile[]): Promise<Manifest> {
   const { root, directory, commitLog, say } = options;
   const warn = (text: string): void => say("warn", text);
   const config = readOldConfig(path.join(root, "config"), warn);
   const inheritance = new Inheritance();
   let count = 0;
-  say("info", `reads the old commit log in ${commitLog}: ${all.length} files`);
+  say("info", `reading the old commit log in ${commitLog}: ${all.length} files`);
   const read = await digestsOf(options, all, (message) => {
     inheritance.add(message);
     count += 1;
   });
-  // A master makes its next file ahead of time.
+  // A master preallocates its next file.
   const files = read.slice(0, read.findLastIndex(({ newestAt }) => newestAt > 0) + 1);
   const last = files.at(-1);
   const inherited = inheritance.finish(config);
@@ -96,14 +99,15 @@ export async function takeOver(options: OldStoreOptions, all: readonly CommitLog
   const { topics, delayed, givenBack, undecided } = inherited;
   say(
     "info",
-    `took over ${count} messages of ${topics.length} topics from ${commitLog}; ${delayed.length} are delayed`,
+    `imported ${count} messages of ${topics.length} topics from ${commitLog}; ${delayed.length} are delayed`,
   );
   for (const [topic, count] of givenBack)
     warn(
-      `${count} messages that consumers of gRPC had given back are in ${topic}: mqadmin consumeMessage shows them, consumers do not get them again`,
+      `${count} messages that gRPC consumers had returned for retry are in ${topic}: they will not be redelivered, but mqadmin consumeMessage shows them`,
     );
-  if (undecided > 0) warn(`${undecided} messages of transactions that were never decided are left out`);
+  if (undecided > 0)
+    warn(`skipped ${undecided} messages of transactions that were never committed or rolled back`);
   if (config.settledGroups.length > 0)
-    warn(`these consumer groups had settings that have no meaning here: ${config.settledGroups.join(", ")}`);
+    warn(`ignoring unsupported settings of these consumer groups: ${config.settledGroups.join(", ")}`);
   return manifest;
 }

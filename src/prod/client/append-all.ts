@@ -3,13 +3,13 @@ import type { AppendResult } from "../../core/client/client.ts";
 import type { Appended, CallOptions } from "./client-options.ts";
 import { endingAtOnce } from "./tail-iterator.ts";
 
-/** Appended at once, all or none; a source is read no further ahead. */
+/** The size of one atomic batch, and the limit on read-ahead. */
 export const batchEntriesMax = 1_024;
 const batchBytesMax = 1_024 * 1_024;
 
 export type EntrySource<T> = Iterable<T> | AsyncIterable<T>;
 
-/** Reads a source ahead, up to one batch, while the one before is appended. */
+/** Reads up to one batch ahead from a source while the previous batch is being appended. */
 class ReadAhead<T> {
   private readonly iterator: Iterator<T> | AsyncIterator<T>;
   private readonly bodyOf: (data: T) => Uint8Array;
@@ -18,7 +18,9 @@ class ReadAhead<T> {
   private reading = false;
   private over = false;
   private failure: { readonly error: unknown } | undefined;
-  /** Whoever waits: the appender for an entry, or the reader for room; never both. */
+  /**
+   * Wakes the appender, which waits for an entry, or the reader, which waits for space. They never both wait.
+   */
   private wake: (() => void) | undefined;
 
   constructor(source: EntrySource<T>, bodyOf: (data: T) => Uint8Array) {
@@ -43,7 +45,7 @@ class ReadAhead<T> {
         this.tell();
       }
     } catch (error) {
-      // An iterator that threw has ended; one whose value is no entry has not.
+      // An iterator that threw has already ended. One that yielded an invalid entry must be closed.
       if (!this.reading) await this.end();
       this.failure ??= { error };
     }
@@ -67,7 +69,10 @@ class ReadAhead<T> {
     this.wake = undefined;
   }
 
-  /** What was read so far, as soon as that is something; undefined at the end. @throws what the source threw, behind the rest. */
+  /**
+   * Returns the buffered entries as soon as there are any; undefined at the end. @throws the source's error,
+   * after the entries that preceded it.
+   */
   async take(): Promise<readonly Uint8Array[] | undefined> {
     while (this.batch.length === 0 && !this.over) await this.news();
     const { batch } = this;
@@ -79,7 +84,7 @@ class ReadAhead<T> {
     return undefined;
   }
 
-  /** Reads no further, and drops what was read. @param error what `take` throws then. */
+  /** Stops reading and discards the buffer. @param error what `take` throws from then on. */
   async stop(error?: LogError): Promise<void> {
     if (this.over) return;
     this.over = true;
@@ -89,7 +94,7 @@ class ReadAhead<T> {
     await this.end();
   }
 
-  /** Lets the source clean up. One that is still asked for its next entry may never answer, so nobody waits for it. */
+  /** Lets the source clean up. We do not wait while a `next` call is pending, because it may never settle. */
   private async end(): Promise<void> {
     const ended = Promise.resolve(this.iterator.return?.()).catch(() => undefined);
     if (!this.reading) await ended;
@@ -97,13 +102,13 @@ class ReadAhead<T> {
 }
 
 export interface AppendAllOptions<T> {
-  /** @throws what is wrong with an entry. */
+  /** @throws if the entry is invalid. */
   readonly bodyOf: (data: T) => Uint8Array;
   readonly append: (batch: readonly Uint8Array[]) => Promise<AppendResult>;
   readonly signal: CallOptions["signal"];
 }
 
-/** Where each entry of a result is, and what came of it. */
+/** The position and outcome of each entry of a result. */
 export function* appendedOf({ indexes, term, outcomes }: AppendResult): Generator<Appended> {
   for (const [at, index] of indexes.entries()) {
     const outcome = outcomes?.[at];
@@ -111,7 +116,7 @@ export function* appendedOf({ indexes, term, outcomes }: AppendResult): Generato
   }
 }
 
-/** In smaller batches where nodes take fewer entries at once: those of a log with a program do. */
+/** Splits a batch that the nodes reject as too large. A log with an application has a lower limit. */
 async function* inPieces(
   batch: readonly Uint8Array[],
   append: (batch: readonly Uint8Array[]) => Promise<AppendResult>,
@@ -131,8 +136,8 @@ async function* inPieces(
 }
 
 /**
- * Appends what a source gives, a batch after the other, so that a failure leaves no gap: what stands in the log is the
- * beginning of the source. While the reader looks at a result nothing is under way.
+ * Appends a source one batch at a time, so that a failure leaves no gap: the log always holds a prefix of the
+ * source. No append is in flight while the caller handles a result.
  */
 export function appendAll<T>(
   source: EntrySource<T>,

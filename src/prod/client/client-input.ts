@@ -7,7 +7,7 @@ import { parsePeers } from "../base/peer-list.ts";
 import { meant } from "../base/suggest.ts";
 import type { TlsOptions } from "./client-options.ts";
 
-// Programs without types call the library too: what they give is looked at, and what is wrong is a fault with a code.
+// Untyped programs also call the library, so arguments are validated and bad ones raise an error with a code.
 
 /** @throws LogError index-out-of-range. */
 export function checkedIndex(index: number): number {
@@ -28,12 +28,12 @@ export function checkedGroup(text: string): GroupId {
   }
 }
 
-/** @throws LogError unknown-node: what is no id at all is the id of no node. */
+/** @throws LogError unknown-node if the id is malformed. */
 export function checkedNode(text: string): NodeId {
   try {
     if (typeof text === "string") return nodeId(text);
   } catch {
-    // Told below.
+    // Reported below.
   }
   throw new LogError(
     "unknown-node",
@@ -52,27 +52,33 @@ export function checkedMember(node: string, address: string): PeerAddress {
   );
 }
 
-/** @throws LogError bad-configuration; empty for any cluster. */
+/** An empty id matches any cluster. @throws LogError bad-configuration. */
 export function checkedCluster(text: string): string {
   if (/^([0-9a-f]{32})?$/i.test(checkedText("cluster", text))) return text.toLowerCase();
   throw new LogError("bad-configuration", `cluster is ${shown(text)}; allowed: its 32 hex digits`);
 }
 
-/** Entries are copied behind each other into pieces of this size: a buffer for each would be the garbage of a busy client. */
+/**
+ * Entries are copied into shared slabs of this size. One buffer per entry would dominate garbage collection
+ * in a busy client.
+ */
 const pieceBytes = 256 * 1_024;
-/** Larger ones get a buffer of their own. */
+/** Larger entries get their own buffer. */
 const sharedBytesMax = 16 * 1_024;
 
-/** Copies of what is to be appended, since a retry sends it again, whatever the caller does with its buffer meanwhile. */
+/**
+ * Copies entries before they are appended, because a retry resends them and the caller may have reused its
+ * buffer.
+ */
 export class EntryCopies {
   private readonly encoder = new TextEncoder();
   private piece = new Uint8Array(0);
   private used = 0;
 
   /**
-   * A copy of an entry as bytes.
-   * @throws LogError bad-configuration: whatever else has a length would be appended as that many zeros, and half a
-   *   character as another one.
+   * Returns a copy of an entry as bytes.
+   * @throws LogError bad-configuration for other types, which would be appended as zeros, and for lone
+   * surrogates, which would be replaced.
    */
   of(data: Uint8Array | string): Uint8Array {
     if (typeof data === "string") return this.encoder.encode(checkedUnicode(data));
@@ -99,25 +105,25 @@ export class EntryCopies {
   }
 }
 
-/** @throws LogError bad-configuration: a text is an iterable too, of its characters. */
+/** @throws LogError bad-configuration, also for a string, which would be iterated by character. */
 export function checkedSource<T extends object>(source: T): T {
   const iterable = typeof source === "object" && source !== null;
   if (iterable && (Symbol.asyncIterator in source || Symbol.iterator in source)) return source;
   throw new LogError("bad-configuration", `the entries are ${kindOf(source)}; allowed: an iterable of them`);
 }
 
-/** Of engines that this package runs on; the compiler's library is older. */
+/** All supported runtimes have this method, but the compiler's library predates it. */
 type Text = string & { isWellFormed(): boolean };
 
 function checkedUnicode(text: string): string {
   if ((text as Text).isWellFormed()) return text;
   throw new LogError(
     "bad-configuration",
-    "an entry is text with a lone surrogate, which UTF-8 cannot hold; allowed: well-formed text, or bytes",
+    "an entry is text with a lone surrogate, which UTF-8 cannot encode; allowed: well-formed text, or bytes",
   );
 }
 
-/** What a timer takes: a longer one would be over at once. */
+/** The longest timer delay. Anything longer would fire immediately. */
 const timeoutMsMax = 2 ** 31 - 1;
 
 /** @throws LogError bad-configuration unless the time is above 0. */
@@ -126,7 +132,7 @@ export function checkedTimeoutMs(timeoutMs: number): number {
   throw new LogError("bad-configuration", `timeoutMs is ${shown(timeoutMs)}; it must be above 0`);
 }
 
-/** @throws LogError bad-configuration: a "false" must not switch anything on. */
+/** @throws LogError bad-configuration, so that the truthy string "false" cannot enable anything. */
 export function checkedSwitch(value: boolean, what = "readOnly"): boolean {
   if (typeof value === "boolean") return value;
   throw new LogError("bad-configuration", `${what} is ${shown(value)}; allowed: true or false`);
@@ -138,7 +144,7 @@ export function checkedObject<T extends object>(what: string, value: T): T {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: an object`);
 }
 
-/** @throws LogError bad-configuration: what is not known would be left out without a word. */
+/** @throws LogError bad-configuration for an unknown key, which would otherwise be ignored silently. */
 export function checkKeys(value: object, known: readonly string[]): void {
   const unknown = Object.keys(value).find((key) => !known.includes(key));
   if (unknown === undefined) return;
@@ -151,16 +157,16 @@ export function checkedText(what: string, value: string): string {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: a string`);
 }
 
-/** Of any call. */
+/** The options of all calls. */
 const callOptionNames = ["timeoutMs", "signal", "linearizable", "from", "follow"];
 
-/** @throws LogError bad-configuration: what is no signal would never end the call. */
+/** @throws LogError bad-configuration for anything but a signal, which could never cancel the call. */
 export function checkedSignal(options: { readonly signal?: AbortSignal }): AbortSignal | undefined {
   checkKeys(checkedObject("options", options), callOptionNames);
   const { signal } = options;
-  // Calls that are made together share a signal, each with a listener: Node.js warns of a leak from the eleventh on.
+  // Concurrent calls share a signal and each add a listener. Node.js would warn of a leak at eleven.
   if (signal instanceof AbortSignal) setMaxListeners(0, signal);
-  // One of another realm, or a library's own, is no instance of this one's class.
+  // A signal from another realm or from a polyfill fails `instanceof`.
   if (signal === undefined || typeof (signal as AbortSignal | null)?.addEventListener === "function")
     return signal;
   throw new LogError("bad-configuration", `signal is ${kindOf(signal)}; allowed: an AbortSignal`);
@@ -185,13 +191,16 @@ function kindOf(value: unknown): string {
   return `of type ${Object.prototype.toString.call(value).slice("[object ".length, -1)}`;
 }
 
-/** A value as a message may hold it, whatever it is. */
+/** Formats any value for an error message. */
 function shown(value: unknown): string {
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 80 ? `${text.slice(0, 80)}...` : text;
 }
 
-/** A copy for a generator, which reads its options when the caller may have reused the object. It checks them itself. */
+/**
+ * A copy for a generator, which reads and validates its options only later, when the caller may have reused
+ * the object.
+ */
 export function ownOptions<T>(options: T): T {
   return typeof options === "object" && options !== null ? { ...options } : options;
 }

@@ -1,10 +1,10 @@
-// What programs are given as types: nothing here may need those of Node.js.
+// Public types. They must not depend on the types of Node.js.
 
-/** Files in PEM form by their paths, or their contents as bytes. */
+/** PEM files, given as paths or as their contents in bytes. */
 export interface TlsOptions {
-  /** The authorities that signed the nodes' certificates. */
+  /** The CAs that signed the nodes' certificates. */
   readonly ca: string | Uint8Array;
-  /** This client's certificate, which says what it may do, and its key; nodes ask for both unless told otherwise. */
+  /** This client's certificate, which carries its roles, and its key. Nodes require them by default. */
   readonly cert?: string | Uint8Array;
   readonly key?: string | Uint8Array;
 }
@@ -17,18 +17,18 @@ export interface LogClientOptions {
   readonly peers?: string;
   /** By default `default`. */
   readonly group?: string;
-  /** For calls that name none; by default 10,000. */
+  /** The default timeout of calls; by default 10,000. */
   readonly timeoutMs?: number;
-  /** For the nodes' logs. */
+  /** Identifies this client in the nodes' logs. */
   readonly name?: string;
-  /** The cluster that is meant, as 32 hex digits; any unless given. */
+  /** The expected cluster id, as 32 hex digits. By default any cluster is accepted. */
   readonly cluster?: string;
   /**
-   * Appends go through a session unless this is false, so that one whose answer was lost is retried and still lands
-   * once. Without a session it ends as `outcome-unknown`, and the first append is a round trip faster.
+   * By default appends use a session, so that an append whose response was lost is retried and stored exactly
+   * once. With false, such an append fails with `outcome-unknown`, and the first append saves a round trip.
    */
   readonly sessions?: boolean;
-  /** Encryption towards the nodes, and who this client is; without it everything is plain text. */
+  /** Encrypts connections and authenticates this client. Without it, all traffic is plaintext. */
   readonly tls?: TlsOptions;
 }
 
@@ -42,7 +42,7 @@ export const optionNames: readonly (keyof LogClientOptions)[] = [
   "tls",
 ];
 
-/** An AbortSignal; a program may be compiled without that type. */
+/** An AbortSignal, if the program is compiled with that type. */
 type Signal = typeof globalThis extends { AbortSignal: { prototype: infer Given } } ? Given : never;
 
 export interface CallOptions {
@@ -51,16 +51,16 @@ export interface CallOptions {
 }
 
 export interface ReadOptions extends CallOptions {
-  /** False answers from what the node has, however old; by default true. */
+  /** With false, the node responds from its local state, which may be stale. By default true. */
   readonly linearizable?: boolean;
 }
 
 export interface TailOptions {
   /** By default 0. */
   readonly from?: number;
-  /** False ends the tail behind what was committed when it began; by default true. */
+  /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
-  /** How long a tail that does not follow waits for its next entries; by default the client's. */
+  /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */
   readonly timeoutMs?: number;
   readonly signal?: Signal;
 }
@@ -71,10 +71,10 @@ export interface LogEntry {
   readonly data: Uint8Array;
 }
 
-/** Where an entry is in the log, and what came of it. */
+/** An entry's position in the log, and its outcome. */
 export interface Appended {
   readonly index: number;
   readonly term: number;
-  /** What the program on the log answered; left out where there is none, or it gives no outcomes. */
+  /** The result from the log's application. Absent if there is no application or it returns no outcomes. */
   readonly outcome?: Uint8Array;
 }

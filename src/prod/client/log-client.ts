@@ -1,4 +1,4 @@
-// For `Symbol.asyncDispose`, also in programs whose own library is older.
+// Declares `Symbol.asyncDispose` for programs that compile against an older library.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
@@ -50,15 +50,15 @@ import { RoomQueue } from "./room-queue.ts";
 import { endingAtOnce, TailIterator } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
 
-/** What a client within the process of a node shares with it. */
+/** What an in-process client shares with its node. */
 export interface ClientHost {
   readonly turns: Turns;
   readonly network: Network;
 }
 
 /**
- * The log, for programs: promises over the client that the simulator rehearses. One client keeps its connections, its
- * session and its knowledge of the leader; make one and share it.
+ * The client API of the log: a promise wrapper around the client that the simulator tests. A client caches
+ * its connections, its session and the leader's address, so create one and share it.
  */
 export class LogClient {
   private readonly client: Client;
@@ -71,7 +71,7 @@ export class LogClient {
   private closed = false;
 
   /**
-   * @param host left out by programs: only a node gives it to a client of its own.
+   * @param host internal: a node passes it to its in-process client.
    * @throws LogError bad-configuration.
    */
   constructor(options: LogClientOptions = {}, host?: ClientHost) {
@@ -88,7 +88,7 @@ export class LogClient {
       cluster: checkedCluster(options.cluster ?? ""),
       sessions,
       findsNodes: true,
-      // An append that cannot be made again is given up no sooner than its caller does.
+      // Without a session an append cannot be retried, so do not time it out before its caller does.
       ...(sessions ? {} : { requestTimeout: Math.min(Math.ceil(this.timeoutMs), 3_600_000) * 1_000 }),
     });
     const peers = (): readonly ClientPeer[] => this.client.peers;
@@ -108,9 +108,9 @@ export class LogClient {
 
   /**
    * Appends one entry. Text is stored as UTF-8.
-   * @returns once it is committed. While the client's queue is full the call waits, within its timeout: awaiting
-   *   appends before making more keeps a producer at the log's pace.
-   * @throws LogError; `outcome-unknown` when the entry may be in the log.
+   * @returns once it is committed. While the client's queue is full the call waits, up to its timeout, so a
+   * producer that awaits its appends gets backpressure.
+   * @throws LogError; `outcome-unknown` if the entry may be in the log.
    */
   append(data: Uint8Array | string, options: CallOptions = {}): Promise<Appended> {
     return this.submit(
@@ -120,7 +120,7 @@ export class LogClient {
     );
   }
 
-  /** Appends entries in order, all of them or none. */
+  /** Appends entries atomically and in order. */
   appendBatch(batch: readonly (Uint8Array | string)[], options: CallOptions = {}): Promise<AppendResult> {
     return this.submit(
       () => this.copies.ofAll(batch),
@@ -130,9 +130,9 @@ export class LogClient {
   }
 
   /**
-   * Appends what an iterable gives, at the log's pace: up to 1,024 entries go at once, all of them or none, and so many are
-   * read ahead. Leaving the loop ends it, with nothing under way.
-   * @returns where each entry stands, in order. `timeoutMs` counts for each batch.
+   * Appends the entries of an iterable, with backpressure. It reads up to 1,024 entries ahead and appends
+   * them as one atomic batch. Leaving the loop stops it, with no append in flight.
+   * @returns each entry's position, in order. `timeoutMs` applies to each batch.
    */
   appendAll(
     entries: EntrySource<Uint8Array | string>,
@@ -186,7 +186,7 @@ export class LogClient {
 
   /**
    * An index that covers every append acknowledged before this call; -1 while nothing is committed.
-   * @param node of which it is asked, and which has then applied everything up to there; by default any.
+   * @param node the node to ask, which will have applied everything up to that index. By default any node.
    */
   readIndex(options: CallOptions = {}, node?: string): Promise<number> {
     return this.call(options, (done, started) => {
@@ -195,7 +195,7 @@ export class LogClient {
     });
   }
 
-  /** How a node sees itself; of any node when none is named. */
+  /** The status of the given node, or of any node if none is given. */
   status(node?: string, options: CallOptions = {}): Promise<NodeStatus> {
     return this.call(options, (done, started) =>
       started(
@@ -209,8 +209,9 @@ export class LogClient {
   }
 
   /**
-   * Lets the entries before an index go, for good. Snapshots decide how far: the log begins behind the latest one before that index.
-   * @returns the index of the first entry that is kept.
+   * Permanently deletes the entries before an index. The log is trimmed only at snapshots: it will begin
+   * after the latest snapshot before that index.
+   * @returns the index of the first retained entry.
    */
   trim(before: number, options: CallOptions = {}): Promise<number> {
     return this.call(options, (done, started) => {
@@ -218,7 +219,7 @@ export class LogClient {
     });
   }
 
-  /** Who belongs to the group, as its leader sees them. */
+  /** The members of the group, as its leader sees them. */
   members(options: CallOptions = {}): Promise<readonly MemberStatus[]> {
     return this.call(options, (done, started) =>
       started(this.client.members({ timeout: this.micros(options) }, done)),
@@ -226,8 +227,9 @@ export class LogClient {
   }
 
   /**
-   * Adds a node to the group, or changes the address of one. It gets its vote by itself once it has caught up.
-   * @param address `host:port`, as in a list of peers.
+   * Adds a node to the group as a learner, or changes a member's address. A learner is promoted to voter once
+   * it has caught up.
+   * @param address `host:port`, as in a peer list.
    * @returns the members, once the change is committed.
    */
   addMember(node: string, address: string, options: CallOptions = {}): Promise<readonly MemberStatus[]> {
@@ -235,8 +237,8 @@ export class LogClient {
   }
 
   /**
-   * Takes a node out of the group.
-   * @throws LogError; `no-quorum` when the others would have no majority that answers.
+   * Removes a node from the group.
+   * @throws LogError; `no-quorum` if a majority of the remaining voters is not reachable.
    */
   removeMember(node: string, options: CallOptions = {}): Promise<readonly MemberStatus[]> {
     return this.changeMembers(() => ({ kind: "remove", node: checkedNode(node) }), options);
@@ -249,8 +251,8 @@ export class LogClient {
   }
 
   /**
-   * Makes a node take no appends, or take them again, until its process ends: a restart asks its configuration. One that
-   * leads hands over as soon as a writable node has caught up.
+   * Makes a node read-only or writable until it restarts, when its configuration applies again. A read-only
+   * leader transfers leadership as soon as a writable node has caught up.
    */
   setReadOnly(node: string, readOnly: boolean, options: CallOptions = {}): Promise<void> {
     const make = (done: Done<void>, started: (handle: CancelHandle) => void): void => {
@@ -261,9 +263,9 @@ export class LogClient {
   }
 
   /**
-   * Moves leadership.
-   * @returns once the node leads.
-   * @throws LogError; `outcome-unknown` when it may lead, or come to lead yet.
+   * Transfers leadership.
+   * @returns once the node is the leader.
+   * @throws LogError; `outcome-unknown` if the transfer may have succeeded or may still succeed.
    */
   async transfer(to: string, options: CallOptions = {}): Promise<void> {
     let begun = false;
@@ -274,7 +276,7 @@ export class LogClient {
       });
     } catch (error) {
       const ended = error instanceof LogError && (error.code === "timeout" || error.code === "cancelled");
-      // The leader that was asked goes on with it, whoever has stopped waiting.
+      // The leader continues the transfer even though the caller has stopped waiting.
       if (!ended || !begun || !this.reach.anyHeard) throw error;
       const text = `leadership may or may not have moved to ${to}: ${error.message}`;
       throw new LogError("outcome-unknown", text, { cause: error });
@@ -282,8 +284,8 @@ export class LogClient {
   }
 
   /**
-   * Entries from an index on, each once and in order, through lost connections and changes of leader. The reader sets
-   * the pace. Leaving the loop ends it.
+   * Yields the entries from an index on, exactly once and in order, across reconnects and leader changes,
+   * with backpressure. Leaving the loop ends the tail.
    */
   tail(options: TailOptions = {}): AsyncGenerator<LogEntry, void, undefined> {
     const end = new AbortController();
@@ -311,7 +313,7 @@ export class LogClient {
     try {
       for (let batch = await iterator.next(); batch !== undefined; batch = await iterator.next()) {
         for (const { index, term, body } of batch) {
-          // What is left of a batch is not for somebody who has ended the tail; the next one tells why.
+          // The tail was cancelled, so drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.closed) break;
           yield { index, term, data: body.slice() };
         }
@@ -324,8 +326,8 @@ export class LogClient {
   }
 
   /**
-   * The newest committed entry of a client, or an index before `from`. A tail is told entries of clients only: one that
-   * waited for the log's own (a new term, a session) at the end would wait in vain.
+   * The index of the newest committed client entry, or an index before `from`. A tail receives only client
+   * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
   private async lastOfClients(from: number, options: TailOptions): Promise<number> {
     let last = await this.readIndex(options);
@@ -333,7 +335,7 @@ export class LogClient {
       const fault = await this.get(last, { ...options, linearizable: false }).catch(
         (error: LogError) => error,
       );
-      // What is kept holds no entry of a client.
+      // The retained log has no client entry.
       if (fault instanceof LogError && fault.code === "index-below-start") return from - 1;
       if (!(fault instanceof LogError) || fault.code !== "internal-entry") break;
       last -= 1;
@@ -341,7 +343,7 @@ export class LogClient {
     return last;
   }
 
-  /** Ends every call and closes every connection. */
+  /** Cancels all calls and closes all connections. */
   close(): Promise<void> {
     if (this.closed) return Promise.resolve();
     this.closed = true;
@@ -354,7 +356,7 @@ export class LogClient {
     return this.close();
   }
 
-  /** A call from outside is a turn of its own: time is sampled anew. */
+  /** Each API call starts a new turn, so that the clock is sampled again. */
   private begin(): Micros {
     this.turns.enter();
     return this.clock.monotonic();

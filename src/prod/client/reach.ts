@@ -5,18 +5,19 @@ import type { Clock } from "../../core/io/clock.ts";
 import type { Address, Connection, ConnectionEvents, Network } from "../../core/io/network.ts";
 
 interface Seen {
-  /** When the node last said something; -1 for never. */
+  /** When the last frame arrived from the node; -1 for never. */
   heardAt: Micros;
-  /** Its last connection ended, and nothing was heard of it since. */
+  /** Its last connection closed, and nothing has arrived since. */
   gone: boolean;
 }
 
 /**
- * Which nodes answer a client, seen at its network. A call that runs out of time knows only what failed last, and one
- * dead node of three may be that; whether anybody can be reached, or a majority, shows from all of them together.
+ * Tracks which nodes respond to a client by observing its network. A call that times out knows only its last
+ * failure, which may be one dead node of three. This class can report whether a majority, or any node, is
+ * reachable.
  */
 export class Reach {
-  /** Asked each time, since a client may find more of them. */
+  /** A function, because the client may discover more nodes. */
   private readonly peersOf: () => readonly ClientPeer[];
   private readonly clock: Pick<Clock, "monotonic">;
   private readonly seen = new Map<Address, Seen>();
@@ -26,7 +27,7 @@ export class Reach {
     this.clock = clock;
   }
 
-  /** The same network, watched. */
+  /** Wraps the network to observe its connections. */
   watch(network: Network): Network {
     return {
       listen: (address, accept, done) => network.listen(address, accept, done),
@@ -57,7 +58,7 @@ export class Reach {
       send: (frame, rest) => connection.send(frame, rest),
       queuedBytes: () => connection.queuedBytes(),
       close: () => {
-        // The client gives up a node that stays silent.
+        // The client closes connections to unresponsive nodes.
         seen.gone = true;
         connection.close();
       },
@@ -70,16 +71,16 @@ export class Reach {
     return seen;
   }
 
-  /** Whether any node ever said anything: no request leaves before one has. */
+  /** Whether any node has ever responded. Until then, no request has been sent. */
   get anyHeard(): boolean {
     return [...this.seen.values()].some(({ heardAt }) => heardAt >= 0);
   }
 
   /**
-   * A call's `timeout` with the cause that all nodes together show: `no-quorum` where a majority does not answer,
-   * `unavailable` only where nobody does. Other errors are given back as they are.
+   * Sets the cause of a `timeout` from the state of all nodes: `no-quorum` if a majority does not respond,
+   * `unavailable` only if no node does. Returns other errors unchanged.
    * @param since when the call began.
-   * @param node the one that was asked, where no other could have answered.
+   * @param node the target of a call that only this node can serve.
    */
   explain(error: LogError, since: Micros, node?: string): LogError {
     if (error.code !== "timeout") return error;
@@ -93,8 +94,8 @@ export class Reach {
     const silent = names(({ heardAt, gone }) => gone && heardAt < since);
     const { length } = peers;
     if (answered.length > 0 && (length - silent.length) * 2 <= length) {
-      const who = `${answered.join(", ")} answered, ${silent.join(", ")} did not`;
-      const text = `no answer in time: a majority of the ${length} nodes does not answer (${who})`;
+      const who = `${answered.join(", ")} responded, ${silent.join(", ")} did not`;
+      const text = `timed out: a majority of the ${length} nodes is not responding (${who})`;
       return new LogError("timeout", text, { cause: new LogError("no-quorum", who) });
     }
     const { cause } = error;

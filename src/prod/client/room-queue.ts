@@ -3,18 +3,21 @@ import type { Micros } from "../../core/base/units.ts";
 import type { CancelHandle } from "../../core/client/client.ts";
 import type { Clock } from "../../core/io/clock.ts";
 
-/** Appends that wait for room in the client's queue, and their bytes; beyond, `append` is refused as `pending-full`. */
+/**
+ * Limits on the appends that wait for space in the client's queue. Beyond them, `append` fails with
+ * `pending-full`.
+ */
 const waitersMax = 16_384;
 const waiterBytesMax = 256 * 1_024 * 1_024;
 
 export interface Waiter {
   readonly bytes: number;
-  /** @throws LogError `pending-full` while there is no room. */
+  /** @throws LogError `pending-full` while the queue is full. */
   readonly begin: () => void;
   readonly refuse: (error: LogError) => void;
 }
 
-/** Appends that the client's own queue has no room for, in the order of their calls. */
+/** Holds appends, in call order, while the client's own queue is full. */
 export class RoomQueue {
   private readonly clock: Clock;
   private readonly waiters: Waiter[] = [];
@@ -25,14 +28,14 @@ export class RoomQueue {
   }
 
   /**
-   * Begins an append, or has it wait for room until its deadline.
-   * @returns what takes it back while it waits; undefined when it has begun.
-   * @throws LogError `pending-full` when too many wait.
+   * Starts an append, or queues it until its deadline.
+   * @returns a handle to cancel it while it is queued; undefined if it has started.
+   * @throws LogError `pending-full` if too many are queued.
    */
   submit(waiter: Waiter, deadline: Micros): CancelHandle | undefined {
     if (this.waiters.length === 0 && hasBegun(waiter)) return undefined;
     if (this.waiters.length >= waitersMax || this.bytes + waiter.bytes > waiterBytesMax) {
-      const full = `${this.waiters.length} appends of ${this.bytes} bytes already wait for room in this client`;
+      const full = `${this.waiters.length} appends of ${this.bytes} bytes are already queued in this client`;
       throw new LogError("pending-full", full);
     }
     const leave = (error: LogError): void => {
@@ -43,7 +46,7 @@ export class RoomQueue {
       timer.cancel();
       waiter.refuse(error);
     };
-    const late = "the client's queue had no room within the timeout; nothing was appended";
+    const late = "the client's queue stayed full until the timeout; nothing was appended";
     const timer = this.clock.at(deadline, () => leave(new LogError("timeout", late)));
     const begin = (): void => {
       waiter.begin();
@@ -53,11 +56,11 @@ export class RoomQueue {
     this.waiters.push(waiting);
     this.bytes += waiter.bytes;
     return {
-      cancel: () => leave(new LogError("cancelled", "cancelled while it waited; nothing was appended")),
+      cancel: () => leave(new LogError("cancelled", "cancelled while queued; nothing was appended")),
     };
   }
 
-  /** There is room again. */
+  /** Starts as many queued appends as now fit. */
   admit(): void {
     for (let first = this.waiters[0]; first !== undefined; first = this.waiters[0]) {
       try {

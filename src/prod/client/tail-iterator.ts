@@ -4,18 +4,18 @@ import type { LogEntry } from "../../core/commitlog/protocol.ts";
 
 type Batch = readonly LogEntry[];
 
-/** Batches that may wait for the reader; then the tail is paused. */
+/** The tail is paused when this many batches are buffered. */
 const batchesMax = 2;
 
 export interface TailIteratorOptions {
   readonly signal: AbortSignal | undefined;
-  /** The index behind which the tail ends; Infinity for never. */
+  /** The last index to deliver; Infinity to follow forever. */
   readonly last: number;
-  /** The tail fails when nothing comes for this long; undefined for never. */
+  /** The tail fails if nothing arrives for this long; undefined for no limit. */
   readonly idleMsMax: number | undefined;
 }
 
-/** Turns the client's tail into batches that a reader asks for. */
+/** Adapts the client's push-based tail to batches that a reader pulls. */
 export class TailIterator {
   private readonly handle: TailHandle;
   private readonly options: TailIteratorOptions;
@@ -63,7 +63,9 @@ export class TailIterator {
     this.wake = undefined;
   }
 
-  /** @returns undefined at the end. @throws what ended the tail, once everything before it was given. */
+  /**
+   * @returns undefined at the end. @throws the tail's error, after all earlier batches have been delivered.
+   */
   async next(): Promise<Batch | undefined> {
     while (this.batches.length === 0 && !this.over) {
       if (this.paused) {
@@ -84,7 +86,7 @@ export class TailIterator {
       idleMsMax === undefined
         ? undefined
         : setTimeout(
-            () => this.fail(new LogError("timeout", `no entries came within ${idleMsMax} ms`)),
+            () => this.fail(new LogError("timeout", `no entries arrived within ${idleMsMax} ms`)),
             idleMsMax,
           );
     await new Promise<void>((resolve) => {
@@ -102,9 +104,10 @@ export class TailIterator {
 }
 
 /**
- * A generator that waits for its next value hears of its end only behind that one, which may never come.
- * @param close makes it give no more values.
- * @returns the generator, which calls `close` before it is ended from outside.
+ * An async generator handles `return` and `throw` only after its pending value, which may never arrive. This
+ * wrapper interrupts the wait.
+ * @param close stops the generator's source.
+ * @returns the generator, which now calls `close` before `return` and `throw`.
  */
 export function endingAtOnce<T>(
   values: AsyncGenerator<T, void, undefined>,

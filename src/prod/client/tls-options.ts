@@ -11,8 +11,9 @@ import type { TlsDial } from "../wire/tls-dial.ts";
 import type { TlsOptions } from "./client-options.ts";
 
 /**
- * @param peers the nodes, as far as they are known when one is dialled.
- * @param proven is told whose certificate was shown where no node was named.
+ * @param peers the nodes known at the time of each connection attempt.
+ * @param verifiedNodes receives the node id from the certificate, for addresses that were given without an
+ * id.
  * @throws LogError bad-configuration.
  */
 export function dialOf(
@@ -36,9 +37,9 @@ export function contextFor(tls: TlsOptions | undefined): SecureContext | undefin
 }
 
 /**
- * A client's files as settings.
- * @param named how people call each of them, and where it was said.
- * @throws LogError bad-configuration when only one of certificate and key is given.
+ * Converts a client's TLS options to settings.
+ * @param named the user-facing name and the origin of each option.
+ * @throws LogError bad-configuration if only one of certificate and key is given.
  */
 export function settingsOf(
   { ca, cert, key }: TlsOptions,
@@ -47,7 +48,7 @@ export function settingsOf(
   const setting = (name: keyof TlsOptions, value: string | Uint8Array) => ({ ...named(name), value });
   if ((cert === undefined) !== (key === undefined)) {
     const [given, missing] = cert === undefined ? (["key", "cert"] as const) : (["cert", "key"] as const);
-    const text = `${named(missing).key} is not given, and ${named(given).key} is (${named(given).origin}): a certificate and its key go together`;
+    const text = `${named(missing).key} is not set, but ${named(given).key} is (${named(given).origin}): a certificate and its key must be set together`;
     throw new LogError("bad-configuration", text);
   }
   const own =
@@ -57,7 +58,7 @@ export function settingsOf(
   return { ca: setting("ca", ca), own };
 }
 
-/** Which node listens at an address, as far as that is known when it is dialled. */
+/** Looks up the node at an address, among those known when it is dialled. */
 export function nodesAt(peers: () => readonly PeerAddress[]): TlsDial["nodeAt"] {
   return (address) => peers().find((peer) => peer.address === address)?.node;
 }

@@ -7,9 +7,9 @@ interface Setting {
 }
 
 /**
- * A log node accepts a RocketMQ broker's file and ignores the broker's keys, except where one of them asks for another
- * retention or another place than the node has.
- * @returns what is wrong with each such key.
+ * A log node accepts a RocketMQ broker's file and ignores the broker's keys, unless one asks for a different
+ * retention or directory than the node uses.
+ * @returns a problem for each such key.
  */
 export function brokerKeyProblems(
   brokerSettings: readonly Setting[],

@@ -6,23 +6,23 @@ import { textOf } from "./file-text.ts";
 export interface FileSetting {
   readonly key: string;
   readonly value: string;
-  /** The value as it is written, before its escapes are read. */
+  /** The raw value, before unescaping. */
   readonly written: string;
   readonly line: number;
 }
 
 export interface ConfigFile {
   readonly settings: readonly FileSetting[];
-  /** Lines that set nothing, by number: they are named, not refused. */
+  /** Lines that set no key. They cause a warning, not an error. */
   readonly stray: readonly { readonly line: number; readonly text: string }[];
 }
 
 export const fileBytesMax: number = 64 * 1_024;
 
 /**
- * Reads a file of properties (`key=value`, as Java's). A line without `=` or `:` after an unknown word, and a line
- * that begins with a number of its own, as copied out of a document with line numbers, are stray.
- * @throws Error of the file system, or when it is no regular file, no text, or larger than a configuration is.
+ * Reads a Java properties file (`key=value`). A line is stray if it has no `=` or `:` after an unknown word,
+ * or if it begins with a bare number, as when copied from a document with line numbers.
+ * @throws the file system's error, or Error if it is not a regular text file or is too large.
  */
 export function readConfigFile(file: string, isKnown: (key: string) => boolean): ConfigFile {
   return parseConfig(textOf(readSmallFile(file, fileBytesMax)), isKnown);
@@ -42,12 +42,12 @@ export function parseConfig(text: string, isKnown: (key: string) => boolean): Co
 }
 
 /**
- * Why a path is not what its author meant; undefined when it is. `C:\data\n0` would lose a backslash and have a line
- * break, and a comment behind a value would be part of a name.
+ * Why a path would not be read as intended, if so. `C:\data\n0` would lose a backslash and gain a line break,
+ * and a trailing comment would become part of the name.
  */
 export function whyMisread(written: string): string | undefined {
   const unpaired = written.replaceAll("\\\\", "");
   if (/\\(?!u[0-9a-f]{4})[a-z0-9]/i.test(unpaired))
-    return "a backslash begins an escape in this file; write two of them, or / instead";
-  return /\s#/.test(written) ? "a comment stands on a line of its own" : undefined;
+    return "a backslash begins an escape in this file; double it, or use / instead";
+  return /\s#/.test(written) ? "a comment must be on its own line" : undefined;
 }

@@ -7,30 +7,30 @@ import { peerListAllowed } from "../base/peer-list.ts";
 
 type LimitName = keyof NodeLimits & string;
 
-/** What a key's value may be; `config-value.ts` checks it. */
+/** The allowed values of a key; `config-value.ts` checks them. */
 export type ConfigRule =
   | { readonly kind: "integer"; readonly min: number; readonly max: number; readonly multipleOf: number }
   | { readonly kind: "flag" }
   | { readonly kind: "word"; readonly words: readonly string[] }
   | { readonly kind: "pattern"; readonly pattern: RegExp }
   | { readonly kind: "path" }
-  /** A file in PEM form: its path, or its text, as variables hold secrets. */
+  /** A PEM file: its path, or its text, because secrets are often passed in environment variables. */
   | { readonly kind: "pem" }
   | { readonly kind: "peers" };
 
-/** One key of the configuration: where it may come from, what it may be, and what it is for. */
+/** One configuration key: its sources, its allowed values and its description. */
 export interface ConfigKey {
   readonly key: string;
   /** Its environment variable and its flag (without the dashes). */
   readonly env: string;
   readonly flag: string;
-  /** Undefined: there is none, the key must be given or follows from others. */
+  /** The default. Undefined if the key is required or is derived from others. */
   readonly fallback: string | undefined;
-  /** What people may write, in words. */
+  /** The allowed values, in words. */
   readonly allowed: string;
   readonly rule: ConfigRule;
   readonly doc: string;
-  /** The limit of core that this key sets, and how many of its units one of the key's is. */
+  /** The core limit that this key sets, and the factor from the key's unit to the limit's. */
   readonly limit?: { readonly name: LimitName; readonly scale: number };
 }
 
@@ -47,7 +47,7 @@ const host: Pick<ConfigKey, "rule" | "allowed"> = {
 };
 
 const certificateAllowed =
-  "a file in PEM form with a certificate for the node's id (common name), the unit node and its host in dLegerPeers";
+  "a PEM file with a certificate for the node's id (common name), the unit node and its host in dLegerPeers";
 
 /** `electionTimeoutMsMin` → `ELECTION_TIMEOUT_MS_MIN`; the prefix of DLedger's keys is dropped. */
 function words(key: string): string[] {
@@ -72,7 +72,7 @@ function define(key: string, options: KeyOptions): ConfigKey {
   };
 }
 
-/** A time in milliseconds, a size in bytes or a count: a limit of core under the name that people give it. */
+/** Defines the user-facing key for a core limit: a time in milliseconds, a size in bytes or a count. */
 function limit(
   name: LimitName,
   unit: "Ms" | "Bytes" | "",
@@ -96,7 +96,7 @@ const mebi = 1_024 * 1_024;
 const identityKeys: readonly ConfigKey[] = [
   define("dLegerGroup", {
     rule: { kind: "pattern", pattern: /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/ },
-    allowed: "1 to 64 letters, digits, '.', '_' or '-', the first a letter or digit",
+    allowed: "1 to 64 letters, digits, '.', '_' or '-', starting with a letter or digit",
     fallback: defaultGroup,
     doc: "The Raft group this node belongs to.",
   }),
@@ -104,100 +104,100 @@ const identityKeys: readonly ConfigKey[] = [
     rule: { kind: "peers" },
     allowed: peerListAllowed,
     fallback: defaultPeers,
-    // Not QUORUMLOG_PEERS: that one tells clients which nodes to ask, and must never change who votes.
+    // Not QUORUMLOG_PEERS, which lists the nodes that clients contact and must never change the voters.
     env: "QUORUMLOG_VOTERS",
     doc: "All voters of the group, this node included, and where each listens for peers and clients.",
   }),
   define("dLegerSelfId", {
     rule: { kind: "pattern", pattern: /^[A-Za-z0-9][A-Za-z0-9._]{0,31}$/ },
     allowed: "one of the ids in dLegerPeers",
-    doc: "Which of the peers this node is.",
+    doc: "This node's id in dLegerPeers.",
   }),
   define("storePathRootDir", {
     rule: { kind: "path" },
     allowed: "a path, relative to the working directory or absolute",
     flag: "data",
-    doc: "The node's own directory. By default `data/` and its id.",
+    doc: "The node's data directory. By default `data/` and its id.",
   }),
   define("listenHost", {
     ...host,
-    doc: "Where the node listens for peers and clients when that is not its host in dLegerPeers: 0.0.0.0 for every address of the machine.",
+    doc: "The address to listen on for peers and clients, if it differs from the node's host in dLegerPeers. 0.0.0.0 listens on all interfaces.",
   }),
   define("httpPort", {
     ...integer(1, 65_535),
-    doc: "Health and metrics. By default the port of the node in dLegerPeers, plus 1000.",
+    doc: "The port for health checks and metrics. By default the node's port in dLegerPeers plus 1000.",
   }),
   define("httpHost", {
     ...host,
     fallback: "127.0.0.1",
-    doc: "Where health and metrics are served.",
+    doc: "The address for health checks and metrics.",
   }),
   define("tlsCert", {
     rule: { kind: "pem" },
     allowed: certificateAllowed,
-    doc: "The node's certificate. With it peers and clients speak TLS 1.3 only; tlsKey and tlsCa go with it.",
+    doc: "The node's certificate. When it is set, peers and clients must use TLS 1.3. Requires tlsKey and tlsCa.",
   }),
   define("tlsKey", {
     rule: { kind: "pem" },
-    allowed: "a file with the private key of tlsCert in PEM form, without a passphrase",
-    doc: "The key of the node's certificate.",
+    allowed: "a PEM file with the private key of tlsCert, without a passphrase",
+    doc: "The private key of the node's certificate.",
   }),
   define("tlsCa", {
     rule: { kind: "pem" },
-    allowed: "a file with the certificates of one or more authorities in PEM form",
-    doc: "Who signed the certificates of nodes and clients.",
+    allowed: "a PEM file with one or more CA certificates",
+    doc: "The CAs that signed the certificates of nodes and clients.",
   }),
   define("tlsClientAuth", {
     ...flag,
     fallback: "true",
-    doc: "Clients must show a certificate, whose roles say what they may do. With false one without a certificate may append and read. Nodes always show theirs to each other.",
+    doc: "Require client certificates, whose roles determine what a client may do. With false, a client without a certificate may append and read. Nodes always authenticate each other.",
   }),
   define("allowInsecure", {
     ...flag,
     fallback: "false",
-    doc: "Lets the node listen beyond this machine although, without tlsCert, nothing is encrypted or authenticated.",
+    doc: "Allow listening on a non-loopback address without tlsCert, and so without encryption or authentication.",
   }),
   define("bootstrap", {
     ...flag,
     fallback: "false",
-    doc: "Makes a new group of an empty directory without waiting for every voter. Once, never for a voter that lost its disk.",
+    doc: "Create a new group from an empty directory without waiting for every voter. Use it once, and never for a voter that lost its disk.",
   }),
   define("join", {
     ...flag,
     fallback: "false",
-    doc: "With an empty directory the node waits until a group adds it (`quorumlog log add`), and never makes one.",
+    doc: "With an empty directory, wait to be added to a group (`quorumlog log add`) instead of creating one.",
   }),
   define("readOnly", {
     ...flag,
     fallback: "false",
     flag: "readonly",
-    doc: "The node takes no appends: it follows, votes and serves reads, and leads only when no writable voter's log is as complete.",
+    doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as complete.",
   }),
   define("retentionHours", {
     ...integer(0, 1_000_000),
     fallback: "0",
-    doc: "Entries older than this go, oldest first, whole segments at a time. With 0 their age removes none. The leader's counts.",
+    doc: "Delete segments older than this, oldest first. 0 disables time-based retention. The leader's setting applies.",
   }),
   define("retentionBytes", {
     ...integer(0, Number.MAX_SAFE_INTEGER),
     fallback: "0",
-    doc: "Once a log takes more than this, its oldest entries go, whole segments at a time. With 0 its size removes none. The leader's counts.",
+    doc: "Delete the oldest segments when the log exceeds this size. 0 disables size-based retention. The leader's setting applies.",
   }),
   define("logLevel", {
     rule: { kind: "word", words: ["trace", "debug", "info", "warn", "error", "silent"] },
     allowed: "trace, debug, info, warn, error or silent",
     fallback: "info",
-    doc: "The least important log lines that are written.",
+    doc: "The lowest level that is logged.",
   }),
   define("stopTimeoutMs", {
     ...integer(100, 600_000),
     fallback: "5000",
-    doc: "How long a stop may take (leadership handed over, log synced) before the process leaves anyway.",
+    doc: "How long a graceful shutdown (leadership transfer, final sync) may take before the process exits anyway.",
   }),
 ];
 
 const limitKeys: readonly ConfigKey[] = [
-  limit("heartbeatInterval", "Ms", [1, 60_000], "Between two heartbeats of a leader."),
+  limit("heartbeatInterval", "Ms", [1, 60_000], "Interval between a leader's heartbeats."),
   limit(
     "electionTimeoutMin",
     "Ms",
@@ -214,27 +214,37 @@ const limitKeys: readonly ConfigKey[] = [
     "hintDelayMax",
     "Ms",
     [0, 60_000],
-    "Longest wait before pre-vote when the connection to the leader broke.",
+    "Longest delay before a pre-vote after the connection to the leader breaks.",
   ),
-  limit("transferTimeout", "Ms", [10, 600_000], "A transfer of leadership is given up after this long."),
+  limit("transferTimeout", "Ms", [10, 600_000], "A leadership transfer is aborted after this long."),
   limit(
     "retransmitTimeout",
     "Ms",
     [10, 600_000],
-    "Entries that a follower did not answer for are sent again after this long.",
+    "Entries that a follower has not acknowledged are resent after this long.",
   ),
-  limit("reconnectDelayMin", "Ms", [1, 600_000], "First pause before a peer is dialled again."),
-  limit("reconnectDelayMax", "Ms", [1, 600_000], "Longest pause before a peer is dialled again."),
-  limit("helloInterval", "Ms", [10, 600_000], "How often a peer that has not answered is greeted."),
-  limit("repairInterval", "Ms", [10, 600_000], "How often a damaged node asks for its records."),
+  limit("reconnectDelayMin", "Ms", [1, 600_000], "Initial delay before reconnecting to a peer."),
+  limit("reconnectDelayMax", "Ms", [1, 600_000], "Longest delay before reconnecting to a peer."),
   limit(
-    "idleMarkDelay",
+    "helloInterval",
     "Ms",
-    [1, 60_000],
-    "A log without appends marks how far it is synced after this long.",
+    [10, 600_000],
+    "Interval between handshake attempts with a peer that has not responded.",
   ),
-  limit("roomInterval", "Ms", [10, 600_000], "How often a full disk is asked again whether it has room."),
-  limit("tailWaitMax", "Ms", [1, 600_000], "A tail without news is answered, empty, after this long."),
+  limit(
+    "repairInterval",
+    "Ms",
+    [10, 600_000],
+    "Interval between a node's repair requests for corrupt records.",
+  ),
+  limit("idleMarkDelay", "Ms", [1, 60_000], "An idle log writes a sync marker after this long."),
+  limit("roomInterval", "Ms", [10, 600_000], "Interval between checks for free space on a full disk."),
+  limit(
+    "tailWaitMax",
+    "Ms",
+    [1, 600_000],
+    "A tail request with no new entries gets an empty response after this long.",
+  ),
   limit("inFlightMessagesMax", "", [1, 65_536], "Batches of entries in flight to one follower."),
   limit("inFlightBytesMax", "Bytes", [65_536, 1_024 * mebi], "Bytes of entries in flight to one follower."),
   limit("messageBytesMax", "Bytes", [1_024, 3 * mebi], "Bytes of entries in one message to a follower."),
@@ -242,7 +252,7 @@ const limitKeys: readonly ConfigKey[] = [
     "loadBytesMax",
     "Bytes",
     [1_024, 16 * mebi],
-    "Bytes of entries read from the disk at a time for a follower that is behind.",
+    "Bytes of entries read from disk at a time for a lagging follower.",
   ),
   limit("messageEntriesMax", "", [1, 65_536], "Entries in one message to a follower."),
   limit("windowBytesMax", "Bytes", [65_536, 1_024 * mebi], "Bytes of the newest entries kept in memory."),
@@ -251,78 +261,88 @@ const limitKeys: readonly ConfigKey[] = [
     "uncommittedBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Uncommitted bytes at a leader; more is refused, and so is any larger entry.",
+    "Uncommitted bytes at a leader. Further appends are rejected, as is any single larger entry.",
   ),
-  limit("uncommittedEntriesMax", "", [1, 1_048_576], "Uncommitted entries at a leader; more are refused."),
+  limit(
+    "uncommittedEntriesMax",
+    "",
+    [1, 1_048_576],
+    "Uncommitted entries at a leader. Further appends are rejected.",
+  ),
   limit(
     "unsyncedBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Bytes at a leader that wait for its own disk, committed or not; more is refused.",
+    "Bytes that a leader has not yet synced to its own disk, committed or not. Further appends are rejected.",
   ),
-  limit("pendingReadsMax", "", [1, 1_048_576], "Linearizable reads that wait to be confirmed or applied."),
-  limit("pendingAppendsMax", "", [1, 1_048_576], "Appends accepted and not yet answered."),
+  limit(
+    "pendingReadsMax",
+    "",
+    [1, 1_048_576],
+    "Linearizable reads waiting for leadership confirmation or for entries to be applied.",
+  ),
+  limit("pendingAppendsMax", "", [1, 1_048_576], "Appends accepted and not yet acknowledged."),
   limit(
     "pendingAppendBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Bytes of appends accepted and not yet answered.",
+    "Bytes of appends accepted and not yet acknowledged.",
   ),
-  limit("tailsMax", "", [1, 1_048_576], "Tails served at one time."),
+  limit("tailsMax", "", [1, 1_048_576], "Concurrent tails."),
   limit(
     "sessionsMax",
     "",
     [1, sessionsCeiling],
-    "Sessions kept; the one used least recently is evicted. The leader's counts: change it node by node.",
+    "Sessions retained; the least recently used is evicted. The leader's setting applies, so it can be changed one node at a time.",
   ),
-  limit(
-    "sessionInFlightMax",
-    "",
-    [1, 65_536],
-    "Appends of one session in flight. It may differ between nodes.",
-  ),
-  limit("connectionRequestsMax", "", [1, 1_048_576], "Calls of one client connection not yet answered."),
+  limit("sessionInFlightMax", "", [1, 65_536], "In-flight appends per session. It may differ between nodes."),
+  limit("connectionRequestsMax", "", [1, 1_048_576], "Outstanding requests per client connection."),
   limit(
     "connectionAnswerBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Answers kept for a client that does not read.",
+    "Bytes of responses buffered for a client that is not reading.",
   ),
   limit(
     "connectionsMax",
     "",
     [1, 65_536],
-    "Client connections at one time, those of gRPC too; at most 7/8 of what the limit of open files allows.",
+    "Concurrent client connections, including gRPC. Capped at 7/8 of the open file limit.",
   ),
   limit(
     "clientHelloTimeout",
     "Ms",
     [10, 600_000],
-    "A client that has not introduced itself is dropped after this long.",
+    "A client that has not completed its handshake is disconnected after this long.",
   ),
-  limit("segmentBytes", "Bytes", [65_536, 1_024 * mebi, segmentHeaderBytes], "Size of a segment of the log."),
+  limit("segmentBytes", "Bytes", [65_536, 1_024 * mebi, segmentHeaderBytes], "Size of a log segment."),
   limit(
     "reserveBytes",
     "Bytes",
     [16_384, 512 * mebi],
-    "Kept free for elections when the disk is full; clients never get it.",
+    "Space reserved for elections when the disk is full. Client appends never use it.",
   ),
   limit("batchBytesMax", "Bytes", [65_536, 64 * mebi], "Bytes in one write of the log."),
   limit("readBytesMax", "Bytes", [4_096, 64 * mebi], "Bytes in one read of the log."),
   limit("indexIntervalBytes", "Bytes", [1_024, 64 * mebi], "Bytes of log between two entries of its index."),
-  limit("aheadBytes", "Bytes", [4_096, 64 * mebi], "Zeros of the next segment that are written at a time."),
+  limit(
+    "aheadBytes",
+    "Bytes",
+    [4_096, 64 * mebi],
+    "Bytes zero-filled at a time when the next segment is preallocated.",
+  ),
   limit(
     "checkpointBytes",
     "Bytes",
     [0, 1_024 * mebi],
-    "A node writes a checkpoint after so many bytes of log, and its next start reads little more than that; 0 for none.",
+    "Write a checkpoint after this many bytes of log, so that a restart reads little more than that. 0 disables checkpoints.",
   ),
 ];
 
-/** Every key, in the order in which they are documented. */
+/** All keys, in documentation order. */
 export const configKeys: readonly ConfigKey[] = [...identityKeys, ...limitKeys];
 
-/** Keys of a RocketMQ broker's file that mean something to the broker only: named in a warning, not refused. */
+/** Keys of a RocketMQ broker's file that apply only to a broker. They cause a warning, not an error. */
 export const brokerKeys: ReadonlySet<string> = new Set([
   "autoCreateTopicEnable",
   "brokerClusterName",

@@ -11,16 +11,16 @@ const pemBytesMax = 1_024 * 1_024;
 
 function isPath(text: string): boolean {
   if (text === "" || text.length > pathBytesMax || visible(text) !== text) return false;
-  // Only a shell takes quotes away and knows a home: here they would be names in the working directory.
+  // Only a shell strips quotes and expands `~`. Here they would become names in the working directory.
   return !/^(["']|~(\/|$))/.test(text);
 }
 
-/** The value that a key's text stands for; undefined where its rule does not allow the text. */
+/** Parses a key's text; undefined if its rule does not allow it. */
 export function readValue(rule: ConfigRule, text: string): ConfigValue | undefined {
   switch (rule.kind) {
     case "integer":
       return integerOf(rule, text);
-    // `TRUE` and `Warn` are what Java and spreadsheets write.
+    // Ignore case: Java and spreadsheets write `TRUE` and `Warn`.
     case "flag":
       return /^true$/i.test(text) || (/^false$/i.test(text) ? false : undefined);
     case "word":

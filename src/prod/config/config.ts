@@ -22,11 +22,11 @@ import { variablesOf } from "./environment.ts";
 import { exposureOf } from "./exposure.ts";
 import { checkOptionNames } from "./option-names.ts";
 
-/** Where settings come from; a later one wins: file, environment, flags. */
+/** The sources of settings, in increasing precedence: file, environment, flags. */
 export interface ConfigSources {
   readonly file?: string | undefined;
   readonly environment: Environment;
-  /** Values by key (`httpPort`), however the command line spells them. */
+  /** Values by key name (`httpPort`), not by their command-line spelling. */
   readonly flags: { readonly [key: string]: string | undefined };
 }
 
@@ -37,7 +37,7 @@ export interface Setting {
   readonly origin: string;
 }
 
-/** A setting, and why it would be misread where it stands. */
+/** A setting, and why it would be misread, if so. */
 interface Given extends Setting {
   readonly why?: string;
 }
@@ -47,11 +47,11 @@ export interface ServerTls {
   readonly clientAuth: boolean;
 }
 
-/** Everything a server process is told. */
+/** The complete configuration of a server process. */
 export interface ServerConfig {
   readonly node: NodeConfig;
   readonly dataDirectory: string;
-  /** Undefined: plain text. */
+  /** Undefined for plaintext. */
   readonly tls: ServerTls | undefined;
   readonly httpHost: string;
   readonly httpPort: number;
@@ -61,7 +61,7 @@ export interface ServerConfig {
   readonly warnings: readonly string[];
 }
 
-/** A node's group has a directory of its own within the node's. */
+/** The group's subdirectory of the node's data directory. */
 export const groupDirectory = "g0";
 
 const keysByName: ReadonlyMap<string, ConfigKey> = new Map(configKeys.map((row) => [row.key, row]));
@@ -79,14 +79,16 @@ function isPath(key: string): boolean {
   return ["path", "pem"].includes(keysByName.get(key)?.rule.kind ?? "");
 }
 
-/** Garbage has many; a few show what it is. */
+/** A garbage file has many stray lines; a few are enough to identify it. */
 const strayLinesMax = 10;
-/** One run tells all that a broker's file may have; a suggestion for each of thousands would take long. */
+/**
+ * Enough to report every key of a broker's file in one run. Suggestions for thousands of keys would be slow.
+ */
 const unknownKeysMax = 50;
 
 /**
- * Reads and checks the configuration of one node.
- * @throws LogError bad-configuration, one line for each thing that is wrong: key, value, origin, what is allowed.
+ * Reads and validates the configuration of one node.
+ * @throws LogError bad-configuration, with one line per problem: key, value, origin and allowed values.
  */
 export function loadConfig(sources: ConfigSources): ServerConfig {
   checkOptionNames(sources, ["file", "environment", "flags"], (name) =>
@@ -103,14 +105,12 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   takeFlags(sources.flags, given, problems);
   problems.push(...brokerKeyProblems(ofBroker, given));
   if (environment["QUORUMLOG_PEERS"] !== undefined && !given.has("dLegerPeers"))
-    warnings.push(
-      "variable QUORUMLOG_PEERS is of clients and left out: voters stand in dLegerPeers or QUORUMLOG_VOTERS",
-    );
+    warnings.push("ignoring QUORUMLOG_PEERS, which is for clients: set dLegerPeers or QUORUMLOG_VOTERS");
   for (const { key, value, origin, why } of given.values())
     if (why !== undefined) problems.push(`${key} is ${visible(value)} (${origin}): ${why}`);
   const values = new Values(given, problems);
   const config = assemble(values, warnings);
-  // A line that was left out may be what is missing, as in a file of another encoding.
+  // Include the stray lines: they may explain a missing key, as in a file with the wrong encoding.
   if (problems.length > 0) {
     const retry = values.passing === problems.length ? "later" : "never";
     throw new LogError("bad-configuration", [...problems, ...stray].join("\n"), { retry });
@@ -119,7 +119,7 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   return config;
 }
 
-/** @returns the lines that set nothing, which are among the warnings too. */
+/** @returns the warnings about stray lines, which are also added to `warnings`. */
 function takeFile(
   file: string,
   { given, ofBroker }: { readonly given: Map<string, Given>; readonly ofBroker: Setting[] },
@@ -132,7 +132,7 @@ function takeFile(
     const { settings, stray } = readConfigFile(file, (key) => keysByName.has(key));
     const left = stray
       .slice(0, strayLinesMax)
-      .map(({ line, text }) => `${shown}:${line} sets nothing and is left out: ${visible(text)}`);
+      .map(({ line, text }) => `${shown}:${line} sets nothing and is ignored: ${visible(text)}`);
     if (stray.length > left.length)
       left.push(`${shown}: ${stray.length - left.length} more lines set nothing`);
     warnings.push(...left);
@@ -146,7 +146,7 @@ function takeFile(
         const why = isPath(key) && !isPem(value) ? whyMisread(written) : undefined;
         given.set(key, why === undefined ? { key, value, origin } : { key, value: written, origin, why });
       } else if (brokerKeys.has(key)) {
-        warnings.push(`${key} (${origin}) belongs to a broker and is left out`);
+        warnings.push(`${key} (${origin}) is a broker setting and is ignored`);
         ofBroker.push({ key, value, origin });
       } else if (++unknown <= unknownKeysMax)
         problems.push(`unknown key ${visible(key)} (${origin})${didYouMean(key, keysByName.keys())}`);
@@ -165,7 +165,7 @@ function takeEnvironment(environment: Environment, given: Map<string, Given>, wa
     const value = environment[name];
     if (value === undefined) continue;
     const row = keysByEnv.get(name);
-    // The variable may belong to a script around this program, so it is only pointed at.
+    // An unknown variable may belong to a wrapper script, so it causes only a warning.
     if (row !== undefined)
       given.set(row.key, { key: row.key, value: value.trim(), origin: `variable ${name}` });
     else if (!otherEnv.has(name))
@@ -182,11 +182,11 @@ function takeFlags(flags: ConfigSources["flags"], given: Map<string, Given>, pro
   }
 }
 
-/** Values checked against the table, each problem told once. */
+/** Validates values against the key table, and reports each problem once. */
 class Values {
   private readonly given: ReadonlyMap<string, Given>;
   private readonly problems: string[];
-  /** Problems that may pass by themselves. */
+  /** The number of problems that may resolve on their own. */
   passing = 0;
 
   constructor(given: ReadonlyMap<string, Given>, problems: string[]) {
@@ -194,7 +194,7 @@ class Values {
     this.problems = problems;
   }
 
-  /** @returns undefined when it was not given and has no default, or is wrong (and was told). */
+  /** @returns undefined if the key is unset and has no default, or is invalid (which is reported). */
   get(key: string): ConfigValue | undefined {
     const row = keysByName.get(key);
     const text = this.given.get(key)?.value ?? row?.fallback;
@@ -221,13 +221,13 @@ class Values {
     if (!this.problems.includes(problem)) this.problems.push(problem);
   }
 
-  /** A problem that says itself what is wrong with which key. */
+  /** Reports an error whose message already names the key. */
   told({ message, retry }: LogError): void {
     this.problems.push(message);
     if (retry === "later") this.passing += 1;
   }
 
-  /** What was given for a key, or its default. */
+  /** The key's configured value, or its default. */
   setting(key: string): Setting {
     return this.given.get(key) ?? { key, value: keysByName.get(key)?.fallback ?? "", origin: "default" };
   }
@@ -255,7 +255,7 @@ function assemble(values: Values, warnings: string[]): ServerConfig {
   const httpPort = values.number("httpPort") ?? address.port + 1_000;
   const httpHost = values.text("httpHost") ?? "127.0.0.1";
   if (httpPort > 65_535) values.wrong("httpPort", "a whole number from 1 to 65535");
-  if (httpPort === address.port) values.wrong("httpPort", "another port than the node's own in dLegerPeers");
+  if (httpPort === address.port) values.wrong("httpPort", "a port other than the node's own in dLegerPeers");
   const joins = values.get("join") === true;
   const tls = tlsOf(values, own && { node: own.node, host: address.host, dials: joins || peers.length > 1 });
   if (!tlsKeys.some((key) => values.isGiven(key)))
@@ -298,7 +298,7 @@ function assemble(values: Values, warnings: string[]): ServerConfig {
   };
 }
 
-/** Everything is kept unless one of the two keys says otherwise. */
+/** All entries are retained unless a retention key is set. */
 function keepingOf(values: Values): Pick<GroupConfig, "keeping"> {
   const hours = values.number("retentionHours") ?? 0;
   const bytes = values.number("retentionBytes") ?? 0;
@@ -314,7 +314,7 @@ function checkPeers(values: Values, peers: readonly PeerAddress[], self: string 
   if (new Set(ids).size < ids.length) values.wrong("dLegerPeers", "each id once");
   else if (new Set(peers.map((peer) => peer.address)).size < ids.length)
     values.wrong("dLegerPeers", "each address once");
-  // Whoever joins a group need not know all of it.
+  // A joining node need not list all members.
   else if (![1, 2, 3, 5, 7].includes(ids.length) && values.get("join") !== true)
     values.wrong("dLegerPeers", "1, 2, 3, 5 or 7 voters");
   if (self !== undefined && !ids.includes(self))
@@ -323,7 +323,7 @@ function checkPeers(values: Values, peers: readonly PeerAddress[], self: string 
 
 const tlsKeys = ["tlsCert", "tlsKey", "tlsCa"] as const;
 
-/** All three of them, or none. What is wrong is told, and gives undefined. */
+/** The three TLS keys must be set together. Reports any problem and then returns undefined. */
 function tlsOf(values: Values, owner: TlsOwner | undefined): ServerTls | undefined {
   const clientAuth = values.get("tlsClientAuth") !== false;
   const given = tlsKeys.filter((key) => values.isGiven(key));
@@ -351,15 +351,16 @@ function checkHosts(values: Values, hosts: readonly (readonly [string, string])[
   }
 }
 
-/** Limits that must fit together: which one, below which, and in what ratio. */
+/** Pairs of limits that must satisfy `low * ratio <= high`. */
 const fits: readonly (readonly [low: string, high: string, ratio: number])[] = [
   ["heartBeatTimeIntervalMs", "electionTimeoutMsMin", 2],
   ["electionTimeoutMsMin", "electionTimeoutMsMax", 1],
   ["reconnectDelayMsMin", "reconnectDelayMsMax", 1],
   ["reserveBytes", "segmentBytes", 2],
-  // What waits for a leader's disk when it refuses more is committed by half at least, and then it hands over.
+  // When a leader's unsynced backlog is full, at least half of it is committed, and the leader then transfers
+  // leadership.
   ["uncommittedBytesMax", "unsyncedBytesMax", 2],
-  // What an elected leader held before its no-op must fit into every follower's reserve.
+  // The entries that precede a new leader's no-op must fit into every follower's reserved space.
   ["uncommittedBytesMax", "reserveBytes", 2],
 ];
 

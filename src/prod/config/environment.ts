@@ -1,16 +1,21 @@
 export type Environment = { readonly [name: string]: string | undefined };
 
 const own = /^QUORUMLOG_/;
-/** What Kubernetes gives each container for each service of its namespace: `QUORUMLOG_PORT=tcp://10.0.0.1:40911` and more. */
+/**
+ * Kubernetes injects variables such as `QUORUMLOG_PORT=tcp://10.0.0.1:40911` for each service in a
+ * container's namespace.
+ */
 const serviceValue = /^(tcp|udp|sctp):\/\//i;
 const serviceName = /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/;
 
-/** Whether one of the project's variables sets nothing: a container platform passes an unset setting as an empty one. */
+/**
+ * Whether to treat one of our variables as unset. Container platforms pass unset settings as empty strings.
+ */
 function setsNothing(name: string, value: string): boolean {
   return value.trim() === "" || serviceValue.test(value.trim()) || serviceName.test(name);
 }
 
-/** The project's variables that set something. */
+/** The QUORUMLOG_ variables that are really set. */
 export function variablesOf(environment: Environment): Environment {
   return Object.fromEntries(
     Object.entries(environment).filter(
@@ -19,7 +24,7 @@ export function variablesOf(environment: Environment): Environment {
   );
 }
 
-/** Takes those that set nothing out of a process's environment, for all that is read there and what it starts. */
+/** Removes effectively unset variables from an environment, for this process and its children. */
 export function dropUnset(environment: { [name: string]: string | undefined }): void {
   for (const [name, value] of Object.entries(environment))
     if (own.test(name) && value !== undefined && setsNothing(name, value)) delete environment[name];

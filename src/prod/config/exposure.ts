@@ -3,22 +3,23 @@ import { isLoopback } from "../base/address.ts";
 
 /** Where a server is about to listen. */
 export interface ListenSetting {
-  /** The configuration key that says so. */
+  /** The configuration key that sets the host. */
   readonly key: string;
   readonly host: string;
   readonly hasTls: boolean;
   readonly allowInsecure: boolean;
 }
 
-/** Either somebody allowed it, which deserves a warning, or it is refused. */
+/** An insecure listener is either explicitly allowed, with a warning, or refused. */
 export type Exposure =
   | { readonly warning: string; readonly allowed?: undefined }
-  /** What may stand there instead. */
+  /** The allowed values, for the error message. */
   | { readonly allowed: string };
 
 /**
- * Without TLS nothing is encrypted or authenticated, so only this machine may talk to a server unless somebody says so.
- * @returns undefined where nothing is exposed.
+ * Without TLS nothing is encrypted or authenticated, so a server listens only on loopback unless
+ * `allowInsecure` is set.
+ * @returns undefined if nothing is exposed.
  */
 export function exposureOf({ key, host, hasTls, allowInsecure }: ListenSetting): Exposure | undefined {
   if (hasTls || isLoopback(host)) return undefined;
@@ -27,15 +28,14 @@ export function exposureOf({ key, host, hasTls, allowInsecure }: ListenSetting):
       warning: `${host} (${key}) is reachable without encryption or authentication: allowInsecure is true`,
     };
   return {
-    allowed:
-      "an address of this machine only, or any with TLS (tlsCert, tlsKey, tlsCa) or allowInsecure=true",
+    allowed: "a loopback address, or any address with TLS (tlsCert, tlsKey, tlsCa) or allowInsecure=true",
   };
 }
 
 /**
- * The same check for a server that has no list of problems to add to.
- * @returns a warning for its log, if there is one.
- * @throws LogError bad-configuration when the address is refused.
+ * The same check for a server that does not collect a list of problems.
+ * @returns a warning to log, if any.
+ * @throws LogError bad-configuration if the address is refused.
  */
 export function checkExposure(setting: ListenSetting): string | undefined {
   const exposure = exposureOf(setting);

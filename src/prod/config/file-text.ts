@@ -3,17 +3,17 @@ import { TextDecoder } from "node:util";
 const newline = 0x0a;
 
 /**
- * The text of a file that people wrote. It is UTF-8; a line that is none is Latin-1, as older editors and Java write it.
- * Line by line, so that a comment from elsewhere changes no path.
- * @throws Error when it is UTF-16, or no text.
+ * Decodes a hand-written file as UTF-8. A line that is not valid UTF-8 is read as Latin-1, which older
+ * editors and Java write. The fallback is per line, so that a pasted comment cannot change a path.
+ * @throws Error if the file is UTF-16 or binary.
  */
 export function textOf(bytes: Uint8Array): string {
   const [first, second] = bytes;
   const marked = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
-  // Without a mark, every other byte of plain letters is zero.
+  // In UTF-16 without a BOM, every other byte of ASCII text is zero.
   if (marked || (bytes.includes(0) && (first === 0) !== (second === 0)))
     throw new Error("it is UTF-16 text; save it as UTF-8");
-  if (bytes.includes(0)) throw new Error("it holds zero bytes, so it is no text");
+  if (bytes.includes(0)) throw new Error("it contains zero bytes, so it is not a text file");
   const utf8 = new TextDecoder("utf-8", { fatal: true });
   const lines: string[] = [];
   for (let start = 0; start <= bytes.length; ) {

@@ -1,9 +1,15 @@
 import { editDistance } from "../base/suggest.ts";
 
-/** Keys that decide safety and that this server cannot obey. A name that ends in `*` stands for all with that prefix. */
+/**
+ * Safety-relevant keys that this server cannot obey. A name that ends in `*` matches all keys with that
+ * prefix.
+ */
 export interface Restriction {
   readonly keys: readonly string[];
-  /** Values that ask for what the server does anyway, in any case. An empty value is always accepted. */
+  /**
+   * Values that match what the server does anyway, compared case-insensitively. An empty value is always
+   * accepted.
+   */
   readonly accepted: readonly string[];
   /** Why other values are refused, and the alternative. */
   readonly advice: string;
@@ -19,7 +25,7 @@ export interface KeyTable {
   readonly restricted: readonly Restriction[];
   /** Tuning, metrics and the like. A restriction takes precedence over a prefix here. */
   readonly harmless: readonly string[];
-  /** What precedes a key when it is a Java system property. */
+  /** The prefix of a key when it is given as a Java system property. */
   readonly propertyPrefix?: string;
   /** Environment variables through which the Apache server gets keys as `-Dkey=value`. */
   readonly javaVariables?: readonly string[];
@@ -61,11 +67,11 @@ const folded = (key: string): string =>
 /** No documented key is longer, and comparing a longer one is slow. */
 const keyCharsMax = 96;
 
-/** Sorts the keys of a file. */
+/** Classifies the keys of a file. */
 export class KeySorter {
   private readonly honoured: readonly string[];
   private readonly table: KeyTable;
-  /** Harmless ones last: a key that is as near to one of them as to a safety key counts as the safety key. */
+  /** Harmless keys come last, so that a tie in edit distance resolves to the safety key. */
   private readonly spellings: readonly { name: string; text: string; isHarmless: boolean }[];
 
   constructor(honoured: readonly string[], table: KeyTable) {
@@ -89,7 +95,7 @@ export class KeySorter {
     const restriction = this.table.restricted.find(({ keys }) => keys.some((name) => matches(name, bare)));
     if (restriction !== undefined) return { kind: "restricted", restriction };
     if (this.table.harmless.includes(bare)) return { kind: "harmless" };
-    // Comments of other formats.
+    // Skip comments in the syntax of other formats.
     const meant = /^(;|\/\/)/.test(key) || key.length > keyCharsMax ? undefined : this.meant(bare);
     if (meant !== undefined) return { kind: "misspelt", meant };
     return { kind: this.table.harmless.some((name) => matches(name, bare)) ? "harmless" : "unknown" };

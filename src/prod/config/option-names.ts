@@ -3,9 +3,9 @@ import { configKeys } from "./config-keys.ts";
 import { KeySorter } from "./key-table.ts";
 
 /**
- * Refuses an option of a library call that would be ignored although it was meant as a setting: a near miss of a known
- * one, or one that belongs elsewhere. Other properties pass, as they always have.
- * @param elsewhere says where an option belongs, if it knows.
+ * Rejects a library option that was clearly meant as a setting but would be ignored: a misspelling of a known
+ * option, or one that belongs elsewhere. Other properties are accepted for compatibility.
+ * @param elsewhere returns advice on where an option belongs, if known.
  * @throws LogError bad-configuration.
  */
 export function checkOptionNames(
@@ -25,7 +25,7 @@ export function checkOptionNames(
 /** For the options of `QuorumServer`. @throws LogError bad-configuration. */
 export function checkServerOptions(options: object): void {
   checkOptionNames(options, ["application", "listener", "slow", "authorise"], (name) => {
-    if (name === "tls") return "Give tlsCert, tlsKey and tlsCa to loadConfig.";
-    return configKeys.some(({ key }) => key === name) ? "Give it to loadConfig, in flags." : undefined;
+    if (name === "tls") return "Pass tlsCert, tlsKey and tlsCa to loadConfig.";
+    return configKeys.some(({ key }) => key === name) ? "Pass it to loadConfig, in flags." : undefined;
   });
 }

@@ -30,8 +30,8 @@ export class OriginalConfig<Key extends string> {
   private readonly given = new Map<string, FileSetting>();
 
   /**
-   * @param file undefined for a server that was given none: the environment is still checked.
-   * @throws LogError bad-configuration when the file cannot be read: its values are not judged then.
+   * @param file undefined if the server has no file. The environment is still checked.
+   * @throws LogError bad-configuration if the file cannot be read. No values are validated in that case.
    */
   constructor(
     file: string | undefined,
@@ -52,7 +52,7 @@ export class OriginalConfig<Key extends string> {
     }
     this.isEmpty = contents.settings.length === 0;
     for (const { line, text } of contents.stray.slice(0, strayLinesMax))
-      this.warnings.push(`${file}:${line} sets nothing and is left out: ${visible(text)}`);
+      this.warnings.push(`${file}:${line} sets nothing and is ignored: ${visible(text)}`);
     this.sort(contents.settings, table.product);
     for (const variable of table.javaVariables ?? []) this.checkJava(variable, environment[variable] ?? "");
   }
@@ -60,7 +60,7 @@ export class OriginalConfig<Key extends string> {
   private sort(settings: readonly FileSetting[], product: string): void {
     const harmless: string[] = [];
     const unknown: string[] = [];
-    // As in Java, the last line for a key counts.
+    // As in Java, the last line for a key wins.
     for (const setting of new Map(settings.map((one) => [one.key, one])).values()) {
       const { key, value, line } = setting;
       const origin = `${this.file}:${line}`;
@@ -101,7 +101,7 @@ export class OriginalConfig<Key extends string> {
     return (this.given.get(key)?.value ?? "") !== "";
   }
 
-  /** The first of several names for one setting that the file uses. */
+  /** Picks which of a setting's two names to read, preferring `key`. */
   either(key: Key, older: Key): Key {
     if (this.has(key) && this.has(older) && this.value(key) !== this.value(older))
       this.warnings.push(`${this.named(older)} is overridden by ${this.named(key)}`);
@@ -113,14 +113,14 @@ export class OriginalConfig<Key extends string> {
     return [...this.given.values()].filter(({ key }) => familyOf(key) === family);
   }
 
-  /** The key's value, or its default. A wrong value becomes a problem. */
+  /** The key's value, or its default. An invalid value is added to `problems`. */
   value(key: Key): string {
     const rule: Rule = this.rules[key];
     const set = this.given.get(key);
     if (set === undefined || set.value === "") return rule.fallback;
     const value = rule.normalise?.(set.value) ?? set.value;
     const misread = rule.isPath === true ? whyPathMisread(set.written) : undefined;
-    // Earlier releases took such a path as it is written, and may have stored data there.
+    // Earlier releases took such a path literally, and may have stored data there.
     const isInUse = misread !== undefined && fs.existsSync(value);
     if (isInUse) once(this.warnings, `${this.named(key)}: ${misread}; using it because it exists`);
     else if (misread !== undefined) once(this.problems, `${this.named(key)}; ${misread}`);
@@ -154,21 +154,24 @@ export class OriginalConfig<Key extends string> {
     once(this.problems, `${this.named(key)}; allowed: ${allowed}`);
   }
 
-  /** Refuses a value that does not go with other keys, or with what is on disk. @param advice why, and what to do. */
+  /**
+   * Rejects a value that conflicts with other keys or with the data on disk. @param advice why, and what to
+   * do.
+   */
   refuse(key: Key, advice: string): void {
     once(this.problems, `${this.named(key)}. ${advice}`);
   }
 
   /**
-   * Warns that data is in a place that the file does not name. A refusal repeats it: an operator who corrects a misspelt
-   * directory key has to move the data too.
+   * Warns that data is in a directory that the file does not name. A configuration error repeats the warning,
+   * because an operator who corrects a misspelt directory key must also move the data.
    */
   foundData(warning: string): void {
     this.warnings.push(warning);
     this.locations.push(warning);
   }
 
-  /** @throws LogError bad-configuration, one line for each thing that is wrong. */
+  /** @throws LogError bad-configuration, with one line per problem. */
   check(): void {
     if (this.problems.length === 0) return;
     throw new LogError("bad-configuration", [...this.problems, ...this.locations].join("\n"));
@@ -180,7 +183,7 @@ function once(lines: string[], line: string): void {
 }
 
 function refusalOf(key: string, value: string, origin: string, { accepted, advice }: Restriction): string {
-  // Keys without an accepted value include passwords.
+  // Omit the value: some of these keys hold passwords.
   if (accepted.length === 0) return `${shown(key)} (${origin}) is not supported. ${advice}`;
   return `${shown(key)}=${shown(value)} (${origin}) is not supported; allowed: ${accepted[0]}. ${advice}`;
 }

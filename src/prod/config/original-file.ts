@@ -14,15 +14,16 @@ export function readOriginalFile(
   allowJson: boolean,
 ): ConfigFile {
   const text = textOf(readSmallFile(file, fileBytesMax));
-  // Also below a comment, where JSON allows none: read as properties, its keys would keep their quotes.
+  // Detect JSON even after a comment, which JSON does not allow. Read as properties, its keys would keep
+  // their quotes.
   if (/^[ \t]*\{/m.test(text) && !/^[ \t]*[\w.-]+[ \t]*=/m.test(text)) {
-    if (!allowJson) throw new Error("it is JSON, and this server reads lines of the form key=value");
+    if (!allowJson) throw new Error("it is JSON, but this server expects lines of the form key=value");
     return { settings: jsonSettings(text), stray: [] };
   }
   const parsed = parseConfig(text, isKnown);
   const settings = [...parsed.settings];
   const stray = parsed.stray.filter(({ line, text: whole }) => {
-    // DistributedLog's cluster guide has lines that were copied with their numbers.
+    // DistributedLog's cluster guide has settings that start with a stray line number.
     const [, key = "", value = ""] = /^\d+\s+([\w.-]+)\s*=\s*(.*)$/.exec(whole) ?? [];
     if (!isKnown(key)) return true;
     settings.push({ key, value, written: value, line });

@@ -1,13 +1,13 @@
 import { isHost } from "../base/address.ts";
 
-/** What one honoured key may say. */
+/** The allowed values of one honoured key. */
 export interface Rule {
   readonly fallback: string;
   readonly allowed: string;
   /** Turns ordinary spellings into the one that `fits` and the server expect. */
   readonly normalise?: (value: string) => string;
   readonly fits: (value: string) => boolean;
-  /** Escapes, quotes and variables in it are surely not meant. */
+  /** Escapes, quotes and variables in a path are treated as mistakes. */
   readonly isPath?: boolean;
 }
 
@@ -43,10 +43,10 @@ export const oneDirectory: Rule = {
   isPath: true,
 };
 
-/** Servers with `,` or `;` between them. The result has `separator` between them, and a port for each. */
+/** Servers separated by `,` or `;`. The normalised value uses `separator`, and has a port for each server. */
 export const serverList = (fallback: string, usualPort: number, separator: "," | ";"): Rule => ({
   fallback,
-  allowed: `host:port, with "${separator}" between several`,
+  allowed: `one or more of host:port, separated by "${separator}"`,
   normalise: (value) =>
     value
       .split(/[,;]/)
@@ -56,7 +56,7 @@ export const serverList = (fallback: string, usualPort: number, separator: "," |
       .join(separator),
   fits: (value) =>
     value.split(separator).every((one) => {
-      // ZooKeeper's list may end in the path of a chroot.
+      // A ZooKeeper connection string may end in a chroot path.
       const [, host = "", port, chroot] = /^(\[[^\]]+\]|[^:]+):(\d{1,5})(\/\S*)?$/.exec(one) ?? [];
       const isAddress = isHost(host.replace(/^\[|\]$|\.$/g, "")) && Number(port) > 0 && Number(port) < 65_536;
       return isAddress && (chroot === undefined || separator === ",");

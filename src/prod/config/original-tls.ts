@@ -6,11 +6,11 @@ import { exposureOf } from "./exposure.ts";
 import type { Rule } from "./original-rules.ts";
 import { trueOrFalse } from "./original-rules.ts";
 
-const pemFile: Rule = { fallback: "", allowed: "a file in PEM form", fits: () => true, isPath: true };
+const pemFile: Rule = { fallback: "", allowed: "a PEM file", fits: () => true, isPath: true };
 
 type TlsKey = "allowInsecure" | "tlsCert" | "tlsKey" | "tlsCa" | "tlsClientAuth";
 
-/** Keys of our own in files that were written for an original. */
+/** quorumlog's own keys in Apache configuration files. */
 export const tlsRules: { readonly [key in TlsKey]: Rule } = {
   allowInsecure: trueOrFalse,
   tlsCert: pemFile,
@@ -28,15 +28,15 @@ interface Configuration {
 
 export interface Serving {
   readonly file: string;
-  /** Whose certificate it must be; any server's without it. */
+  /** The node that the certificate must name. If absent, any server certificate is accepted. */
   readonly node?: string;
-  /** It is a client of others too. */
+  /** Whether the server also connects to other servers. */
   readonly dials: boolean;
-  /** Where it listens, and which key says so. */
+  /** The addresses it listens on, and the key that sets each. */
   readonly places: readonly { readonly key: string; readonly host: string }[];
 }
 
-/** Reads the certificates of a server, and sees to it that without them it serves this machine alone. */
+/** Reads a server's certificates, and checks that a server without them listens only on loopback. */
 export function readServerTls(config: Configuration, serving: Serving): ServerTls | undefined {
   const tls = tlsOf(config, serving);
   const allowInsecure = config.value("allowInsecure") === "true";
@@ -53,7 +53,9 @@ function tlsOf(config: Configuration, { file, node, dials, places }: Serving): S
   const missing = tlsKeys.filter((key) => config.value(key) === "");
   if (missing.length === tlsKeys.length) return undefined;
   if (missing.length > 0) {
-    config.problems.push(`${file}: ${missing.join(" and ")} missing; tlsCert, tlsKey and tlsCa go together`);
+    config.problems.push(
+      `${file}: ${missing.join(" and ")} missing; tlsCert, tlsKey and tlsCa must be set together`,
+    );
     return undefined;
   }
   const setting = (key: (typeof tlsKeys)[number]): TlsSetting => ({

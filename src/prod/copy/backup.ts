@@ -15,19 +15,19 @@ export interface Backup {
 }
 
 /**
- * Copies the log of a node, which may go on running, into a directory of its own. The copy is that of a node without a vote: nobody
- * counts on what it has forgotten.
- * @throws LogError as `openToRead`; wrong-directory when there is a log already; disk-full.
+ * Copies the log of a node, which may keep running, into a new directory. The copy is marked as a learner's,
+ * so no quorum relies on entries or votes that it lacks.
+ * @throws LogError as `openToRead`; wrong-directory if the target already has a log; disk-full.
  */
 export async function makeBackup(from: string, to: string): Promise<Backup> {
   if (findLog(to) !== undefined)
-    throw new LogError("wrong-directory", `${to} has a log already: a backup gets a directory of its own`);
+    throw new LogError("wrong-directory", `${to} already has a log: use a new directory for each backup`);
   for (let reading = 1; ; reading++) {
     const log = await openToRead(from, "running");
     try {
       return await copyOf(log, to);
     } catch (error) {
-      // The node may have let go of entries that were still to be copied: the next copy begins behind them.
+      // The node may have trimmed entries that we had yet to copy. The next attempt starts after them.
       const isGone = error instanceof LogError && ["damaged", "bad-configuration"].includes(error.code);
       if (!log.isRunning || !isGone || reading === readingsMax) throw error;
     } finally {

@@ -19,32 +19,32 @@ import type { ReadableLog } from "./open-to-read.ts";
 import { faultOf, readEntries } from "./open-to-read.ts";
 import { promised, promisedTask } from "./promised.ts";
 
-/** A log that is written anew, record by record, into a directory that is not there yet. */
+/** The destination of a copy: a new directory, written record by record. */
 export interface CopyTarget {
   /** The node's directory. */
   readonly root: string;
   /** The log's directory within it. */
   readonly name: string;
-  /** Whose the copy is. Its incarnation is always another one than the original's. */
+  /** The copy's identity. Its directory id (`incarnation`) always differs from the source's. */
   readonly identity: Pick<Identity, "cluster" | "node" | "voters" | "stage"> & Partial<Identity>;
-  /** The last entry that the copy is to have. */
+  /** The last index to copy. */
   readonly last: number;
-  /** Entries up to here are committed; all of them unless it is given. */
+  /** The commit index. By default all entries are committed. */
   readonly committed?: number;
-  /** What follows the copied entries, in a term of its own. */
+  /** Entries to append after the copied ones, in a new term. */
   readonly ending?: (copied: Copied) => readonly EntryContent[];
-  /** No more room than needed, where nothing is to be appended. */
+  /** Use minimal disk space, for a copy that will not be appended to. */
   readonly small: boolean;
 }
 
 export interface Copied {
-  /** Of the copy. */
+  /** The copy's directory id. */
   readonly incarnation: string;
-  /** Who belongs to the group, as the copied log says; undefined where it names nobody. */
+  /** The group's members according to the copied log; undefined if it has no membership entry. */
   readonly members: readonly Member[] | undefined;
 }
 
-/** The snapshot that stands for what the files do not hold any more; undefined for a log that has all its entries. */
+/** The snapshot that covers the trimmed prefix; undefined if the log has never been trimmed. */
 export async function snapshotBefore({
   store,
   recovered,
@@ -63,13 +63,13 @@ export async function snapshotBefore({
       if (!(error instanceof LogError) || error.code !== "damaged") throw error;
     }
   }
-  const text = `the log begins at ${first + 1}, and no snapshot of what was before it is whole`;
+  const text = `the log begins at ${first + 1}, and there is no intact snapshot of the entries before it`;
   throw new LogError("damaged", text, { retry: "never" });
 }
 
 /**
- * Copies a log with every index, term, session and checksum, and with the snapshot that it begins behind. All of it is verified on the
- * way, and durable at the end.
+ * Copies a log and its base snapshot, preserving every index, term, session and checksum. Everything is
+ * verified as it is read, and is durable on return.
  * @throws LogError damaged, disk-full, disk-error.
  */
 export async function copyLog(log: ReadableLog, target: CopyTarget): Promise<void> {
@@ -89,7 +89,7 @@ class Copy {
   private store: LogStore | undefined;
   private synced = -1;
   private failure: Error | undefined;
-  /** Looks again whether what is waited for is there. */
+  /** Re-evaluates the condition that `until` is waiting for. */
   private changed: () => void = () => undefined;
 
   constructor(target: CopyTarget) {
@@ -114,10 +114,10 @@ class Copy {
       },
       saved: (): void => this.changed(),
       failed: (error: Error): void => this.fail(error),
-      // An append would wait until somebody makes room.
+      // Fail now, because an append would wait until space is freed.
       spaceChanged: (): void => {
         if (this.store?.spare.full === true)
-          this.fail(new LogError("disk-full", `the disk of ${root} has no room for the copy`));
+          this.fail(new LogError("disk-full", `the disk of ${root} has no space for the copy`));
       },
     };
     const bytes = recovered.end.pos - recovered.start.pos;
@@ -137,7 +137,7 @@ class Copy {
       const { snapshot, chunks } = before;
       const first = snapshot.end.index;
       if (last < first) {
-        const text = `the log cannot end at ${last}: the state before its first entries is that of entry ${first}`;
+        const text = `the log cannot end at ${last}: its earliest usable snapshot is at entry ${first}`;
         throw new LogError("damaged", text, { retry: "never" });
       }
       const ready = (done: (error: undefined, value: undefined) => void): void => done(undefined, undefined);
@@ -157,7 +157,7 @@ class Copy {
     store.committed(committed);
     store.saveMeta({ term, votedFor: "", peers: [] });
     await this.until(() => store.meta.record.meta.term >= term);
-    // Only now it is anything but an empty directory.
+    // Until this write, the copy counts as an empty directory.
     const whole = { ...store.identity, ...identity };
     await promised<void>((done) => store.saveIdentity(whole, done));
   }
@@ -191,7 +191,10 @@ class Copy {
   }
 }
 
-/** For a log that nobody appends to: the last file and the one ahead of it are mostly zeros. */
+/**
+ * Small segments for a log that will not be appended to: the last segment and the preallocated one are mostly
+ * zeros.
+ */
 function smallLimits(bytes: number): typeof defaultStoreLimits {
   let segmentBytes = mebibyte;
   while (segmentBytes < defaultStoreLimits.segmentBytes && segmentBytes < bytes) segmentBytes *= 2;

@@ -3,25 +3,31 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { identityName } from "../../core/storage/identity.ts";
 
-/** Where a log lies: a node's directory has one for its group, beside the lock of the process. */
+/**
+ * The location of a log. A node's directory holds the process lock and a subdirectory for its group's log.
+ */
 export interface LogPlace {
   /** The node's directory. */
   readonly root: string;
   /** The log's directory within it. */
   readonly name: string;
-  /** From the directory that the user named to the node's, since some services keep theirs one level further down. */
+  /**
+   * The path from the directory that the user named to the node's directory. Some services nest it one level
+   * deeper.
+   */
   readonly below: string;
 }
 
-/** What `recover` put aside or did not finish has a name like this. */
+/** Matches the directories that `recover` set aside or left unfinished. */
 const asidePattern = /\.(former|unfinished)/;
 const isInUse = (name: string): boolean => !asidePattern.test(name);
 
 /**
- * Finds the log in a directory that a user names: what a configuration has as its data directory, or the log's own.
- * @param counts whether a directory of that name is looked at; by default not what was put aside.
- * @returns undefined when there is none.
- * @throws LogError bad-configuration when there are several, or this user may not look.
+ * Finds the log in a directory given by the user: either a configured data directory, or the log's own
+ * directory.
+ * @param include filters directory names. By default it skips those that were set aside.
+ * @returns undefined if there is no log.
+ * @throws LogError bad-configuration if there are several, or permission is denied.
  */
 export function findLog(
   directory: string,
@@ -54,7 +60,7 @@ function directoriesIn(directory: string, counts: typeof isInUse): string[] {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return [];
-    const why = code === "EACCES" || code === "EPERM" ? `this user may not read ${directory}` : message;
+    const why = code === "EACCES" || code === "EPERM" ? `no permission to read ${directory}` : message;
     throw new LogError("bad-configuration", why, { cause: error });
   }
 }

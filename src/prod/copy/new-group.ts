@@ -19,18 +19,18 @@ import { faultOf } from "./open-to-read.ts";
 import { promisedTask } from "./promised.ts";
 import { findNameless, placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
-/** What the log of a stopped node, or a backup, has to give to a new group. */
+/** The part of a stopped node's log, or of a backup, that can seed a new group. */
 export interface Remains {
   readonly node: NodeId;
   readonly group: string;
   readonly cluster: string;
   readonly first: number;
-  /** The last entry before which all can be read, and its term. */
+  /** The last entry of the readable prefix, and its term. */
   readonly last: number;
   readonly term: number;
-  /** Of all its entries. */
+  /** The size of the whole log. */
   readonly bytes: number;
-  /** Why the log is not taken to its end, which is `end`. */
+  /** Why the usable prefix stops before `end`, if it does. */
   readonly flaw: string | undefined;
   readonly end: number;
 }
@@ -41,7 +41,7 @@ export function remainsOf({ identity, recovered }: Pick<ReadableLog, "identity" 
   const { divergedAt = Number.POSITIVE_INFINITY } = meta;
   const last = Math.min(end.index, (hole?.first ?? Number.POSITIVE_INFINITY) - 1, divergedAt - 1);
   const unread = hole !== undefined && `entries ${hole.first} to ${hole.last} cannot be read`;
-  const differs = last < end.index && `entry ${divergedAt} differs from what a leader had there`;
+  const differs = last < end.index && `entry ${divergedAt} diverges from a leader's log`;
   return {
     node: identity.node,
     group: identity.group,
@@ -55,20 +55,20 @@ export function remainsOf({ identity, recovered }: Pick<ReadableLog, "identity" 
   };
 }
 
-/** Whether a log has more than another one: as in an election the later term counts first, then the length. */
+/** Compares logs as an election does: by last term, then by length. */
 export function isLonger(one: Remains, other: Remains): boolean {
   return one.term === other.term ? one.last > other.last : one.term > other.term;
 }
 
 export interface NewGroup {
-  /** The directory of the node that begins the group, as its configuration names it. */
+  /** The configured data directory of the new group's first node. */
   readonly data: string;
   readonly node: NodeId;
   /** The last entry of the new log. */
   readonly last: number;
 }
 
-/** Whose log a directory has; undefined where there is none that tells. */
+/** The node that owns a directory's log; undefined if there is no readable identity. */
 export async function ownerOf(data: string): Promise<NodeId | undefined> {
   const place = findLog(data);
   if (place === undefined) return undefined;
@@ -80,26 +80,27 @@ export async function ownerOf(data: string): Promise<NodeId | undefined> {
   }
 }
 
-/** Ends a recovery that a crash interrupted at its last step. @returns whether there was one. */
+/** Completes a recovery that a crash interrupted at its last step. @returns whether there was one. */
 export async function finishInterrupted(data: string): Promise<boolean> {
   const place = findNameless(data);
   if (place === undefined) return false;
   const copy = await promisedTask(readIdentity(new UntouchedDisk(place.root), unfinishedName(place)));
-  // Before that the copy was not whole.
+  // In any earlier stage the copy is incomplete.
   if (copy.stage !== "active") return false;
   putInPlace(place, undefined);
   return true;
 }
 
-/** What a new group's directory held before gets this name, beside it. */
+/** The name under which the previous log is set aside, next to the new one. */
 export function formerName(place: LogPlace, now: Date): string {
   return `${place.name}.former-${now.toISOString().slice(0, 19).replaceAll(/[-:]/g, "")}`;
 }
 
 /**
- * Makes the directory of a new group's only voter out of a log. The group has an id of its own, so no node of the former group can take
- * part. Until all of the new log is durable, nothing of what `data` holds is touched; then it is put aside.
- * @returns where the former log is now; undefined when there was none.
+ * Creates the directory of a new group's only voter from a log. The group gets a new cluster id, so no node
+ * of the former group can join it. The existing log in `data` is untouched until the new one is durable, and
+ * is then set aside.
+ * @returns the new path of the former log; undefined if there was none.
  * @throws LogError directory-in-use, damaged, disk-full, disk-error.
  */
 export async function makeNewGroup(
@@ -112,7 +113,7 @@ export async function makeNewGroup(
   try {
     removeUnfinished(place);
     const cluster = randomBytes(16).toString("hex");
-    // The log names the members from now on, which every build reads that reads this version.
+    // From now on membership is stored in the log. Every build that reads this format version supports that.
     const identity = {
       formatVersion: trimmedFormatVersion,
       cluster,
@@ -137,19 +138,22 @@ export async function makeNewGroup(
   }
 }
 
-/** A member without a vote, which listens where the configuration says. */
+/** A learner whose address comes from the configuration. */
 function nobody(node: NodeId): Member {
   return { node, address: "", directory: "" };
 }
 
-/** All members of the former group, of which only the first one of the new group has a vote. The others get theirs with new directories. */
+/**
+ * The former group's members, with the first node as the only voter. The others are promoted once they rejoin
+ * with new directories.
+ */
 function membersOfNew(first: Member, former: readonly Member[]): readonly Member[] {
   const address = former.find(({ node }) => node === first.node)?.address ?? "";
   const others = former.filter(({ node }) => node !== first.node).map((one) => ({ ...one, directory: "" }));
   return [...others, { ...first, address }].sort((a, b) => (a.node < b.node ? -1 : 1));
 }
 
-/** Keeps other processes out of a directory, unless whoever reads the log does so already. */
+/** Locks a directory against other processes, unless the reader of the log already holds that lock. */
 async function lockUnless(isLocked: boolean, root: string): Promise<() => Promise<void>> {
   if (isLocked) return () => Promise.resolve();
   try {

@@ -19,27 +19,27 @@ import { findLog } from "./find-log.ts";
 import { promised, promisedTask } from "./promised.ts";
 
 const readBytesMax = 1_024 * 1_024;
-/** The one that is written, and the one that follows it. */
+/** The active segment and the preallocated one. */
 const changingSegments = 2;
-/** So often a log is read whose node lets go of old files meanwhile. */
+/** How often to try reading a log whose node is deleting old segments concurrently. */
 export const readingsMax = 4;
 
-/** A log that is read where it lies. Its directory stays as it is: what opening it would write is kept in memory. */
+/** A log opened in place. Its directory is not modified: writes made by recovery are kept in memory. */
 export interface ReadableLog {
   readonly place: LogPlace;
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly store: LogStore;
-  /** A process uses the directory meanwhile. */
+  /** Whether another process is using the directory. */
   readonly isRunning: boolean;
   close(): Promise<void>;
 }
 
 /**
- * Opens the log in a node's directory, whatever became of its group. It is recovered as by a start of the node, in memory. Nobody can
- * say of the last entries whether they were committed.
- * @param use whether another process may use the directory: then the log is read as it was when this was called.
- * @throws LogError directory-in-use, bad-configuration (no log is there), damaged, disk-error.
+ * Opens the log in a node's directory, regardless of the state of its group. It runs normal startup recovery,
+ * in memory. The last entries may or may not have been committed.
+ * @param use whether another process may be using the directory. If so, the log is read as of this call.
+ * @throws LogError directory-in-use, bad-configuration (there is no log), damaged, disk-error.
  */
 export async function openToRead(directory: string, use: "running" | "stopped"): Promise<ReadableLog> {
   for (let attempt = 1; ; attempt++) {
@@ -49,7 +49,7 @@ export async function openToRead(directory: string, use: "running" | "stopped"):
       if (!log.isRunning || log.recovered.damage.length === 0 || attempt === readingsMax) return log;
       await log.close();
     } catch (error) {
-      // A node that lets old entries go removes files between two looks.
+      // A node that trims its log may delete files while we read.
       const fault = faultOf(directory, error as Error);
       const mayPass = fault instanceof LogError && ["damaged", "bad-configuration"].includes(fault.code);
       if (use !== "running" || !mayPass || findLog(directory) === undefined || attempt === readingsMax)
@@ -101,8 +101,9 @@ async function release(lock: DiskLock | undefined): Promise<void> {
 }
 
 /**
- * Keeps what a running node still changes, so that it looks like the directory of one that was killed at this moment. What vouches for
- * synced records is taken before the records, and the newest ones first: so nothing is missing that something else tells of.
+ * Captures the files that a running node still modifies, so that the directory looks as if the node had been
+ * killed at this moment. Metadata that refers to synced records is captured before the records, and newer
+ * segments before older ones, so that nothing refers to data that we lack.
  */
 function hold(disk: UntouchedDisk, name: string): void {
   disk.holdFile(`${name}/${identityName}`);
@@ -113,7 +114,7 @@ function hold(disk: UntouchedDisk, name: string): void {
   for (const one of segments.slice(0, changingSegments)) disk.holdFile(`${name}/${one}`);
 }
 
-/** The log's entries from an index on, in pieces. @throws LogError damaged. */
+/** The log's entries from an index on, in batches. @throws LogError damaged. */
 export async function* readEntries(
   { store }: ReadableLog,
   from: number,
@@ -129,8 +130,8 @@ export async function* readEntries(
 }
 
 /**
- * The entries of clients in a node's directory.
- * @param from the first index; if left out, that of the first entry that the files hold.
+ * The client entries in a node's directory.
+ * @param from the first index; by default the first retained entry.
  * @throws LogError as `openToRead`.
  */
 export async function* readClientEntries(
@@ -144,7 +145,7 @@ export async function* readClientEntries(
       for (const entry of entries) if (entry.kind === "data") yield shown(entry);
   } catch (error) {
     if (!(error instanceof LogError) || error.code !== "damaged") throw faultOf(directory, error as Error);
-    const text = `${error.message}; the log goes on to ${end.index}: --from reads on behind them`;
+    const text = `${error.message}; the log continues to ${end.index}: use --from to read past them`;
     throw new LogError("damaged", text, { retry: "never", cause: error });
   } finally {
     await log.close();
@@ -155,18 +156,18 @@ function shown(entry: Entry): LogEntry {
   return { index: entry.index, term: entry.term, data: bodyOf(entry).slice() };
 }
 
-/** What users are told of a directory that cannot be read or written. */
+/** Converts a disk error into an error for the user. */
 export function faultOf(directory: string, error: Error): Error {
   if (!(error instanceof DiskFault)) return error;
   if (error.code === "locked") return new LogError("directory-in-use", error.message, { cause: error });
   if (error.code === "full") return new LogError("disk-full", error.message, { cause: error });
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException;
   if (code === "EACCES" || code === "EPERM")
-    return new LogError("bad-configuration", `this user may not read ${directory}: ${error.message}`, {
+    return new LogError("bad-configuration", `no permission to read ${directory}: ${error.message}`, {
       cause: error,
     });
   if (error.code !== "missing")
     return new LogError("disk-error", `${directory}: ${error.message}`, { cause: error });
-  const text = `${directory} holds no log of a node; name what is its storePathRootDir`;
+  const text = `${directory} does not contain a node's log; specify the node's storePathRootDir`;
   return new LogError("bad-configuration", text, { cause: error });
 }

@@ -1,7 +1,7 @@
 import type { Call, Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 
-/** A call of the core, awaited. */
+/** Wraps a callback-style core call in a promise. */
 export function promised<T>(call: Call<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     call((error, value) => (error === undefined ? resolve(value) : reject(error)));

@@ -7,12 +7,15 @@ import { findLog } from "./find-log.ts";
 
 const unfinished = ".unfinished";
 
-/** A log gets its name once all of it is durable, so a name never stands for half a log. */
+/** A log gets its final name only once it is durable, so that name never refers to a partial log. */
 export function unfinishedName({ name }: Pick<LogPlace, "name">): string {
   return `${name}${unfinished}`;
 }
 
-/** A log without its name, where there is none with it: a crash came between the two renamings of `putInPlace`, or earlier. */
+/**
+ * Finds an unfinished log where there is no finished one: a crash occurred between the two renames of
+ * `putInPlace`, or earlier.
+ */
 export function findNameless(directory: string): LogPlace | undefined {
   if (findLog(directory) !== undefined) return undefined;
   const found = findLog(directory, (name) => !/\.former/.test(name));
@@ -21,18 +24,21 @@ export function findNameless(directory: string): LogPlace | undefined {
     : undefined;
 }
 
-/** Where a copy of a log goes in a directory that a user names: to the log that is there, else to where the original lies in its own. */
+/**
+ * Where a copy goes in the user's directory: in place of the log that is there, or else at the same relative
+ * path as the source.
+ */
 export function placeFor(directory: string, original: LogPlace): LogPlace {
   const { name, below } = original;
   return findLog(directory) ?? { root: path.resolve(directory, below), name, below };
 }
 
-/** Takes away what a copy left that did not come to its end. */
+/** Deletes the remains of an interrupted copy. */
 export function removeUnfinished(place: LogPlace): void {
   fs.rmSync(path.join(place.root, unfinishedName(place)), { recursive: true, force: true });
 }
 
-/** Gives a whole log its name. What had that name before gets `former`. */
+/** Renames a complete log to its final name. Any existing log is renamed to `former`. */
 export function putInPlace(place: LogPlace, former: string | undefined): void {
   const { root, name } = place;
   try {

@@ -4,7 +4,7 @@ import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
 import type { Group } from "../../core/node/group.ts";
 import type { Appended } from "../../core/node/proposals.ts";
 
-/** A message as it came: its entries and where they go, or why it cannot be appended. */
+/** A received message: its entries and their group, or why it cannot be appended. */
 export interface Arrival {
   readonly group: Group | undefined;
   readonly bodies: readonly Uint8Array[];
@@ -17,20 +17,21 @@ export interface AppendStreamOptions {
     ServerDuplexStream<object, object>,
     "on" | "once" | "write" | "end" | "pause" | "resume"
   >;
-  /** Nobody needs the memory of the oldest message any more. */
+  /** Releases the memory charged for the oldest message. */
   taken(): void;
   /** Ends the call. */
   fail(error: Error, group: Group | undefined): void;
-  /** Waits before a leader without room is asked again. */
+  /** Waits before retrying an append that the leader rejected as `pending-full`. */
   pause(then: () => void): void;
 }
 
-/** Messages that may wait; then the stream is read no further. */
+/** The stream is paused when this many messages are queued. */
 const arrivalsMax = 1_024;
 
 /**
- * Appends what a stream brings: one append at a time, of all messages that came during the one before. So nothing of
- * what stands behind a message that is refused enters the log, and where the leader has no room the stream waits.
+ * Appends the messages of a stream. Only one append is in flight, and it batches all messages that arrived
+ * during the previous one. So nothing after a rejected message enters the log, and a full leader pauses the
+ * stream.
  */
 export class AppendStream {
   private readonly options: AppendStreamOptions;
@@ -60,7 +61,7 @@ export class AppendStream {
     this.next();
   }
 
-  /** Ends the call at once. Messages without an answer may or may not be appended. */
+  /** Ends the call immediately. Unacknowledged messages may or may not be appended. */
   abort(fault: LogError): void {
     if (this.over) return;
     this.over = true;
@@ -80,11 +81,11 @@ export class AppendStream {
     this.pace();
   }
 
-  /** How many of those that wait go into one append, which takes all of them or none. */
+  /** How many queued messages fit into one atomic append. */
   private together(first: Arrival, group: Group): number {
     const { appendEntriesMax, appendBytesMax } = group.commitLogLimits;
     let [count, entries, bytes] = [1, first.bodies.length, first.bytes];
-    // One that is refused for what it is goes alone.
+    // An empty message will be rejected, so it must not share a batch.
     if (entries === 0) return 1;
     for (; count < this.waiting.length; count++) {
       const one = this.waiting[count] as Arrival;
@@ -131,7 +132,7 @@ export class AppendStream {
       );
       at = end;
       if (more || this.blocked) continue;
-      // Whoever does not read the answers is not read from either.
+      // Backpressure: stop reading from a client that does not read its responses.
       this.blocked = true;
       call.once("drain", () => {
         this.blocked = false;

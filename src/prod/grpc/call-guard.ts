@@ -3,9 +3,9 @@ import { internalError } from "../../core/node/client-service.ts";
 import { isFatal } from "../../core/wire/containment.ts";
 
 /**
- * Runs a part of a gRPC call, so that an exception fails that call alone.
- * @param fail ends the call: with a LogError that was thrown, which is a refusal, or with an unknown outcome.
- * @param report receives every other exception.
+ * Runs part of a gRPC call, so that an exception fails only that call.
+ * @param fail ends the call, with the LogError that was thrown or else with an unknown outcome.
+ * @param report receives every exception that is not a LogError.
  */
 export function guardCall(
   run: () => void,
@@ -16,7 +16,7 @@ export function guardCall(
     run();
   } catch (error) {
     if (isFatal(error)) {
-      // grpc-js would catch it, and the process would go on with broken state.
+      // Rethrow outside the call: grpc-js would catch it, and the process would continue with broken state.
       return process.nextTick(() => {
         throw error;
       });

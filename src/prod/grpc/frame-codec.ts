@@ -4,10 +4,13 @@ import { frameBytesMax } from "../../core/io/network.ts";
 /** `repeated bytes frames = 1`: field 1, length-delimited. */
 const frameTag = 0x0a;
 
-/** Room that framing takes beside the frames: tag, varint, and gRPC's own five bytes. */
+/** An allowance for framing overhead: tag, varint, and gRPC's five-byte prefix. */
 export const messageOverheadBytes = 1_024;
 
-/** Each frame takes more memory than bytes of its message; no queue of frames holds as many. */
+/**
+ * A decoded frame takes more memory than its bytes on the wire, so limit their number. No legitimate batch
+ * has this many.
+ */
 const framesMax = 65_536;
 
 function varintBytes(value: number): number {
@@ -16,7 +19,7 @@ function varintBytes(value: number): number {
   return bytes;
 }
 
-/** Encodes the protobuf message `Frames` of the stream `Session`, which other languages speak. */
+/** Encodes the protobuf message `Frames` of the `Session` stream, for clients in other languages. */
 export function encodeFrames(frames: readonly Uint8Array[]): Buffer {
   let total = 0;
   for (const frame of frames) total += 1 + varintBytes(frame.length) + frame.length;
@@ -42,23 +45,26 @@ export function decodeFrames(message: Uint8Array): Uint8Array[] {
   const frames: Uint8Array[] = [];
   let at = 0;
   while (at < message.length) {
-    if (message[at] !== frameTag) throw new LogError("malformed-frame", `no frame begins at ${at}`);
+    if (message[at] !== frameTag) throw new LogError("malformed-frame", `expected a frame at byte ${at}`);
     at += 1;
     let length = 0;
     for (let shift = 0; ; shift += 7) {
       const byte = message[at];
       if (byte === undefined || shift > 21)
-        throw new LogError("malformed-frame", `no length of a frame ends at ${at}`);
+        throw new LogError("malformed-frame", `invalid frame length at byte ${at}`);
       at += 1;
       length |= (byte & 0x7f) << shift;
       if (byte < 0x80) break;
     }
     if (length > frameBytesMax)
-      throw new LogError("frame-too-large", `a frame of ${length} bytes, at most ${frameBytesMax}`);
+      throw new LogError(
+        "frame-too-large",
+        `a frame of ${length} bytes exceeds the limit of ${frameBytesMax}`,
+      );
     if (frames.length === framesMax)
       throw new LogError("malformed-frame", `more than ${framesMax} frames in one message`);
     if (length > message.length - at)
-      throw new LogError("malformed-frame", `a frame of ${length} bytes passes the end`);
+      throw new LogError("malformed-frame", `a frame of ${length} bytes extends past the end of the message`);
     frames.push(new Uint8Array(message.buffer, message.byteOffset + at, length));
     at += length;
   }

@@ -10,17 +10,17 @@ import { sessionSettings, unsentBytesMax, windowBytes } from "./grpc-options.ts"
 import type { IncomingCall, IncomingCalls } from "./incoming-calls.ts";
 import type { LogConnection } from "./log-connection.ts";
 
-/** Somebody who may nothing is heard once, and no longer than this. */
+/** An unauthorised client gets one response, and is disconnected after this long at the latest. */
 const strangerMsMax = 5_000;
-/** How long a connection that is told to go may take. */
+/** How long a graceful close may take. */
 const leaveMsMax = 1_000;
 
-/** Whoever keeps account of the connections that carry calls. */
+/** Tracks and limits the connections that carry calls. */
 export interface GrpcClients {
   /**
-   * A connection came.
-   * @param from the other end, as calls name it.
-   * @returns undefined when it is one too many.
+   * Registers a new connection.
+   * @param from the remote address, as calls report it.
+   * @returns undefined if the connection limit is reached.
    */
   connected(from: string, unsentBytes: () => number): LogConnection | undefined;
 }
@@ -29,7 +29,7 @@ export interface GrpcDoorOptions {
   readonly entrance: Entrance;
   readonly incoming: IncomingCalls;
   readonly clients: GrpcClients | undefined;
-  /** A connection was one too many. */
+  /** Called when a connection exceeds the connection limit. */
   tooMany(from: string): void;
 }
 
@@ -37,13 +37,13 @@ type Stream = http2.ServerHttp2Stream;
 type Headers = http2.IncomingHttpHeaders;
 type StreamListener = (stream: Stream, headers: Headers, flags: number) => void;
 
-/** A connection, and the calls that are open on it. */
+/** A connection and its open calls. */
 class Guest {
   readonly streams = new Set<Stream>();
   readonly from: string;
-  /** It may nothing. */
+  /** It has no permissions. */
   readonly stranger: boolean;
-  /** One too many: its first call is told so, and it ends. */
+  /** It exceeds the connection limit: its first call is rejected, and then it is closed. */
   surplus = false;
   served: LogConnection | undefined;
 
@@ -52,7 +52,7 @@ class Guest {
     this.stranger = stranger;
   }
 
-  /** It is heard once. */
+  /** Whether it is closed after its first call. */
   get leaves(): boolean {
     return this.stranger || this.surplus;
   }
@@ -69,27 +69,30 @@ function unsentBytesOf(streams: Iterable<Stream>): number {
 }
 
 /**
- * What stands before grpc-js, which takes any connection, lets anybody fill a message before a handler hears of it, and
- * has no bound over all calls: connections are counted, calls are refused at their headers, and what they send is
- * counted from the first byte on until somebody takes it.
+ * Admission control in front of grpc-js, which accepts any connection, buffers a whole message before a
+ * handler sees it, and has no memory limit across calls. This class counts connections, rejects calls based
+ * on their headers, and charges incoming bytes to a budget until they are consumed.
  */
 export class GrpcDoor {
   private readonly options: GrpcDoorOptions;
   private readonly guests = new WeakMap<http2.Http2Session, Guest>();
   private arriving: Guest | undefined;
-  /** What is known of the call that grpc-js makes at this moment. */
+  /** The accounting for the call that grpc-js is creating right now. */
   private made: IncomingCall | undefined;
 
   constructor(options: GrpcDoorOptions) {
     this.options = options;
   }
 
-  /** Tells what becomes of the messages that wait within grpc-js. With it nobody is served whose call is over. */
+  /**
+   * Releases the budget for messages buffered inside grpc-js. An interceptor also keeps cancelled calls from
+   * being served.
+   */
   get interceptor(): ServerInterceptor {
     return ({ requestStream }, call) => {
       const { made } = this;
       return new ServerInterceptingCall(call, {
-        // grpc-js would name what is refused here.
+        // By default grpc-js would advertise compression, which we reject.
         sendMetadata: (metadata, next) => {
           metadata.set("grpc-accept-encoding", "identity");
           next(metadata);
@@ -106,12 +109,12 @@ export class GrpcDoor {
     };
   }
 
-  /** The call that a handler of many messages is given; asked when the handler begins. */
+  /** The current call's accounting. A streaming handler must read it as soon as it starts. */
   get incoming(): IncomingCall | undefined {
     return this.made;
   }
 
-  /** Stands before a server that has been given all its services and its injector. */
+  /** Attaches to a server, which must already have all its services and its injector. */
   attach(server: Server): void {
     for (const host of hostsOf(server)) {
       intercept(host, (stream, headers, pass) => this.meet(stream, headers, pass));
@@ -120,7 +123,7 @@ export class GrpcDoor {
     }
   }
 
-  /** @param inject gives grpc-js the connection, at once. */
+  /** @param inject passes the connection to grpc-js, synchronously. */
   enter(socket: net.Socket, inject: (socket: net.Socket) => void): void {
     const { entrance, clients, tooMany } = this.options;
     const guest = new Guest(addressOf(socket), entrance.isStranger(addressOf(socket)));
@@ -146,10 +149,11 @@ export class GrpcDoor {
     if (arriving.leaves) leave(session, strangerMsMax);
   }
 
-  /** @param pass lets grpc-js make the call, at once. */
+  /** @param pass lets grpc-js create the call, synchronously. */
   private meet(stream: Stream, headers: Headers, pass: () => void): void {
     const guest = stream.session && this.guests.get(stream.session);
-    // One that was reset in the packet that opened it is closed, and not destroyed yet: to answer it throws.
+    // A stream that was reset in the packet that opened it is closed but not yet destroyed. Responding to it
+    // would throw.
     if (stream.destroyed || stream.closed || guest === undefined) return void stream.destroy();
     const why = this.refusal(guest, headers);
     if (why !== undefined) return refuse(stream, why, guest.leaves);
@@ -199,17 +203,17 @@ const notAuthorised: Omit<Refusal, "text"> = {
   trailers: { "quorumlog-code": "not-authorised", "quorumlog-retry": "never" },
 };
 
-/** As a status, and not as a GOAWAY alone: clients answer that one by connecting again at once, hundreds of times. */
+/** Send a status, not just a GOAWAY: clients react to that by reconnecting immediately, hundreds of times. */
 const crowded: Refusal = {
   code: status.RESOURCE_EXHAUSTED,
-  text: "this node has as many clients as it may have",
+  text: "this node has reached its client connection limit",
   trailers: { "quorumlog-code": "pending-full", "quorumlog-retry": "later" },
 };
 
-/** A few bytes could become a whole message in memory each. */
+/** A few compressed bytes could expand to a full-size message in memory. */
 const compressed: Refusal = {
   code: status.UNIMPLEMENTED,
-  text: "this node takes no compressed messages",
+  text: "this node does not accept compressed messages",
   trailers: { "grpc-accept-encoding": "identity" },
 };
 
@@ -219,7 +223,7 @@ const unread: Refusal = {
   trailers: { "quorumlog-code": "pending-full", "quorumlog-retry": "later" },
 };
 
-/** Answers a call before anything of it is read; what it sends is thrown away. */
+/** Rejects a call without reading it. Its input is discarded. */
 function refuse(stream: Stream, { code, text, trailers }: Refusal, leaves: boolean): void {
   const { session } = stream;
   stream.on("error", () => undefined);
@@ -237,7 +241,7 @@ function refuse(stream: Stream, { code, text, trailers }: Refusal, leaves: boole
   if (leaves && session !== undefined) leave(session, leaveMsMax, true);
 }
 
-/** A connection ends once its calls are, or when its time is over. */
+/** Closes a connection when its calls have finished, or after a timeout. */
 function leave(session: http2.Http2Session, milliseconds: number, now = false): void {
   if (now) session.close();
   const late = setTimeout(() => session.destroy(), milliseconds);
@@ -245,13 +249,13 @@ function leave(session: http2.Http2Session, milliseconds: number, now = false): 
   session.once("close", () => clearTimeout(late));
 }
 
-/** Counts what comes in on a stream before anybody reads it: flow control holds back only what is not there yet. */
+/** Charges a stream's input as it arrives. Flow control limits only data that has not been received yet. */
 function count(stream: Stream, call: IncomingCall): void {
   const push = stream.push.bind(stream);
   stream.push = (chunk: Buffer | null): boolean => {
     if (chunk === null) return push(null);
     if (!call.take(chunk)) return true;
-    // A copy: a single byte would keep the whole buffer in memory that came off the socket with it.
+    // Copy the chunk: even one byte would retain the whole socket buffer that it is a slice of.
     const copy = Buffer.allocUnsafeSlow(chunk.length);
     copy.set(chunk);
     return push(copy);
@@ -293,7 +297,7 @@ export function limitUnsentBytes(server: Server): void {
     });
 }
 
-/** Lets connections and calls have more on their way than the 64 KiB that are usual. */
+/** Raises the flow-control windows of connections and streams above the default of 64 KiB. */
 export function widenWindows(server: Server): void {
   for (const host of hostsOf(server)) {
     host.updateSettings(sessionSettings);
@@ -301,7 +305,7 @@ export function widenWindows(server: Server): void {
   }
 }
 
-/** The HTTP/2 servers behind grpc-js: their field is private, and its version is pinned. */
+/** The HTTP/2 servers inside grpc-js. The field is private, so the version of grpc-js is pinned. */
 export function hostsOf(server: Server): readonly Host[] {
   const { http2Servers } = server as unknown as { http2Servers?: ReadonlyMap<Host, unknown> };
   assert(http2Servers instanceof Map && http2Servers.size > 0, "grpc-js 1.14.7 keeps its servers in a map");

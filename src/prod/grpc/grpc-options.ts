@@ -3,19 +3,28 @@ import type { ChannelOptions } from "@grpc/grpc-js";
 import { frameBytesMax } from "../../core/io/network.ts";
 import { messageOverheadBytes } from "./frame-codec.ts";
 
-/** HTTP/2 flow-control window, both ways. The stock 64 KiB would cap a stream at 64 KiB a round trip. */
+/**
+ * The HTTP/2 flow-control window, in both directions. The default would cap a stream at 64 KiB per round
+ * trip.
+ */
 export const windowBytes: number = 1_024 * 1_024;
 
-/** Calls of one connection at one time; a client waits with further ones. */
+/** Concurrent calls per connection. Clients queue any further calls. */
 export const streamsMax = 128;
 
-/** Names and values in front of a call, all together. */
+/** The total size of a call's headers. */
 const headerBytesMax = 16 * 1_024;
 
-/** Whole gRPC message; one batch never exceeds the larger of a frame and a batch. */
+/**
+ * The size of a gRPC message. A batch of frames never exceeds the larger of the frame limit and the batch
+ * limit.
+ */
 const messageBytesMax = frameBytesMax + messageOverheadBytes;
 
-/** A connection with more unsent response bytes than this has its new calls refused. Paced reads stay below it. */
+/**
+ * New calls are rejected on a connection with more unsent response bytes than this. Throttled reads stay
+ * below it.
+ */
 export const unsentBytesMax: number = 64 * 1_024 * 1_024;
 
 /**
@@ -33,7 +42,7 @@ export const serverOptions: ChannelOptions = {
   "grpc.max_connection_idle_ms": 60_000,
 };
 
-/** What grpc-js has no option for. */
+/** Settings that grpc-js has no option for. */
 export const sessionSettings: Settings = {
   initialWindowSize: windowBytes,
   maxHeaderListSize: headerBytesMax,

@@ -22,33 +22,36 @@ import { loadHealthService, loadLogService } from "./proto.ts";
 
 /** How long calls and connections may take to end when the port closes. */
 const shutdownMsMax = 300;
-/** A call that holds memory of the node, and of which it could take nothing for so long, is ended. */
+/** A call that holds buffered input is cancelled if none of it is consumed for this long. */
 const standstillMsMax = 60_000;
 const sweepEveryMs = 5_000;
 
 export type Handlers = { readonly [method: string]: (...call: never[]) => void };
 type AnyCall = ServerDuplexStream<Frames, Frames>;
 
-/** The plain methods of the service `Log`, and who calls them. */
+/** The plain methods of the `Log` service, and its client connections. */
 export interface GrpcService extends GrpcClients {
   readonly handlers: Handlers;
-  /** What `grpc.health.v1.Health` answers. */
+  /** The status that `grpc.health.v1.Health` reports. */
   isReady(): boolean;
 }
 
 export interface GrpcPortOptions {
   readonly turns: Turns;
-  /** Without it the plain methods answer `UNIMPLEMENTED`, and nobody counts connections. */
+  /** Without it the plain methods return `UNIMPLEMENTED`, and connections are not counted. */
   readonly service: GrpcService | undefined;
   readonly entrance: Entrance;
   readonly accept: Accept;
-  /** For what calls have sent and nobody has taken. */
+  /** The memory budget for input that has been received but not consumed. */
   readonly incoming: IncomingBudget;
-  /** A connection was one too many. */
+  /** Called when a connection exceeds the connection limit. */
   tooMany(from: string): void;
 }
 
-/** The service `Log` for people and other languages: plain methods, and `Session`, which carries a client's frames. */
+/**
+ * The `Log` service for tools and other languages: plain methods, and `Session`, which tunnels a client's
+ * frames.
+ */
 export class GrpcPort {
   private readonly options: GrpcPortOptions;
   private readonly server: Server;
@@ -70,7 +73,7 @@ export class GrpcPort {
       Session: (call: AnyCall) => this.serve(call),
     });
     if (service !== undefined) this.server.addService(loadHealthService(), { Check: healthOf(service) });
-    // Encryption ends at the entrance: gRPC is given what comes out of it.
+    // TLS is terminated before this point, so gRPC sees plaintext.
     this.injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     this.door.attach(this.server);
     limitUnsentBytes(this.server);
@@ -81,7 +84,9 @@ export class GrpcPort {
     this.door.enter(socket, (entered) => this.injector.injectConnection(entered));
   }
 
-  /** Ends every stream in order, then whatever is left by force: gRPC alone would wait for open streams for ever. */
+  /**
+   * Closes every stream gracefully, then forces the rest. gRPC would otherwise wait for open streams forever.
+   */
   close(): void {
     clearInterval(this.sweeps);
     for (const stream of [...this.streams]) stream.close();
@@ -104,7 +109,7 @@ export class GrpcPort {
     turns.enter();
     const duplex = callDuplex(call, () => this.streams.delete(stream));
     const events = entrance.admit(from, "client", stream, accept);
-    // The node may have closed it at once, for it has too many.
+    // The node may have closed it immediately, because of its connection limit.
     if (stream.isEnded) return duplex.end();
     stream.attach(duplex, events);
     stream.start();
@@ -120,13 +125,15 @@ export class GrpcPort {
     call.on("error", () => over("protocol"));
   }
 
-  /** The plain methods; of those that are sent many messages each is counted until its handler has it. */
+  /**
+   * Wraps the client-streaming methods, so that each message is charged until its handler has consumed it.
+   */
   private counted(service: ServiceDefinition, handlers: Handlers): Handlers {
     const entries = Object.entries(handlers).map(([name, handler]) => {
       if (service[name]?.requestStream !== true) return [name, handler] as const;
       const call = (request: AnyCall): void => {
         const { incoming } = this.door;
-        // The handler tells it: a message that it only holds is not taken yet.
+        // The handler emits this event, because a message that it has only queued still uses memory.
         request.on("taken", () => incoming?.taken());
         readSingly(request);
         handler(request as never);
@@ -137,7 +144,7 @@ export class GrpcPort {
   }
 }
 
-/** "" stands for the whole node. */
+/** The empty service name means the whole node. */
 function healthOf(service: GrpcService): handleUnaryCall<{ readonly service: string }, object> {
   return ({ request }, done) => {
     if (request.service !== "" && request.service !== "quorumlog.v1.Log")
@@ -146,7 +153,7 @@ function healthOf(service: GrpcService): handleUnaryCall<{ readonly service: str
   };
 }
 
-/** grpc-js reads 16 messages ahead, of 4 MiB each maybe, and has no option for it. */
+/** grpc-js reads ahead 16 messages of up to 4 MiB each, and has no option to change that. */
 function readSingly(call: AnyCall): void {
   const { _readableState: state } = call as unknown as { _readableState: { highWaterMark: number } };
   state.highWaterMark = 1;
@@ -165,7 +172,7 @@ function callDuplex(call: AnyCall, over: () => void): Duplex {
     },
     cancel: () => {
       over();
-      call.emit("error", { code: status.INVALID_ARGUMENT, details: "the frames are not what was agreed" });
+      call.emit("error", { code: status.INVALID_ARGUMENT, details: "the frames violate the protocol" });
     },
   };
 }

@@ -1,16 +1,16 @@
 import type { IncomingBudget } from "../wire/frame-socket.ts";
 
-/** In front of each message: whether it is compressed, and its length in 32 bits (big-endian). */
+/** The prefix of each message: a compression flag and a 32-bit big-endian length. */
 const headerBytes = 5;
-/** What a piece and a message take beside their bytes: many that are empty would be no burden otherwise. */
+/** Fixed overhead per chunk and per message. Without it, a flood of empty ones would cost nothing. */
 const pieceCost = 256;
 const messageCost = 512;
-/** Costs of messages that were taken are kept up to so many, or as many as wait. */
+/** The list of costs is compacted once this many entries, and at least half of it, have been consumed. */
 const keptMax = 1_024;
 
 /**
- * What one call has sent and nobody has taken yet. It counts from the moment that the bytes are there, wherever they
- * wait then: for the rest of their message, in gRPC's queue, or for the end of the call.
+ * Accounts for one call's unconsumed input. Bytes are charged from the moment they arrive, whether they are
+ * waiting for the rest of their message, in gRPC's queue, or for the end of the call.
  */
 export class IncomingCall {
   private readonly budget: IncomingBudget;
@@ -19,10 +19,10 @@ export class IncomingCall {
   private readonly now: () => number;
   private over = false;
   private held = 0;
-  /** What the whole messages cost, in order; those before `next` were taken. */
+  /** The costs of complete messages, in order. Those before `next` have been consumed. */
   private whole: number[] = [];
   private next = 0;
-  /** What the last message costs as far as it is there, and how it goes on. */
+  /** The cost of the incomplete last message so far, and its parser state. */
   private partial = 0;
   private header = 0;
   private length = 0;
@@ -36,9 +36,9 @@ export class IncomingCall {
     this.ended = ended;
   }
 
-  /** @returns whether there was room for a piece; without, the call is refused, and nothing of it is kept. */
+  /** @returns whether the chunk fits the budget. If not, the call is rejected and its input is released. */
   take(piece: Uint8Array): boolean {
-    // What comes behind the end of a call is thrown away as it comes.
+    // Input after the end of a call is discarded as it arrives.
     if (this.over) return true;
     if (this.held === 0) this.since = this.now();
     const cost = this.parse(piece);
@@ -50,12 +50,13 @@ export class IncomingCall {
     return false;
   }
 
-  /** Somebody took the oldest message. */
+  /** The handler consumed the oldest message. */
   taken(): void {
     const cost = this.whole[this.next];
     if (this.over || cost === undefined) return;
     this.next += 1;
-    // On a call that goes on for long the next message has mostly come before the last one is taken.
+    // On a long-lived call the list rarely empties, because the next message usually arrives before the last
+    // is consumed.
     if (this.next === this.whole.length || (this.next >= keptMax && this.next * 2 >= this.whole.length)) {
       this.whole = this.whole.slice(this.next);
       this.next = 0;
@@ -64,12 +65,12 @@ export class IncomingCall {
     this.since = this.now();
   }
 
-  /** Somebody took all there is: it is a call of one message. */
+  /** The handler consumed all input, as a unary call does. */
   takenAll(): void {
     while (this.whole.length > 0 && !this.over) this.taken();
   }
 
-  /** The call is over: what it sent is nobody's. */
+  /** The call has ended: releases its input. */
   end(): void {
     if (this.over) return;
     this.give(this.held);
@@ -77,7 +78,7 @@ export class IncomingCall {
     this.ended();
   }
 
-  /** Ends a call that holds something and goes no further. */
+  /** Aborts the call if it holds input and has stalled. */
   sweep(before: number): void {
     if (this.held > 0 && this.since < before) this.giveUp();
   }
@@ -92,7 +93,7 @@ export class IncomingCall {
     this.budget.give(cost);
   }
 
-  /** @returns what the piece costs, with the messages that begin in it. */
+  /** @returns the cost of the chunk, including the overhead of the messages that begin in it. */
   private parse(piece: Uint8Array): number {
     let cost = pieceCost;
     this.partial += pieceCost;
@@ -128,7 +129,7 @@ export class IncomingCall {
   }
 }
 
-/** The calls of a port, and the memory for what they have sent and nobody has taken yet. */
+/** The calls of a port, and the memory budget for their unconsumed input. */
 export class IncomingCalls {
   private readonly budget: IncomingBudget;
   private readonly now: () => number;
@@ -144,14 +145,14 @@ export class IncomingCalls {
     return this.calls.size;
   }
 
-  /** @param refuse is called when the call sends more than there is room for, or goes no further. */
+  /** @param refuse is called if the call exceeds the budget or stalls. */
   begin(refuse: () => void): IncomingCall {
     const call = new IncomingCall(this.budget, this.now, refuse, () => this.calls.delete(call));
     this.calls.add(call);
     return call;
   }
 
-  /** Ends the calls that hold something of which nobody has taken anything for so long. */
+  /** Aborts the calls whose input has not been consumed for this long. */
   sweep(milliseconds: number): void {
     const before = this.now() - milliseconds;
     for (const call of [...this.calls]) call.sweep(before);

@@ -5,22 +5,25 @@ import { loadsWithin, ReadPace } from "../../core/node/read-pace.ts";
 import { bufferLimits } from "../wire/frame-stream.ts";
 import { streamsMax } from "./grpc-options.ts";
 
-/** Reads that wait, those of calls that are over among them: nothing takes them back while the gate is closed. */
+/**
+ * The limit on pending reads. It includes those of ended calls, which cannot be withdrawn while the gate is
+ * closed.
+ */
 const readsMax = 4 * streamsMax;
 
 export interface LogConnectionOptions {
   readonly turns: ReadTurns;
-  /** What a connection may leave unread. */
+  /** The limit on a connection's unread response bytes. */
   readonly answerBytesMax: number;
-  /** Bytes of answers that the other end has not taken. */
+  /** Response bytes that the client has not read yet. */
   unsentBytes(): number;
-  /** Told once, at the end. */
+  /** Called once, when the connection closes. */
   closed(): void;
 }
 
 /**
- * A connection that carries calls of the service `Log`. Its reads are paced as those of a client that speaks frames:
- * while it has not taken what it was answered, further entries are not fetched.
+ * A connection that carries calls of the `Log` service. Its reads are throttled like those of a native
+ * client: no more entries are fetched until it has read its responses.
  */
 export class LogConnection {
   private readonly options: LogConnectionOptions;
@@ -39,15 +42,15 @@ export class LogConnection {
     });
   }
 
-  /** What its reads go through. */
+  /** The gate that its reads must pass. */
   get gate(): ReadGate {
     return this.pace;
   }
 
-  /** Counts a read until it is answered. @throws LogError pending-full. */
+  /** Counts a read until it completes. @throws LogError pending-full. */
   read<T>(done: Done<T>, bytesOf: (value: T) => number): Done<T> {
     if (this.reads >= readsMax)
-      throw new LogError("pending-full", `${this.reads} reads of this connection wait for their answer`);
+      throw new LogError("pending-full", `this connection already has ${this.reads} pending reads`);
     this.reads += 1;
     return (error, value) => {
       this.reads -= 1;
@@ -56,7 +59,7 @@ export class LogConnection {
     };
   }
 
-  /** The other end took something. */
+  /** The client has read some data. */
   drained(): void {
     this.pace.pump();
   }

@@ -47,12 +47,15 @@ interface TailRequest extends GroupRequest {
   readonly follow: boolean;
 }
 
-/** What a tail asks for at a time. */
+/** The limits of one tail request. */
 const tailRound = { entriesMax: 1_024, bytesMax: 1_024 * 1_024, wait: 5 * second, linearizable: false };
-/** Longer than elections take; a node that hears of nothing new for so long may be cut off, or wait for a person. */
+/**
+ * Longer than an election. A node that is unavailable for this long may be partitioned, or may need an
+ * operator.
+ */
 const tailPatience = 4 * second;
 const tailRetryMs = 100;
-/** Characters of a group's name that is told to be unknown. */
+/** How many characters of an unknown group's name appear in the error. */
 const shownMax = 64;
 
 const grpcCodes: { readonly [code in FaultCode]?: status } = {
@@ -77,23 +80,23 @@ const grpcCodes: { readonly [code in FaultCode]?: status } = {
 };
 
 /**
- * The plain methods of the service `Log`, for people and other languages. Faults come as a gRPC status with the
- * trailers `quorumlog-code`, `quorumlog-retry` and, where the node knows it, `quorumlog-leader`.
+ * The plain methods of the `Log` service, for tools and other languages. Errors are returned as a gRPC status
+ * with the trailers `quorumlog-code`, `quorumlog-retry` and, if the leader is known, `quorumlog-leader`.
  */
 export class LogService {
   private readonly node: () => Node;
   private readonly turns: Pick<Turns, "enter" | "now">;
-  /** As `/readyz` has it. */
+  /** The same readiness as `/readyz`. */
   readonly isReady: () => boolean;
   private readonly pause: (then: () => void) => void;
   /** Receives exceptions that failed one call. */
   contained: Contained = logContained();
-  /** By the address of the other end. */
+  /** Keyed by remote address. */
   private readonly connections = new Map<string, LogConnection>();
 
   /**
-   * @param node asked at each call: the service exists before its node does.
-   * @param pause what a tail that was refused does before it asks again.
+   * @param node a function, because the service is created before its node.
+   * @param pause the delay before a rejected tail retries.
    */
   constructor(
     node: () => Node,
@@ -107,7 +110,7 @@ export class LogService {
     this.pause = pause;
   }
 
-  /** A connection whose calls come; undefined when the node has as many clients as it may have. */
+  /** Registers a connection; undefined if the node's connection limit is reached. */
   connected(from: string, unsentBytes: () => number): LogConnection | undefined {
     const node = this.node();
     const giveBack = node.takePlace();
@@ -125,20 +128,20 @@ export class LogService {
     return connection;
   }
 
-  /** The connection that a call came on. @throws LogError cancelled: it is gone. */
+  /** The connection of a call. @throws LogError cancelled if it has closed. */
   private connectionOf(call: { getPeer(): string }): LogConnection {
     const found = this.connections.get(call.getPeer());
-    if (found === undefined) throw new LogError("cancelled", "the connection is gone");
+    if (found === undefined) throw new LogError("cancelled", "the connection is closed");
     return found;
   }
 
   readonly handlers: { readonly [method: string]: (...call: never[]) => void } = {
     Append: this.unary<AppendRequest>((group, { data, session, sequence }, done) => {
-      // Outside a session a sequence means nothing, and a retry would append again.
+      // A sequence number has no meaning without a session, and a retry would append a duplicate.
       if ((session === 0) !== (sequence === 0))
-        throw new LogError("malformed-frame", "a session without a sequence, or the other way");
+        throw new LogError("malformed-frame", "session and sequence must be set together");
       if (!Number.isSafeInteger(session) || !Number.isSafeInteger(sequence + 1))
-        throw new LogError("malformed-frame", "a session or sequence above 2^53 - 1");
+        throw new LogError("malformed-frame", "session and sequence must not exceed 2^53 - 1");
       group.append({ ...batchOf([data]), session, firstSequence: sequence }, (error, appended) => {
         const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
         if (fault !== undefined) return done(fault, {});
@@ -171,7 +174,7 @@ export class LogService {
     const found =
       name === "" && groups.length === 1 ? groups[0] : groups.find((group) => group.group === name);
     if (found === undefined) {
-      // A name may be as long as a message, and the answer is a header.
+      // Truncate the name: it may be as long as a message, and the error is sent in a header.
       const shown = JSON.stringify(name.slice(0, shownMax));
       throw new LogError("unknown-group", `this node has no group ${shown}`);
     }
@@ -241,8 +244,9 @@ export class LogService {
   }
 
   /**
-   * Ends as UNAVAILABLE, and not in silence, when the node has heard of nothing new for longer than an election takes:
-   * whoever follows then goes on at another node, from the `next` of the last message.
+   * Streams entries to a tail call. If the node stays unavailable for longer than an election, the call fails
+   * with UNAVAILABLE instead of stalling. The client can then resume on another node, from the `next` of its
+   * last message.
    */
   private sendEntries(
     call: ServerWritableStream<TailRequest, object>,
@@ -254,7 +258,7 @@ export class LogService {
     let waiting: Done<TailAnswer> | undefined;
     call.on("cancelled", () => {
       over = true;
-      // Nobody waits for it: its place is somebody else's.
+      // Free the tail's slot for another client.
       if (waiting !== undefined) group.cancelTail(waiting);
     });
     const fail = (error: Error): void => {
@@ -284,11 +288,12 @@ export class LogService {
       group.tail({ from, ...tailRound }, waiting, connection.gate);
     };
     const { from, follow } = call.request;
-    // Up to what a majority confirms to be committed by now.
+    // Read up to the commit index that a majority confirms now.
     if (!follow)
       return group.readIndex((error, last) => (error === undefined ? next(from, last) : fail(error)));
     next(from, Number.POSITIVE_INFINITY);
-    // Whoever follows a log that is quiet hears at once that the call stands. A refusal without it is tried again by gRPC itself.
+    // Send headers now, so that a client that follows an idle log sees the call succeed. A call that fails
+    // before its headers is retried by gRPC.
     if (!over) call.sendMetadata(new Metadata());
   }
 
@@ -302,14 +307,15 @@ export class LogService {
     if (group !== undefined && !leaderless) {
       metadata.set("quorumlog-leader", `${group.leader}-${group.addressOf(group.leader)}`);
     }
-    // An election passes, and gRPC's own retries, which know the status alone, get over it.
+    // Report an election as UNAVAILABLE, so that gRPC's built-in retries, which see only the status, handle
+    // it.
     const passing = fault.code === "not-leader" && leaderless;
     const code = passing ? undefined : grpcCodes[fault.code];
     return { code: code ?? status.UNAVAILABLE, details: fault.message, metadata };
   }
 }
 
-/** A reader is not read ahead for: what it is sent has left before more is asked for. */
+/** No read-ahead: more entries are fetched only after these have been sent. */
 function sendTail(
   call: { write(message: object, sent: () => void): unknown },
   connection: LogConnection,
@@ -319,7 +325,7 @@ function sendTail(
   if (tail.entries.length === 0) return void setImmediate(sent);
   const entries = tail.entries.map(({ index, term, body }) => ({ index, term, data: body }));
   call.write({ entries, next: tail.next }, () => {
-    // The stream itself tells it only where much was left to send.
+    // The stream emits `drain` only if its buffer was full.
     connection.drained();
     sent();
   });
@@ -329,12 +335,15 @@ function isUnavailable(error: Error): boolean {
   return error instanceof LogError && error.code === "unavailable";
 }
 
-/** What an entry counts as where reads are paced. */
+/** An entry's cost for read throttling. */
 function bytesOf({ body }: ReadEntry): number {
   return body.length;
 }
 
-/** Outside any session. Plain Uint8Arrays: core relies on `slice` copying, a Buffer's does not. */
+/**
+ * A batch without a session. Bodies are plain Uint8Arrays: core relies on `slice` copying, and Buffer's does
+ * not.
+ */
 function batchOf(data: readonly Buffer[]) {
   const bodies = data.map((bytes) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
   return { session: 0, firstSequence: 0, bodies };

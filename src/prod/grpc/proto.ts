@@ -20,7 +20,7 @@ const sessionMethod: MethodDefinition<Frames, Frames> = {
   responseDeserialize: decodeFrames,
 };
 
-/** The client service as the .proto file declares it; numbers stay below 2^53 and are plain. */
+/** The client service from the .proto file. 64-bit fields stay below 2^53 and are decoded as numbers. */
 export function loadLogService(): ServiceDefinition {
   const file = fileURLToPath(new URL("../proto/quorumlog.proto", import.meta.url));
   const methods = loadService(file, `${packageName}.Log`, { longs: Number, defaults: true });
@@ -29,15 +29,15 @@ export function loadLogService(): ServiceDefinition {
   return { ...methods, Session: sessionMethod, AppendStream: { ...stream, requestDeserialize } };
 }
 
-/** What gRPC's own tools ask for. */
+/** The standard gRPC health service. */
 export function loadHealthService(): ServiceDefinition {
   const file = fileURLToPath(new URL("../proto/health.proto", import.meta.url));
   return loadService(file, "grpc.health.v1.Health", { enums: String, defaults: true });
 }
 
 /**
- * A message that is decoded when somebody takes it: many may wait for that, and an entry takes more memory than bytes of
- * its message.
+ * A message that is decoded lazily. Many may be queued, and decoded entries take more memory than their
+ * encoding.
  */
 export class Batch<Message> {
   private readonly bytes: Buffer;
@@ -55,15 +55,17 @@ export class Batch<Message> {
     try {
       return this.decode(this.bytes);
     } catch (error) {
-      throw new LogError("malformed-frame", "the message is not what the .proto file says", { cause: error });
+      throw new LogError("malformed-frame", "the message does not match the .proto definition", {
+        cause: error,
+      });
     }
   }
 }
 
-/** Bytes of a value by its protobuf wire type; of type 2 the length stands in front. */
+/** The size of a fixed-width value by protobuf wire type. Type 2 is length-prefixed. */
 const wireBytes: { readonly [type: number]: number } = { 1: 8, 5: 4 };
 
-/** How many fields a protobuf message has, up to where it is malformed; its decoder tells that. */
+/** Counts the fields of a protobuf message. Malformed input is left for the decoder to report. */
 function fieldsOf(message: Uint8Array): number {
   let fields = 0;
   let at = 0;

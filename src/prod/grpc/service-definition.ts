@@ -5,10 +5,10 @@ import protobuf from "protobufjs";
 type Message = object;
 
 /**
- * A service of a .proto file, as gRPC serves and calls it. `@grpc/proto-loader` makes descriptors of every message beside it, which
- * nobody asks for here and which took a tenth of a node's start.
- * @param name with its package.
- * @param options how messages are given that came in.
+ * Loads a gRPC service definition from a .proto file. `@grpc/proto-loader` also builds descriptors for every
+ * message, which we do not need and which took a tenth of a node's startup time.
+ * @param name the fully qualified service name.
+ * @param options how incoming messages are converted.
  */
 export function loadService(file: string, name: string, options: IConversionOptions): ServiceDefinition {
   const root = new protobuf.Root().loadSync(file).resolveAll();
@@ -26,7 +26,7 @@ function definitionOf(
   const response = codecOf(method.resolvedResponseType, options);
   return {
     path: `/${service}/${name}`,
-    // What clients call it.
+    // The method name on generated clients.
     originalName: name.charAt(0).toLowerCase() + name.slice(1),
     requestStream,
     responseStream,
@@ -38,7 +38,7 @@ function definitionOf(
 }
 
 function codecOf(type: Type | null, options: IConversionOptions) {
-  if (type === null) throw new Error("the types of a method are in its file");
+  if (type === null) throw new Error("a method's types must be defined in its .proto file");
   return {
     encode: (message: Message): Buffer => type.encode(type.fromObject(message)).finish() as Buffer,
     decode: (bytes: Buffer): Message => type.toObject(type.decode(bytes), options),

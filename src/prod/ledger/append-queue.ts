@@ -2,7 +2,9 @@ import type { Done } from "../../core/base/task.ts";
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 
-/** Appends that wait for room in the writer, and their bytes; beyond, `append` is refused as `pending-full`. */
+/**
+ * Limits on the appends that wait for space in the writer. Beyond them, `append` fails with `pending-full`.
+ */
 const waitersMax = 16_384;
 const waiterBytesMax = 256 * 1_024 * 1_024;
 
@@ -12,7 +14,7 @@ interface Waiter {
   readonly done: Done<number>;
 }
 
-/** Appends in the order of the calls. Those that the writer has no room for wait. */
+/** Passes appends to the writer in call order, and queues them while it is full. */
 export class AppendQueue {
   private readonly writer: LedgerWriter;
   private waiters: Waiter[] = [];
@@ -28,14 +30,14 @@ export class AppendQueue {
     const waiter = { data, entryId, done };
     if (this.waiters.length === 0 && this.hasBegun(waiter)) return;
     if (this.waiters.length >= waitersMax || this.bytes + data.length > waiterBytesMax) {
-      const text = `${this.waiters.length} appends of ${this.bytes} bytes already wait for the bookies`;
+      const text = `${this.waiters.length} appends of ${this.bytes} bytes are already waiting for the bookies`;
       return done(new LedgerFault("pending-full", text), -1);
     }
     this.waiters.push(waiter);
     this.bytes += data.length;
   }
 
-  /** Calls back once no append waits for room any more. */
+  /** Calls back once the queue is empty. */
   whenEmpty(done: () => void): void {
     if (this.waiters.length === 0) done();
     else this.drained.push(done);

@@ -22,7 +22,7 @@ export interface MetadataPlace {
   readonly ledgersRoot: string;
 }
 
-/** What a configuration file of a bookie says, as far as it has a meaning here. */
+/** The supported settings of a bookie's configuration file. */
 export interface BookieSettings extends MetadataPlace {
   readonly zkTimeoutMs: number;
   /** Where a release that ignored `metadataServiceUri` may have registered this bookie, and the cluster id in its cookie. */
@@ -32,14 +32,14 @@ export interface BookieSettings extends MetadataPlace {
   readonly advertised: string;
   readonly journalDirectory: string;
   readonly ledgerDirectory: string;
-  /** 0: none is served. */
+  /** 0 disables HTTP. */
   readonly httpPort: number;
   readonly collectIntervalMs: number;
   readonly checkpointIntervalMs: number;
   readonly readOnly: boolean;
-  /** Whether this bookie copies entries that others have lost. */
+  /** Whether this bookie re-replicates entries that other bookies have lost. */
   readonly repairs: boolean;
-  /** A bookie that is away for longer is lost. */
+  /** A bookie that is down for longer is considered lost. */
   readonly lostAfterSeconds: number;
   readonly warnings: readonly string[];
 }
@@ -47,7 +47,7 @@ export interface BookieSettings extends MetadataPlace {
 const zkServers = serverList("localhost:2181", 2_181, ",");
 const isZnode = (value: string): boolean => /^(\/[^/\s]+)+$/.test(value);
 
-/** The layout in the scheme is not needed: the cluster's znode `LAYOUT` has it. */
+/** Ignores the layout in the scheme, because the cluster's `LAYOUT` znode defines it. */
 function placeOfUri(uri: string): MetadataPlace | undefined {
   const form = /^zk(?:\+(?:null|flat|hierarchical|longhierarchical))?:\/\/([^/]+)(\/.*?)\/?$/i;
   const [, hosts = "", ledgersRoot = ""] = form.exec(uri) ?? [];
@@ -86,7 +86,7 @@ type Config = OriginalConfig<keyof typeof rules>;
 /** The keys that a bookie honours. */
 export const bookieKeys: readonly string[] = Object.keys(rules);
 
-/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+/** @throws LogError bad-configuration, with one line per problem. */
 export function loadBookieSettings(
   file: string,
   readOnly = false,

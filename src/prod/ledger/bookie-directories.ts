@@ -14,12 +14,12 @@ type Config = Pick<
 export interface BookieDirectories {
   readonly journalDirectory: string;
   readonly ledgerDirectory: string;
-  /** Undefined before the bookie's first start, or when it is unreadable: the start reports that. */
+  /** Undefined before the bookie's first start, or if it is unreadable, which startup reports. */
   readonly cookie: Cookie | undefined;
 }
 
 const cookieBytesMax = 65_536;
-/** The value in the template, which stays when an operator changes the other two directories. */
+/** The template's value, which often remains when an operator changes the other two directories. */
 const templateIndex = "/tmp/data/bk/ledgers";
 
 function cookieIn(directory: string): Cookie | undefined {
@@ -35,15 +35,16 @@ const hasFiles = (directory: string): boolean => {
   try {
     return fs.readdirSync(directory).length > 0;
   } catch (error) {
-    // What cannot be listed may hold data.
+    // Assume that a directory that cannot be listed holds data.
     return (error as NodeJS.ErrnoException).code !== "ENOENT";
   }
 };
 const same = (a: string, b: string): boolean => path.resolve(a) === path.resolve(b);
 
 /**
- * Chooses a bookie's directories. Earlier releases ignored `journalDirectories` and had defaults in /tmp/data/bk: data
- * there stays in use when the cookie proves that it is this bookie's, and the file is refused when that is unclear.
+ * Chooses a bookie's directories. Earlier releases ignored `journalDirectories` and defaulted to
+ * /tmp/data/bk. Data there stays in use if the cookie proves that it is this bookie's, and the configuration
+ * is rejected if that is unclear.
  */
 export function bookieDirectories(config: Config, id: string, machine: Machine): BookieDirectories {
   const former = path.join(machine.temporary, "data/bk");
@@ -98,7 +99,10 @@ function defaultLedgers(
   return usual;
 }
 
-/** The journal itself does not say whose it is; the cookie says where the bookie's journal was at its first start. */
+/**
+ * The journal does not record its owner, but the cookie records where the journal was at the bookie's first
+ * start.
+ */
 function journalOf(
   config: Config,
   key: "journalDirectory" | "journalDirectories",
@@ -111,7 +115,8 @@ function journalOf(
     neighbour !== undefined &&
     neighbour.bookieHost !== cookie.bookieHost &&
     same(neighbour.journalDir, former);
-  // Moved as the warning below says, and another bookie has begun in the former place since.
+  // The journal was moved as the warning below advises, and another bookie has since started in the former
+  // directory.
   if (isShared && hasJournal(wanted)) return wanted;
   if (same(cookie.journalDir, former) && !isShared && !hasJournal(wanted)) {
     config.foundData(

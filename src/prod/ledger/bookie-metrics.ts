@@ -4,7 +4,7 @@ import { LabelledCounts } from "../metrics/counters.ts";
 import { DiskCounts } from "../metrics/disk-counts.ts";
 import { MetricRegistry } from "../metrics/metric-registry.ts";
 
-/** What a bookie tells Prometheus, and people. */
+/** A bookie's metrics, in Prometheus and JSON formats. */
 export class BookieMetrics {
   readonly disk: DiskCounts = new DiskCounts();
   private readonly registry = new MetricRegistry();
@@ -16,12 +16,12 @@ export class BookieMetrics {
       registry.gauge(name, help, [], (add) => add(value(node()) ?? 0));
     gauge(
       "quorumlog_bookie_ledgers",
-      "Ledgers that the bookie holds a part of",
+      "Ledgers with entries on this bookie",
       ({ entries }) => entries?.ledgers.size,
     );
     gauge(
       "quorumlog_bookie_memory_bytes",
-      "Entries that are in memory until an entry log has them",
+      "Bytes of entries buffered in memory until they are flushed to an entry log",
       ({ entries }) => entries?.memoryBytes,
     );
     gauge("quorumlog_bookie_stored_bytes", "Bytes in entry logs", ({ entries }) => entries?.logBytes.bytes);
@@ -32,7 +32,7 @@ export class BookieMetrics {
     );
     gauge(
       "quorumlog_bookie_unsynced_bytes",
-      "Bytes that wait for the journal's disk",
+      "Journal bytes not yet synced",
       ({ entries }) => entries?.journal.unsyncedBytes,
     );
     gauge(
@@ -50,20 +50,20 @@ export class BookieMetrics {
       "Ledgers without metadata that an operator chose to keep after a restore",
       (one) => one.keptLedgers,
     );
-    gauge("quorumlog_bookie_connections", "Open connections of clients", (one) => one.connectionCount);
+    gauge("quorumlog_bookie_connections", "Open client connections", (one) => one.connectionCount);
     gauge(
       "quorumlog_bookie_waiting_readers",
-      "Long polls that wait for an entry",
+      "Long polls waiting for an entry",
       ({ bookie }) => bookie?.waitingReaders,
     );
-    gauge("quorumlog_bookie_read_only", "1 while the bookie takes no new entries", ({ bookie }) =>
+    gauge("quorumlog_bookie_read_only", "1 while the bookie is read-only", ({ bookie }) =>
       Number(bookie?.readOnly ?? false),
     );
     const counter = (name: string, help: string, value: () => number): void =>
       registry.counter(name, help, [], (add) => add(value()));
     counter("quorumlog_disk_written_bytes_total", "Bytes written to files", () => disk.bytesWritten);
     counter("quorumlog_disk_read_bytes_total", "Bytes read from files", () => disk.bytesRead);
-    registry.histogram("quorumlog_disk_sync_seconds", "Time of one sync", (add) => add(disk.syncSeconds));
+    registry.histogram("quorumlog_disk_sync_seconds", "Duration of a sync", (add) => add(disk.syncSeconds));
     registry.counter(
       "quorumlog_bookie_refusals_total",
       "Requests that were refused",
@@ -85,7 +85,7 @@ export class BookieMetrics {
     return this.registry.metrics();
   }
 
-  /** Each value by its name, for people. */
+  /** The metrics by name, in a human-readable form. */
   async json(): Promise<object> {
     const metrics = await this.registry.getMetricsAsJSON();
     return Object.fromEntries(

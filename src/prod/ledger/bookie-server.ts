@@ -26,16 +26,16 @@ import { copiesLogged, returnWaitsText } from "./copies-logged.ts";
 import { logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
-/** How long a start waits for the metadata servers. */
+/** How long startup waits for the metadata servers. */
 const metadataMsMax = 30_000;
-/** Between two looks for bookies that are lost. */
+/** The interval between checks for lost bookies. */
 const repairInterval = 5 * second;
-/** A start that waits for other bookies for longer says so to whoever started it. */
+/** A startup that waits this long for other bookies reports the reason to its caller. */
 const returnPatienceMs = 10_000;
-/** How often the free room is looked up at most. */
+/** The minimum interval between checks of free disk space. */
 const capacityMs = 1_000;
 
-/** A bookie of this process, with its health page and metrics. */
+/** A bookie in this process, with its health and metrics endpoints. */
 export class BookieServer {
   private readonly settings: BookieSettings;
   private readonly logger: Logger;
@@ -68,7 +68,7 @@ export class BookieServer {
       configOf(settings),
       {
         clock: this.clock,
-        // Journal and entry logs may lie on different disks.
+        // The journal and the entry logs may be on different disks.
         disk: new FileDisk("/", turns, metrics.disk),
         wire: new WireTcp({ turns, contained: logContained(logger) }),
         random: new HostRandom(),
@@ -83,20 +83,20 @@ export class BookieServer {
         failed: (error) => {
           logger.fatal(
             { err: error },
-            `the disk failed, and nothing is acknowledged any more: ${error.message}`,
+            `the disk failed, so no more entries will be acknowledged: ${error.message}`,
           );
         },
         readOnly: (readOnly, reason) =>
-          logger.warn(`${readOnly ? "takes no new entries" : "takes entries again"}: ${reason}`),
+          logger.warn(`${readOnly ? "now read-only" : "writable again"}: ${reason}`),
         refused: (operation, status, why) => {
           metrics.refused(operation, status);
           logRefusal(operation, status, why);
         },
-        collected: (ledgers) => logger.info(`forgot ${ledgers} deleted ledgers`),
+        collected: (ledgers) => logger.info(`garbage collection forgot ${ledgers} deleted ledgers`),
         ...logged,
         returnWaits: (reason) => {
           logged.returnWaits(reason);
-          this.returnWaits(returnWaitsText(reason));
+          this.noteRejoinWait(returnWaitsText(reason));
         },
       },
     );
@@ -115,7 +115,7 @@ export class BookieServer {
     return this.node.bookie === undefined ? [this.waiting ?? "the bookie is starting"] : this.node.notReady;
   }
 
-  private returnWaits(reason: string): void {
+  private noteRejoinWait(reason: string): void {
     this.waiting = reason;
     if (performance.now() - this.begunAt > returnPatienceMs) this.waits(reason);
   }
@@ -132,7 +132,7 @@ export class BookieServer {
   }
 
   /**
-   * @param waits is told, again and again, why only other bookies can help this one to start.
+   * @param onWaiting is called repeatedly with the reason while startup depends on other bookies.
    * @throws LogError
    */
   async start(waits: (reason: string) => void = () => undefined): Promise<void> {
@@ -202,7 +202,7 @@ function configOf(settings: BookieSettings): BookieConfig {
 function faultOf(error: Error, { ledgerDirectory }: BookieSettings): LogError {
   if (error instanceof LogError) return error;
   if (error instanceof MetadataFault)
-    return new LogError("unavailable", `a metadata request failed during the start: ${error.message}`, {
+    return new LogError("unavailable", `a metadata request failed during startup: ${error.message}`, {
       cause: error,
     });
   const isLocked = error instanceof DiskFault && error.code === "locked";

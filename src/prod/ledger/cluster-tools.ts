@@ -40,14 +40,14 @@ export async function withMetadata<T>(
   }
 }
 
-/** A task of core's as a promise. */
+/** Runs a core task as a promise. */
 export function settled<T>(task: Task<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     runTask(task, (error, value) => (error === undefined ? resolve(value as T) : reject(error)));
   });
 }
 
-/** Lets a task of core's wait for a promise, as for a slow reader of the output. */
+/** Lets a core task wait for a promise, for example for a slow reader of the output. */
 export function* awaited(promise: Promise<void>): Task<void> {
   yield* wait<void>((done) => {
     promise.then(
@@ -61,7 +61,7 @@ export function called<T>(call: Call<T>): Promise<T> {
   return settled(wait<T>(call));
 }
 
-/** Deletes a znode and everything below it. One that is not there is fine. */
+/** Deletes a znode and everything below it. A missing znode is not an error. */
 export function* removeAll(metadata: Metadata, znode: string): Task<void> {
   let names: readonly string[];
   try {
@@ -79,8 +79,8 @@ export function* removeAll(metadata: Metadata, znode: string): Task<void> {
 }
 
 /**
- * Formats a cluster. It gets a new instance id, so bookies that hold ledgers of the old one refuse to start.
- * @throws LogError while bookies of the old one are registered.
+ * Formats a cluster. It gets a new instance id, so bookies with ledgers of the old cluster refuse to start.
+ * @throws LogError while bookies of the old cluster are registered.
  */
 export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
   let registered: readonly string[] = [];
@@ -96,7 +96,7 @@ export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
   yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() });
 }
 
-/** The directories of a bookie, those that hold anything first. */
+/** A bookie's journal and ledger directories, as absolute paths. */
 export function directoriesOf(settings: BookieSettings): readonly string[] {
   return [settings.journalDirectory, settings.ledgerDirectory].map((one) => path.resolve(one));
 }
@@ -105,7 +105,7 @@ export function holdsData(settings: BookieSettings): boolean {
   return directoriesOf(settings).some((one) => fs.existsSync(one) && bookieFilesIn(one).length > 0);
 }
 
-/** Ours and Apache BookKeeper's. Anything else in the directory is not the bookie's to delete. */
+/** Our files and Apache BookKeeper's. The bookie must not delete anything else in the directory. */
 function bookieFilesIn(directory: string): readonly string[] {
   return fs.readdirSync(directory).filter((name) => isBookieFile(name) || name === apacheDirectory);
 }

@@ -4,10 +4,10 @@ import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
 import type { BookieSettings, MetadataPlace } from "./bookie-config.ts";
 import { settled, withMetadata } from "./cluster-tools.ts";
 
-/** The id of the cluster at a place; undefined where there is none. */
+/** Returns the id of the cluster at a location; undefined if there is none. */
 export type ClusterAt = (place: MetadataPlace) => Promise<{ readonly id: string | undefined } | "no-answer">;
 
-/** Each try waits 10 s; together as long as any start waits for its metadata servers. */
+/** Each attempt waits 10 s, so the total matches the normal startup timeout for metadata servers. */
 const triesMax = 3;
 
 const askServers =
@@ -24,9 +24,9 @@ const askServers =
   };
 
 /**
- * Earlier releases ignored `metadataServiceUri`. A bookie that they registered elsewhere stays there, when the cluster id
- * in its cookie is not at the URI and is at the former place. Both are only read.
- * @throws LogError bad-configuration or unavailable when it is unclear which cluster the bookie belongs to.
+ * Earlier releases ignored `metadataServiceUri`. A bookie that they registered elsewhere stays there, if the
+ * cluster id in its cookie is found at the former location but not at the URI. Neither location is modified.
+ * @throws LogError bad-configuration or unavailable if it is unclear which cluster the bookie belongs to.
  */
 export async function withOwnCluster(
   settings: BookieSettings,
@@ -42,8 +42,8 @@ export async function withOwnCluster(
   // Metadata servers and bookies often start together.
   for (let tries = 1; current === "no-answer" && tries < triesMax; tries++)
     current = await clusterAt(settings);
-  // The former place is no substitute: it may hold an outdated copy of the same cluster.
-  if (current === "no-answer") throw new LogError("unavailable", `${named} does not answer. ${advice}`);
+  // Do not fall back on the former location: it may hold an outdated copy of the same cluster.
+  if (current === "no-answer") throw new LogError("unavailable", `${named} does not respond. ${advice}`);
   if (current.id === instanceId) return settings;
   const earlier = await clusterAt(former);
   if (earlier === "no-answer")
@@ -52,7 +52,7 @@ export async function withOwnCluster(
       `this bookie's data belongs to cluster ${instanceId}, which is not at ${named}. ${advice} ` +
         "Otherwise restore the metadata.",
     );
-  // The bookie's own check of its identity says what to do.
+  // The bookie's own identity check will report the problem.
   if (earlier.id !== instanceId) return settings;
   const warning =
     `this bookie belongs to the cluster at ${zkServers}${ledgersRoot}, where an earlier release registered it: ` +

@@ -21,8 +21,8 @@ import { WrittenLedger } from "./written-ledger.ts";
 const connectMsMax = 10_000;
 
 /**
- * Ledgers on a cluster of bookies, ours or Apache BookKeeper's. One client keeps its connections and its session; make one
- * and share it.
+ * The client API for ledgers on a cluster of bookies, ours or Apache BookKeeper's. A client caches its
+ * connections and its session, so create one and share it.
  */
 export class LedgerClient {
   private readonly servers: string;
@@ -46,14 +46,20 @@ export class LedgerClient {
     this.side = { turns: this.turns, limits: this.ledgers.limits, isClosed: () => this.isClosed };
   }
 
-  /** Makes a ledger, to which this client alone appends. @throws LedgerFault not-enough-bookies, ledger-exists, ... */
+  /**
+   * Creates a ledger, with this client as its only writer. @throws LedgerFault not-enough-bookies,
+   * ledger-exists, ...
+   */
   async create(options: CreateLedgerOptions = {}): Promise<WrittenLedger> {
     const checked = checkedCreate(options);
     const writer = await this.call<LedgerWriter>((done) => this.ledgers.create(checked, done));
     return new WrittenLedger(writer, this.side);
   }
 
-  /** Opens a ledger to read it. One that is still open is closed first, unless `recover` is false. */
+  /**
+   * Opens a ledger for reading. A ledger that is still open is first recovered and closed, unless `recover`
+   * is false.
+   */
   async open(ledgerId: bigint | number, options: OpenLedgerOptions = {}): Promise<ReadLedger> {
     const id = checkedLedgerId(ledgerId);
     const checked = checkedOpen(options);
@@ -61,15 +67,15 @@ export class LedgerClient {
     return new ReadLedger(reader, this.side);
   }
 
-  /** @returns whether there was such a ledger. Its bookies free the room some time later. */
+  /** @returns whether the ledger existed. Its bookies reclaim the disk space later. */
   async delete(ledgerId: bigint | number): Promise<boolean> {
     const id = checkedLedgerId(ledgerId);
     return await this.call<boolean>((done) => this.ledgers.remove(id, done));
   }
 
   /**
-   * Ends every call and every connection. Ledgers that are not closed stay open: the next who opens them closes them,
-   * behind everything that was acknowledged.
+   * Cancels all calls and closes all connections. Open ledgers stay open: the next client to open one
+   * recovers and closes it, keeping every acknowledged entry.
    */
   async close(): Promise<void> {
     if (this.isClosed) return;

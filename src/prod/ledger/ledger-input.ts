@@ -7,9 +7,9 @@ import { checkedObject, checkedSwitch, checkKeys } from "../client/client-input.
 import type { CreateLedgerOptions, LedgerRange, OpenLedgerOptions } from "./ledger-options.ts";
 import { createOptionNames, openOptionNames, rangeNames } from "./ledger-options.ts";
 
-// Programs without types call the library too: what they give is looked at, and what is wrong is a fault with a code.
+// Untyped programs also call the library, so arguments are validated and bad ones raise an error with a code.
 
-/** Has what is wrong with an argument reported as the ledgers' own faults. */
+/** Runs an argument check, and converts its error to a LedgerFault. */
 export function argument<T>(check: () => T): T {
   try {
     return check();
@@ -52,7 +52,7 @@ function bytesOf(what: string, value: string | Uint8Array): Uint8Array {
 const digestTypes: { readonly [name: string]: DigestType } = {
   CRC32: "CRC32",
   CRC32C: "CRC32C",
-  // Metadata calls it by what it is.
+  // Its name in ledger metadata.
   MAC: "HMAC",
   DUMMY: "DUMMY",
 };

@@ -1,11 +1,14 @@
-// What programs are given as types: nothing here may need those of Node.js.
+// Public types. They must not depend on the types of Node.js.
 
 export interface LedgerClientOptions {
-  /** Metadata servers, ours or Apache ZooKeeper's: `host:port`, with commas between. By default `127.0.0.1:2181`. */
+  /**
+   * Metadata servers, ours or Apache ZooKeeper's, as a comma-separated list of `host:port`. By default
+   * `127.0.0.1:2181`.
+   */
   readonly zkServers?: string;
-  /** The znode above the cluster's ledgers. By default `/ledgers`. */
+  /** The root znode of the cluster's ledgers. By default `/ledgers`. */
   readonly ledgersRoot?: string;
-  /** After so long without a word from this client the metadata servers forget it. By default 10,000. */
+  /** The metadata session timeout. By default 10,000. */
   readonly zkTimeoutMs?: number;
 }
 
@@ -16,25 +19,31 @@ export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
 ];
 
 export interface CreateLedgerOptions {
-  /** Bookies that share the entries. By default 3. */
+  /** The number of bookies that the entries are striped across. By default 3. */
   readonly ensembleSize?: number;
-  /** Of these, how many store each entry. By default as many as the ensemble has. */
+  /** The number of bookies that store each entry. By default the ensemble size. */
   readonly writeQuorumSize?: number;
-  /** How many must have an entry on disk before it counts. By default a majority of the write quorum. */
+  /**
+   * The number of bookies that must sync an entry before it is acknowledged. By default a majority of the
+   * write quorum.
+   */
   readonly ackQuorumSize?: number;
-  /** Whoever writes, recovers or reads the ledger must know it. By default empty. */
+  /** Required to write, recover or read the ledger. By default empty. */
   readonly password?: string | Uint8Array;
-  /** Protects each entry. By default `CRC32C`; `MAC` can be made only by who knows the password. */
+  /** The checksum of each entry. By default `CRC32C`. `MAC` is keyed with the password. */
   readonly digestType?: "CRC32" | "CRC32C" | "MAC" | "DUMMY";
-  /** Kept with the ledger, for anybody to see. */
+  /** Stored with the ledger, and readable by any client. */
   readonly customMetadata?:
     | { readonly [name: string]: string | Uint8Array }
     | ReadonlyMap<string, string | Uint8Array>;
-  /** An id of your own choice. By default the cluster gives the next one. */
+  /** An explicit ledger id. By default the cluster assigns the next one. */
   readonly ledgerId?: bigint | number;
-  /** You number the entries: `append(data, { entryId })`, in any order. */
+  /** The caller assigns entry ids with `append(data, { entryId })`, in any order. */
   readonly ownEntryIds?: boolean;
-  /** Appends end before bookies have synced them. They are safe, and readers see them, after `force()`. */
+  /**
+   * Appends complete before bookies have synced them. They become durable and visible to readers after
+   * `force()`.
+   */
   readonly deferredSync?: boolean;
 }
 
@@ -53,8 +62,8 @@ export const createOptionNames: readonly (keyof CreateLedgerOptions)[] = [
 export interface OpenLedgerOptions {
   readonly password?: string | Uint8Array;
   /**
-   * By default true: a ledger that is still open is closed behind its last entry, and its writer is shut out. False reads
-   * along while the writer goes on.
+   * By default true: an open ledger is fenced, and closed after its last entry. With false, the ledger is
+   * read while its writer continues.
    */
   readonly recover?: boolean;
 }

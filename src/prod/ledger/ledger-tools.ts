@@ -32,13 +32,13 @@ const connectMsMax = 10_000;
 export interface ReadRange {
   readonly from: number;
   readonly to: number;
-  /** Closes the ledger first, and shuts its writer out. */
+  /** Fences and closes the ledger first. */
   readonly recover: boolean;
-  /** Only what this one has. */
+  /** Reads only from this bookie. */
   readonly bookie: string | undefined;
 }
 
-/** The ledgers of a cluster as its operator sees them: all of them, whatever their passwords. */
+/** Administrative access to all ledgers of a cluster, regardless of their passwords. */
 export class LedgerTools {
   readonly ledgers: Ledgers;
   readonly store: LedgerStore;
@@ -131,7 +131,7 @@ export class LedgerTools {
     digest: Digest,
   ): AsyncGenerator<Entry> {
     for (let entryId = from; entryId <= to; entryId++) {
-      // With a write quorum below the ensemble no bookie has all entries.
+      // If the write quorum is smaller than the ensemble, no bookie has all entries.
       const body = await this.bodyAt(bookie, ledgerId, entryId);
       if (body !== undefined) yield decodeEntry(digest, body, { ledgerId, entryId });
     }
@@ -156,7 +156,7 @@ export class LedgerTools {
     const answer = await this.run(this.ask(bookie, ledgerId, entryId));
     if (answer?.type === "read" && answer.status === "EOK") return answer.body;
     if (answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER") return undefined;
-    throw new LedgerFault("bookies-unavailable", `${bookie}: ${answer?.status ?? "no answer"}`);
+    throw new LedgerFault("bookies-unavailable", `${bookie}: ${answer?.status ?? "no response"}`);
   }
 
   private *ask(bookie: string, ledgerId: bigint, entryId: number): Task<BookieResponse | undefined> {

@@ -10,7 +10,7 @@ import { endingAtOnce } from "../client/tail-iterator.ts";
 import { checkedEntryId, checkedRange } from "./ledger-input.ts";
 import type { LedgerEntry, LedgerRange } from "./ledger-options.ts";
 
-/** What readers need of their client. */
+/** What a ledger handle needs from its client. */
 export interface ReadSide {
   readonly turns: Turns;
   readonly limits: LedgerClientLimits;
@@ -26,11 +26,11 @@ export function faultFor(side: Pick<ReadSide, "isClosed">, error: Error): Error 
 }
 
 function entryOf({ entryId, payload }: Entry): LedgerEntry {
-  // A copy, so that a small entry never keeps the buffer that it came in.
+  // Copy, so that a small entry does not retain the network buffer.
   return { entryId, data: payload.slice() };
 }
 
-/** A ledger that was opened to be read. */
+/** A ledger opened for reading. */
 export class ReadLedger {
   readonly ledgerId: bigint;
   private readonly reader: LedgerReader;
@@ -42,17 +42,17 @@ export class ReadLedger {
     this.side = side;
   }
 
-  /** Whether it is closed, as far as is known here: then `lastConfirmed` is its last entry. */
+  /** Whether the ledger is known to be closed. If so, `lastConfirmed` is its last entry. */
   get isClosed(): boolean {
     return this.reader.isClosed;
   }
 
-  /** The last entry that may be read, as far as is known here; -1 for none. */
+  /** The last add confirmed (LAC) known to this handle: the last entry that may be read, or -1. */
   get lastConfirmed(): number {
     return this.reader.lastConfirmed;
   }
 
-  /** Bytes of all entries of a closed ledger; 0 until it is closed. */
+  /** The total size of a closed ledger's entries in bytes; 0 until it is closed. */
   get length(): number {
     return this.reader.metadata.length;
   }
@@ -71,20 +71,20 @@ export class ReadLedger {
     return entryOf(await this.call<Entry>((done) => this.reader.read(wanted, done)));
   }
 
-  /** Asks the bookies of a ledger that is open for its last entry. @returns `lastConfirmed`. */
+  /** Fetches the last add confirmed of an open ledger from its bookies. @returns `lastConfirmed`. */
   async update(): Promise<number> {
     if (!this.isClosed) await this.call<number>((done) => this.reader.update(done));
     return this.lastConfirmed;
   }
 
-  /** Entries in order, up to the last one that readers may see when the loop begins. */
+  /** Yields entries in order, up to the last add confirmed at the start of the loop. */
   read(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
     return this.entries({ ...checkedRange(range), follow: false });
   }
 
   /**
-   * Entries in order, those to come included, until the ledger is closed. Leaving the loop ends it.
-   * @param options `from` by default 0.
+   * Yields entries in order, waiting for new ones until the ledger is closed. Leaving the loop ends the tail.
+   * @param options `from` is 0 by default.
    */
   tail(options: { readonly from?: number } = {}): AsyncGenerator<LedgerEntry, void, undefined> {
     const { from, to } = checkedRange(options);

@@ -8,7 +8,7 @@ import type { LedgerEntry, LedgerRange } from "./ledger-options.ts";
 import type { ReadSide } from "./read-ledger.ts";
 import { ReadLedger } from "./read-ledger.ts";
 
-/** A ledger that this client has created: it alone appends to it. */
+/** A ledger that this client created, and of which it is the only writer. */
 export class WrittenLedger {
   readonly ledgerId: bigint;
   private readonly writer: LedgerWriter;
@@ -25,21 +25,22 @@ export class WrittenLedger {
     this.queue = new AppendQueue(writer);
   }
 
-  /** The last entry that readers may see; -1 while there is none. */
+  /** The last add confirmed (LAC): the last entry that readers may see, or -1. */
   get lastConfirmed(): number {
     return this.writer.lastConfirmed;
   }
 
-  /** Bytes of all entries up to that one. */
+  /** The total size in bytes of the entries up to the last add confirmed. */
   get length(): number {
     return this.writer.length;
   }
 
   /**
-   * Appends one entry. Text is stored as UTF-8. Make many appends and await them all: they end in the order of their ids.
-   * @param options `entryId` where the ledger was created with `ownEntryIds`.
-   * @returns the entry's id, once an ack quorum of bookies has synced the entry and all before it.
-   * @throws LedgerFault; `ledger-fenced` when somebody else has opened the ledger.
+   * Appends one entry. Text is stored as UTF-8. Appends may be pipelined, and complete in the order of their
+   * ids.
+   * @param options `entryId`, if the ledger was created with `ownEntryIds`.
+   * @returns the entry's id, once an ack quorum of bookies has synced it and all earlier entries.
+   * @throws LedgerFault; `ledger-fenced` if another client has recovered the ledger.
    */
   append(data: Uint8Array | string, options: { readonly entryId?: number } = {}): Promise<number> {
     return this.call((done) => {
@@ -49,7 +50,7 @@ export class WrittenLedger {
     });
   }
 
-  /** With `deferredSync`: ends once everything that was acknowledged is on disks. @returns the last such entry. */
+  /** With `deferredSync`: waits until all acknowledged entries are synced. @returns the last such entry. */
   force(): Promise<number> {
     return this.call((done) => this.writer.force(done));
   }
@@ -58,14 +59,14 @@ export class WrittenLedger {
     return new ReadLedger(this.writer.reader(), this.side).get(entryId);
   }
 
-  /** What is confirmed when the loop begins. */
+  /** Yields the entries that are confirmed at the start of the loop. */
   read(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
     return new ReadLedger(this.writer.reader(), this.side).read(range);
   }
 
   /**
-   * Waits for the appends under way and closes the ledger: nobody can append to it any more.
-   * @returns its last entry, -1 for none.
+   * Waits for the appends in flight, and closes the ledger to further appends.
+   * @returns its last entry, or -1 if it is empty.
    */
   close(): Promise<number> {
     return this.call((done) => this.queue.whenEmpty(() => this.writer.close(done)));

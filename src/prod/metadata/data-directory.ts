@@ -27,7 +27,7 @@ export function refuseUnaccountedData({
     if (found !== undefined)
       throw refusal(
         `${found} has data of Apache ZooKeeper, which this server does not read`,
-        "Name another dataDir, or move those files away if they are obsolete",
+        "Set a different dataDir, or move those files away if they are obsolete",
       );
   }
   const former = path.join(dataDir, ownDirectory);

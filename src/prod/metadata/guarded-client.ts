@@ -9,7 +9,7 @@ import exception from "node-zookeeper-client/lib/Exception.js";
 import type { Packet } from "./set-watches.ts";
 import { WatchRestorer } from "./set-watches.ts";
 
-/** What node-zookeeper-client keeps to itself, and this guard has to reach. Present in exactly version 1.1.3. */
+/** The private fields of node-zookeeper-client that we patch. They match version 1.1.3 exactly. */
 interface ConnectionManager {
   state: number;
   xid: number;
@@ -40,7 +40,7 @@ interface Library {
   ): Client;
 }
 
-/** States of the connection, as the library numbers them. */
+/** The library's connection states. */
 interface States {
   readonly CONNECTING: number;
   readonly CONNECTED: number;
@@ -48,30 +48,32 @@ interface States {
   readonly CLOSED: number;
 }
 
-/** Where the number of a request begins anew: the library counts on until its four bytes overflow, and then throws. */
+/** The xid wraps around here. The library would count on until its four bytes overflow, and then throw. */
 const xidMax = 2 ** 30;
 /** Longest pause before the first server of the list is tried again. */
 const spinDelayMs = 500;
 
 export interface GuardedClient {
   readonly client: Client;
-  /** Breaks the connection, as a server that is gone would. The client dials the next server and keeps its session. */
+  /**
+   * Drops the connection, as a server failure would. The client connects to the next server and keeps its
+   * session.
+   */
   reconnect(): void;
-  /** Breaks the connection for good. A session that is still open ends by its time-out. */
+  /** Drops the connection permanently. An open session expires by timeout. */
   abandon(): void;
 }
 
 /**
- * A client of node-zookeeper-client without its known faults. Each is mended from outside, on this one object where that is
- * possible:
+ * A node-zookeeper-client instance with workarounds for its known bugs, applied per instance where possible:
  *
- * - a server that accepts and never answers held it up for ever;
- * - what was left of a broken answer was read as the beginning of the next connection's first one;
- * - requests that had not left when a session expired were never answered;
- * - the number of a request overflowed after 2^31 requests;
- * - an error code that it does not know ended the process;
- * - it registered all watches again in one request, which servers refuse above 1 MiB.
- * @param refused is called when a server accepts a connection and closes it without answering the handshake.
+ * - it hung forever on a server that accepted the connection and never responded;
+ * - it parsed the rest of a truncated response as the start of the next connection's first response;
+ * - it never completed requests that were still unsent when the session expired;
+ * - its xid overflowed after 2^31 requests;
+ * - an unknown error code crashed the process;
+ * - it re-registered all watches in one request, which servers reject above 1 MiB.
+ * @param refused is called when a server accepts a connection and closes it without completing the handshake.
  */
 export function guardedClient(
   servers: string,
@@ -107,7 +109,7 @@ export function guardedClient(
   };
 }
 
-/** Another version may keep other fields, and the guard would guard nothing. */
+/** In another version the fields may differ, and the patches would silently do nothing. */
 function checkFields(connection: ConnectionManager): void {
   const wanted = ["onSocketConnected", "onSocketClosed", "onPacketQueueReadable"] as const;
   const whole =
@@ -115,11 +117,10 @@ function checkFields(connection: ConnectionManager): void {
     Array.isArray(connection.packetQueue?.queue) &&
     typeof connection.xid === "number" &&
     connection.pendingBuffer === null;
-  if (!whole)
-    throw new Error("node-zookeeper-client is not of version 1.1.3, which this program is made for");
+  if (!whole) throw new Error("node-zookeeper-client must be version 1.1.3");
 }
 
-/** The library stops its timer as soon as TCP is up; the server's first answer is what counts. */
+/** The library stops its timer once TCP connects. Extend the timeout to the server's first response. */
 function boundHandshake(connection: ConnectionManager, states: States): void {
   const connected = connection.onSocketConnected;
   connection.onSocketConnected = () => {
@@ -179,7 +180,7 @@ function wrapNumbers(connection: ConnectionManager): void {
   connection.packetQueue.on("readable", () => connection.onPacketQueueReadable());
 }
 
-/** The library keeps one list of codes for all its clients, so this is done once for all of them. */
+/** The library shares its error codes between all clients, so this patch is applied only once. */
 function letUnknownCodesPass(exceptions: ExceptionModule & { guarded?: boolean }): void {
   if (exceptions.guarded === true) return;
   exceptions.guarded = true;
@@ -194,7 +195,7 @@ function letUnknownCodesPass(exceptions: ExceptionModule & { guarded?: boolean }
   };
 }
 
-/** The library takes version 0 for none, and a conditional write for one without a condition. */
+/** The library treats version 0 as unset, which would make a conditional write unconditional. */
 export function setVersion(transaction: Transaction, version: number): void {
   const { ops } = transaction as unknown as { ops: { version: number }[] };
   const last = ops.at(-1);

@@ -4,9 +4,9 @@ import type { Metadata } from "../../core/io/metadata.ts";
 const silentMsMax = 3_000;
 
 /**
- * Says in a service's log that no metadata server has answered it for a while, and when one does again. Nothing else would:
- * what is open goes on without them.
- * @returns ends it.
+ * Logs when no metadata server has responded for a while, and when one responds again. The outage would
+ * otherwise go unnoticed, because open ledgers keep working.
+ * @returns a function that stops watching.
  */
 export function logSilence(
   metadata: Pick<Metadata, "onSession">,
@@ -23,13 +23,13 @@ export function logSilence(
       timer = setTimeout(() => {
         isTold = true;
         logger.warn(
-          `no metadata server has answered at ${servers} for ${afterMs / 1_000} s: what is open goes on, and nothing new begins`,
+          `no metadata server has responded at ${servers} for ${afterMs / 1_000} s: open ledgers keep working, but no new ones can be opened`,
         );
       }, afterMs).unref();
     } else if (state === "connected" && since !== undefined) {
       clearTimeout(timer);
       const seconds = Math.round((performance.now() - since) / 1_000);
-      if (isTold) logger.info(`a metadata server answers again, after ${seconds} s`);
+      if (isTold) logger.info(`a metadata server is responding again, after ${seconds} s`);
       since = undefined;
       isTold = false;
     }

@@ -29,10 +29,10 @@ import { ownDirectory, refuseUnaccountedData } from "./data-directory.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 const group = groupId("metadata");
-/** The address of a node that is alone, and listens nowhere. */
+/** The placeholder address of a standalone node, which does not listen for peers. */
 const alone = "127.0.0.1:0";
 
-/** A metadata server with the node of its group: what runs in one process. */
+/** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
   private readonly config: ZookeeperConfig;
   private readonly node: Node;
@@ -69,7 +69,7 @@ export class MetadataNode {
         address,
         wires: new WireTcp({ turns, tls: secure ? config.tls : undefined, contained: logContained(logger) }),
       })),
-      turnedAway: (host, why) => logger.debug({ host }, `turned a client away: ${why}`),
+      turnedAway: (host, why) => logger.debug({ host }, `rejected a client: ${why}`),
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,
@@ -138,7 +138,7 @@ function limitsOf(config: ZookeeperConfig): MetadataLimits {
   };
 }
 
-/** What clients may want to know: some take the version for that of the protocol. */
+/** The environment that clients can query. Some use the version to detect protocol features. */
 function environment(): ReadonlyMap<string, string> {
   return new Map([
     ["zookeeper.version", `3.8.0-quorumlog-${version}`],

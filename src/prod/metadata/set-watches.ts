@@ -1,7 +1,10 @@
 // @ts-expect-error: this part of the library has no types.
 import jute from "node-zookeeper-client/lib/jute/index.js";
 
-/** The paths of one request at most, as in ZooKeeper's Java client. Servers close the connection on a request above 1 MiB. */
+/**
+ * The limit on the paths of one request, as in ZooKeeper's Java client. Servers close the connection on a
+ * request above 1 MiB.
+ */
 const requestBytesMax = 128 * 1_024;
 const kinds = ["dataWatches", "existWatches", "childWatches"] as const;
 

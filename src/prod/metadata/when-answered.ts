@@ -4,9 +4,9 @@ import type { Metadata } from "../../core/io/metadata.ts";
 const patienceMs = 3_000;
 
 /**
- * Waits for the first answer of a metadata server.
- * @param tell is given a line for the log of a service, once that takes long.
- * @throws LogError unavailable, after `msMax`.
+ * Waits for the first response from a metadata server.
+ * @param notify receives a log line if that takes long.
+ * @throws LogError unavailable after `msMax`.
  */
 export async function whenAnswered(
   metadata: Metadata,
@@ -22,14 +22,14 @@ export async function whenAnswered(
     while (cause !== undefined && performance.now() < until);
     return cause === undefined;
   };
-  // A call waits for a connection as long as a session may last, which can be past the limit.
+  // A call waits for a connection for up to the session timeout, which may exceed our limit.
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {
     timer = setTimeout(resolve, msMax, false);
   });
-  const notice = setTimeout(() => tell(`waits for a metadata server at ${servers}`), tellAfterMs);
+  const notice = setTimeout(() => tell(`waiting for a metadata server at ${servers}`), tellAfterMs);
   const isAnswered = await Promise.race([answered(), late]);
   clearTimeout(timer);
   clearTimeout(notice);
-  if (!isAnswered) throw new LogError("unavailable", `no metadata server answers at ${servers}`, { cause });
+  if (!isAnswered) throw new LogError("unavailable", `no metadata server responds at ${servers}`, { cause });
 }

@@ -3,7 +3,7 @@ import type { MetadataFaultCode, MetadataOperation, ZnodeStat } from "../../core
 import { MetadataFault } from "../../core/io/metadata.ts";
 import { errors } from "../../core/metadata/codes.ts";
 
-/** What the library itself calls a lost connection; no server sends it. */
+/** The library's code for a lost connection. No server sends it. */
 const connectionLoss = -4;
 
 const codes = new Map<number, MetadataFaultCode>([
@@ -25,7 +25,7 @@ export function faultOf(path: string, error: unknown): MetadataFault {
   return new MetadataFault(codes.get(code ?? 0) ?? "refused", path, -1, error);
 }
 
-/** The fault of the first operation that was refused: those before it carry 0, those behind it another code of their own. */
+/** The error of the first failed operation. Earlier operations carry 0, and later ones a special code. */
 export function multiFault(
   operations: readonly MetadataOperation[],
   error: unknown,

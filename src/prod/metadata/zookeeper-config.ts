@@ -17,13 +17,13 @@ import { tlsRules } from "../config/original-tls.ts";
 import type { TlsSetting } from "../tls/tls-files.ts";
 import { readTls } from "../tls/tls-files.ts";
 
-/** What a configuration file of ZooKeeper says, as far as it has a meaning here. */
+/** The supported settings of a ZooKeeper configuration file. */
 export interface ZookeeperConfig {
   readonly dataDir: string;
   readonly dataLogDir: string;
-  /** Where clients connect; with TLS, where it is `secure`. */
+  /** The client ports. `secure` ones use TLS. */
   readonly doors: readonly { readonly address: Address; readonly secure: boolean }[];
-  /** Undefined: servers talk to each other in plain text. */
+  /** Undefined if servers communicate in plaintext. */
   readonly tls: ServerTls | undefined;
   readonly tickMs: number;
   readonly sessionTimeoutMsMin: number;
@@ -31,15 +31,15 @@ export interface ZookeeperConfig {
   readonly initLimit: number;
   readonly syncLimit: number;
   readonly connectionsPerAddressMax: number;
-  /** 0: the usual limit. */
+  /** 0 selects the default limit. */
   readonly connectionsMax: number;
   readonly extendedTypes: boolean;
   readonly superDigest: string;
-  /** Four-letter words that are answered. */
+  /** The enabled four-letter words. */
   readonly words: ReadonlySet<string>;
-  /** This server's number; 1 when it is alone and has none. */
+  /** This server's id; 1 for a standalone server without one. */
   readonly serverId: number;
-  /** All servers by number, this one included; empty when it is alone. */
+  /** All servers in id order, including this one; empty for a standalone server. */
   readonly servers: readonly ZookeeperServer[];
   readonly warnings: readonly string[];
 }
@@ -47,7 +47,7 @@ export interface ZookeeperConfig {
 export interface ZookeeperServer extends PeerAddress {
   readonly id: number;
   readonly host: string;
-  /** What follows the `;` of its line: where its clients connect. */
+  /** The client address, which follows the `;` in its line. */
   readonly client?: { readonly host: string | undefined; readonly port: number } | undefined;
 }
 
@@ -87,8 +87,8 @@ const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
 const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, "");
 
 /**
- * Reads a configuration file of ZooKeeper.
- * @throws LogError bad-configuration, one line for each thing that is wrong.
+ * Reads a ZooKeeper configuration file.
+ * @throws LogError bad-configuration, with one line per problem.
  */
 export function loadZookeeperConfig(file: string, environment: Environment = process.env): ZookeeperConfig {
   const config: Config = new OriginalConfig(file, rules, zookeeperKeys, environment);
@@ -166,7 +166,7 @@ function serversOf(config: Config): readonly ZookeeperServer[] {
       servers.push({ id, host, client, node: nodeId(`zk${id}`), address: joinAddress(host, Number(port)) });
   }
   if (![0, 1, 3, 5, 7].includes(lines.length))
-    config.problems.push(`there are ${lines.length} lines server.N; allowed: none, 1, 3, 5 or 7`);
+    config.problems.push(`there are ${lines.length} server.N lines; allowed: none, 1, 3, 5 or 7`);
   if (!config.flag("standaloneEnabled") && lines.length === 0)
     config.refuse(
       "standaloneEnabled",
@@ -175,7 +175,7 @@ function serversOf(config: Config): readonly ZookeeperServer[] {
   return servers.sort((a, b) => a.id - b.id);
 }
 
-/** The file `myid` names it, as for the original. */
+/** As in ZooKeeper, the id is in the file `myid`. */
 function serverIdOf({ problems }: Config, dataDir: string, servers: readonly ZookeeperServer[]): number {
   const file = path.join(dataDir, "myid");
   let text: string;
@@ -185,19 +185,19 @@ function serverIdOf({ problems }: Config, dataDir: string, servers: readonly Zoo
     if (servers.length === 0 && !fs.existsSync(file)) return 1;
     const why = whyUnreadable(error as NodeJS.ErrnoException);
     problems.push(
-      `cannot read ${file}: ${why}; it has the number of this server alone, N of its line server.N`,
+      `cannot read ${file}: ${why}; it must contain only this server's id, the N of its server.N line`,
     );
     return 1;
   }
   const id = /^\d{1,3}$/.test(text) ? Number(text) : 0;
   if (id < 1 || id > 255)
-    problems.push(`${file} has ${JSON.stringify(text)}; allowed: a number from 1 to 255`);
+    problems.push(`${file} contains ${JSON.stringify(text)}; allowed: a number from 1 to 255`);
   else if (servers.length > 0 && !servers.some((server) => server.id === id))
-    problems.push(`${file} says ${id}, and there is no line server.${id}`);
+    problems.push(`${file} contains ${id}, but there is no line server.${id}`);
   return id;
 }
 
-/** As for the original, `secureClientPort` speaks TLS and `clientPort` does not. */
+/** As in ZooKeeper, `secureClientPort` uses TLS and `clientPort` does not. */
 function doorsOf(
   config: Config,
   own: ZookeeperServer | undefined,
@@ -208,7 +208,7 @@ function doorsOf(
   if (config.has("clientPort") || own?.client !== undefined || !secure)
     doors.push({ address: plainAddressOf(config, own), secure: false });
   if (!secure) return doors;
-  if (!hasTls) config.wrong("secureClientPort", "with tlsCert, tlsKey and tlsCa");
+  if (!hasTls) config.wrong("secureClientPort", "only together with tlsCert, tlsKey and tlsCa");
   const address = joinAddress(config.value("secureClientPortAddress"), config.number("secureClientPort"));
   return [...doors, { address, secure: true }];
 }
@@ -245,7 +245,7 @@ function tlsOf(config: Config, own: ZookeeperServer | undefined): ServerTls | un
   const missing = keys.filter((key) => !config.has(key));
   if (missing.length === keys.length) return undefined;
   for (const key of missing)
-    config.wrong(key, "a file in PEM form, as of the others of tlsCert, tlsKey and tlsCa");
+    config.wrong(key, "a PEM file, because tlsCert, tlsKey and tlsCa must be set together");
   if (missing.length > 0) return undefined;
   try {
     const settings = { ca: setting("tlsCa"), own: { cert: setting("tlsCert"), key: setting("tlsKey") } };

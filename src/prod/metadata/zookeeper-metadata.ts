@@ -22,7 +22,7 @@ import { faultOf, multiFault, statOf } from "./zookeeper-answers.ts";
 import { ZookeeperWatches } from "./zookeeper-watches.ts";
 
 export interface ZookeeperMetadataOptions {
-  /** `host:port`, with commas between them. */
+  /** A comma-separated list of `host:port`. */
   readonly servers: string;
   readonly sessionTimeoutMs: number;
 }
@@ -34,16 +34,16 @@ const flags: { readonly [kind in NodeKind]: number } = {
   "ephemeral-sequential": createFlags.ephemeralSequential,
 };
 
-/** A write that fails goes through the log as any other, and so every write before it is seen afterwards. */
+/** A failing write goes through the log like any other, so later reads see every write before it. */
 const barrierPath = "/zookeeper/quorumlog-nothing";
 
 type Watcher = (event: Event) => void;
-/** The library's errors have a code, and are not all `Error`s by its types. */
+/** The library's errors have a code, but not all are typed as `Error`. */
 type Settle<T> = (error: unknown, value: T) => void;
 
 /**
- * The metadata port over a ZooKeeper ensemble, ours or Apache's, through node-zookeeper-client. A session that expired is
- * followed by a new one.
+ * The metadata port, implemented with node-zookeeper-client for our ensemble or Apache's. An expired session
+ * is replaced automatically.
  */
 export class ZookeeperMetadata implements Metadata {
   private readonly options: ZookeeperMetadataOptions;
@@ -54,9 +54,12 @@ export class ZookeeperMetadata implements Metadata {
   private current: GuardedClient;
   private connected = false;
   private closed = false;
-  /** Calls that wait for an answer: each ends with a fault when it is told to. */
+  /** Pending calls, as functions that fail them. */
   private readonly calls = new Set<(fault: MetadataFault) => void>();
-  /** When the last request left that was answered: the servers have heard of this session since. */
+  /**
+   * The send time of the latest request that got a response. The servers have heard from this session since
+   * then.
+   */
   private heardAt: Micros;
   private probe: Timer | undefined;
 
@@ -81,30 +84,31 @@ export class ZookeeperMetadata implements Metadata {
     let hasSession = false;
     const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, () => {
       this.turns.enter();
-      // Servers that were restored from a backup refuse a client that has seen a later zxid, and never say that it has expired.
+      // Servers that were restored from a backup reject a client that has seen a later zxid, and never report
+      // its session as expired.
       if (hasSession && this.current === guarded && this.clock.monotonic() > this.leaseUntil())
         this.expired(guarded);
     });
     const { client } = guarded;
-    const told = (event: string, hear: () => void): void => {
+    const on = (event: string, hear: () => void): void => {
       client.on(event, () => {
         this.turns.enter();
         if (this.current === guarded) hear();
       });
     };
-    told("connected", () => {
+    on("connected", () => {
       hasSession = true;
       this.connected = true;
-      // What is answered from now on counts; until then the session may as well have ended.
+      // Only a response from now on renews the lease. Until then the session may have expired.
       this.ask();
       this.tell("connected");
     });
-    told("disconnected", () => {
+    on("disconnected", () => {
       if (!this.connected) return;
       this.connected = false;
       if (!this.closed) this.tell("suspended");
     });
-    told("expired", () => this.expired(guarded));
+    on("expired", () => this.expired(guarded));
     client.connect();
     return guarded;
   }
@@ -122,7 +126,10 @@ export class ZookeeperMetadata implements Metadata {
     for (const listener of [...this.listeners]) this.clock.soon(() => listener(state));
   }
 
-  /** Asks the server for a sign of life now and then, and leaves one that has given none for two thirds of the session's time. */
+  /**
+   * Pings the server periodically, and reconnects if it has not responded for two thirds of the session
+   * timeout.
+   */
   private keepAlive(): void {
     const now = this.clock.monotonic();
     this.probe = this.clock.at(now + this.sessionTimeout / 6, () => {
@@ -151,7 +158,7 @@ export class ZookeeperMetadata implements Metadata {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Ends without a word to the servers, as a process that is killed: the session lives on until its time is over. */
+  /** Stops without notifying the servers, like a killed process. The session lasts until it times out. */
   vanish(): void {
     this.closed = true;
     this.probe?.cancel();
@@ -170,10 +177,10 @@ export class ZookeeperMetadata implements Metadata {
         done(undefined, undefined);
       });
     }
-    let told = false;
+    let finished = false;
     const end = (): void => {
-      if (told) return;
-      told = true;
+      if (finished) return;
+      finished = true;
       late.cancel();
       current.abandon();
       this.watches.end();
@@ -188,14 +195,17 @@ export class ZookeeperMetadata implements Metadata {
     current.client.close();
   }
 
-  /** Without a connection nothing else would, and their timers would keep the process for as long as a session lasts. */
+  /**
+   * Fails all pending calls. Without a connection nothing else would, and their timers would keep the process
+   * alive for a session timeout.
+   */
   private endCalls(code: "closed" | "session-expired" = "closed"): void {
     for (const end of [...this.calls]) end(new MetadataFault(code, "/"));
   }
 
   // ---- Calls
 
-  /** Makes one call of the library; it is answered once, in a turn of its own, and never waits longer than the session may last. */
+  /** Makes one library call. `done` runs exactly once, in a later turn, and within the session timeout. */
   private call<T>(path: string, make: (client: Client, settle: Settle<T>) => void, done: Done<T>): void {
     const refuse = (fault: MetadataFault): void => this.clock.soon(() => done(fault, undefined as never));
     if (this.closed) return refuse(new MetadataFault("closed", path));
@@ -222,7 +232,7 @@ export class ZookeeperMetadata implements Metadata {
         settle(error, value);
       });
     } catch (cause) {
-      // The library checks paths by assertions.
+      // The library validates paths with assertions.
       settle(new MetadataFault("bad-arguments", path, -1, cause), undefined as never);
     }
     inside = false;
@@ -237,7 +247,7 @@ export class ZookeeperMetadata implements Metadata {
     );
   }
 
-  /** A read that may leave a watch, which goes again where the read fails. */
+  /** A read that may set a watch. The watch is removed if the read fails. */
   private read<T>(
     path: string,
     watch: Watch | undefined,
@@ -346,7 +356,7 @@ export class ZookeeperMetadata implements Metadata {
   }
 }
 
-/** Faults that no server's answer stands behind. */
+/** Errors that do not come from a server's response. */
 const unanswered: ReadonlySet<string> = new Set([
   "connection-lost",
   "session-expired",

@@ -13,11 +13,14 @@ const types = new Map<number, WatchEvent["type"]>([
 export interface Watching {
   readonly path: string;
   readonly watch: Watch;
-  /** For the library. */
+  /** The callback to pass to the library. */
   readonly told: (event: Event) => void;
 }
 
-/** The watches that wait: each is told once, of a change or of the end of its session, of which the library says nothing to them. */
+/**
+ * Pending watches. Each fires once, on a change or on session expiry, which the library does not report to
+ * watchers.
+ */
 export class ZookeeperWatches {
   private readonly turns: Turns;
   private readonly open = new Set<Watching>();
@@ -41,7 +44,7 @@ export class ZookeeperWatches {
     return watching;
   }
 
-  /** The read that was to set it failed. */
+  /** Removes a watch whose read failed. */
   drop(watching: Watching | undefined): void {
     if (watching !== undefined) this.open.delete(watching);
   }

@@ -1,22 +1,28 @@
 import { DurationHistogram } from "./counters.ts";
 
-/** How many observed appends are forgotten at once: each for itself would cost more than the observation. */
+/**
+ * Completed appends are dropped in batches of this size. Dropping each one would cost more than the
+ * measurement.
+ */
 const forgottenAtOnce = 1_024;
 
 /**
- * How long the appends of a leader take from its log to a majority of disks. One observation is a proposal of whatever
- * size. What a deposed leader leaves unanswered is not counted: others decide what becomes of it.
+ * Commit latency: the time from a leader's append until a majority has synced it. Each proposal is one
+ * observation, regardless of size. Appends that a deposed leader leaves uncommitted are not counted.
  */
 export class CommitTimes {
   readonly seconds: DurationHistogram = new DurationHistogram();
-  /** Of appends that wait, oldest first, behind `done` ones that do not: index of the last entry, and when it came. */
+  /**
+   * For each append, oldest first: its last index and its arrival time. The first `done` are already
+   * committed.
+   */
   private indexes: number[] = [];
   private times: number[] = [];
   private done = 0;
   private leading = false;
   private readonly now: () => number;
 
-  /** `now` gives milliseconds. */
+  /** `now` returns milliseconds. */
   constructor(now: () => number = () => performance.now()) {
     this.now = now;
   }

@@ -1,4 +1,4 @@
-/** Counts by one label, in the order in which labels were first seen. The labels are codes of ours, never input. */
+/** Counts by one label, in first-seen order. Labels are our own codes, never user input. */
 export class LabelledCounts {
   private readonly counts = new Map<string, number>();
 
@@ -11,12 +11,15 @@ export class LabelledCounts {
   }
 }
 
-/** Upper bounds in seconds, as Prometheus wants them. */
+/** Bucket bounds in seconds, the unit that Prometheus expects. */
 const boundsSeconds: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
 ];
 
-/** How long something takes: plain counters, since observing through the metrics library costs more than a write. */
+/**
+ * A latency histogram on plain counters, because an observation through the metrics library costs more than a
+ * write.
+ */
 export class DurationHistogram {
   private readonly buckets = new Float64Array(boundsSeconds.length + 1);
   private total = 0;
@@ -38,7 +41,7 @@ export class DurationHistogram {
     return this.sumSeconds;
   }
 
-  /** Cumulative counts by upper bound, the last one without a bound. */
+  /** Cumulative counts by upper bound, ending with `+Inf`. */
   cumulative(): { readonly le: string; readonly count: number }[] {
     let seen = 0;
     return [...boundsSeconds.map(String), "+Inf"].map((le, at) => {

@@ -1,13 +1,13 @@
 import type { DiskMeter } from "../ports/disk-file.ts";
 import { DurationHistogram } from "./counters.ts";
 
-/** Plain counters of the files. */
+/** Plain counters of file I/O. */
 export class DiskCounts implements DiskMeter {
   readonly syncSeconds: DurationHistogram = new DurationHistogram();
   bytesWritten = 0;
   bytesRead = 0;
   private underWay = 0;
-  /** When the last one ended, or the first of those under way began. */
+  /** When the last sync completed, or when the first of those in flight began. */
   private waitingSince = 0;
 
   syncing(): void {
@@ -21,7 +21,7 @@ export class DiskCounts implements DiskMeter {
     this.syncSeconds.observe(seconds);
   }
 
-  /** How long the disk has ended none of the syncs that are under way. */
+  /** How long syncs have been in flight without any completing. */
   get waitingSeconds(): number {
     return this.underWay === 0 ? 0 : (performance.now() - this.waitingSince) / 1_000;
   }

@@ -2,7 +2,7 @@ import type { Intake, TraceEvent } from "../../core/io/trace.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { LabelledCounts } from "./counters.ts";
 
-/** Plain counters of one group, raised by its trace. */
+/** Plain counters of one group, updated from its trace events. */
 export class GroupCounts {
   readonly roleChanges: LabelledCounts = new LabelledCounts();
   readonly refusals: LabelledCounts = new LabelledCounts();
@@ -29,7 +29,7 @@ export class GroupCounts {
 
 type RareEvent = Exclude<TraceEvent, { kind: "fault" }>;
 
-/** What is told seldom; entries and syncs have their own fields. */
+/** Counts the infrequent events. Appends and syncs are counted on the fast path. */
 export function countRare(counts: GroupCounts, event: RareEvent): void {
   switch (event.kind) {
     case "vote":

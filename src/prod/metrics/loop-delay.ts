@@ -1,18 +1,21 @@
 import type { IntervalHistogram } from "node:perf_hooks";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
-/** How often the host looks. What it measures is the time between two looks, so this much of it is no delay. */
+/** The sampling interval. Node.js measures the time between two samples, so this much of it is not delay. */
 const resolutionMs = 20;
 const windowMs = 60_000;
 
 type Measured = Pick<IntervalHistogram, "enable" | "disable" | "reset" | "percentile" | "max">;
 
 /**
- * How long the event loop was kept from running, over the last one to two minutes. Nothing begins anew when somebody
- * asks: several may, and a stall shows to each that asks once a minute.
+ * Event loop delay over the last one to two minutes. Reading does not reset it, so every scraper that polls
+ * once a minute sees a stall.
  */
 export class LoopDelay {
-  /** Two that are emptied in turn: the older one has at least a whole window, unless the process is younger. */
+  /**
+   * Two histograms, reset alternately. The older one covers at least a full window, unless the process is
+   * younger than that.
+   */
   private older: Measured;
   private newer: Measured;
   private readonly timer: NodeJS.Timeout;

@@ -4,7 +4,7 @@ import type { DurationHistogram } from "./counters.ts";
 type Labels = { readonly [label: string]: string };
 type Collect = (add: (value: number, labels?: Labels) => void) => void | Promise<void>;
 
-/** Metrics whose values are read when somebody asks; the library only renders them. */
+/** Metrics whose values are collected at scrape time. The library only renders them. */
 export class MetricRegistry extends Registry {
   gauge(name: string, help: string, labelNames: string[], collect: Collect): void {
     const registers = [this];
@@ -15,7 +15,7 @@ export class MetricRegistry extends Registry {
       registers,
       async collect() {
         this.reset();
-        // Without labels it would be 0 then, where there is no value.
+        // Otherwise an unlabelled gauge without a value would be reported as 0.
         if (labelNames.length === 0) this.remove();
         await collect((value, labels = {}) => this.set(labels, value));
       },
@@ -36,7 +36,7 @@ export class MetricRegistry extends Registry {
     });
   }
 
-  /** The library's histogram takes observations one by one; ours has counted them already. */
+  /** The library's histogram takes individual observations, but ours are already bucketed. */
   histogram(
     name: string,
     help: string,

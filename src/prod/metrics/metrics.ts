@@ -8,7 +8,7 @@ import { LoopDelay } from "./loop-delay.ts";
 import { MetricRegistry } from "./metric-registry.ts";
 import { defineProcess } from "./process-metrics.ts";
 
-/** What a group tells when it is asked, for gauges. Indexes are -1 while there is nothing. */
+/** A group's current state, for gauges. Indexes are -1 while there is no entry. */
 export interface GroupGauges {
   readonly group: string;
   readonly role: string;
@@ -30,40 +30,44 @@ export interface GroupGauges {
 type FieldsOf<T, V> = { [name in keyof T]: T[name] extends V ? name : never }[keyof T];
 type Row<T, V> = readonly [name: string, field: FieldsOf<T, V>, help: string];
 
-/** What a group tells as a number. */
+/** A group's numeric gauges. */
 const groupGauges: readonly Row<GroupGauges, number>[] = [
   ["quorumlog_term", "term", "Raft term"],
   ["quorumlog_last_index", "lastIndex", "Index of the last entry of the log; -1 when empty"],
   ["quorumlog_commit_index", "commitIndex", "Index up to which entries are known to be committed"],
   ["quorumlog_applied_index", "appliedIndex", "Index up to which entries reached the state machine"],
-  ["quorumlog_pending_appends", "pendingAppends", "Appends accepted from clients and not yet answered"],
-  ["quorumlog_pending_reads", "pendingReads", "Reads that wait for a majority, or to be applied"],
-  ["quorumlog_waiting_tails", "waitingTails", "Tails that wait for an entry"],
+  ["quorumlog_pending_appends", "pendingAppends", "Client appends accepted and not yet acknowledged"],
+  ["quorumlog_pending_reads", "pendingReads", "Reads waiting for a majority, or for entries to be applied"],
+  ["quorumlog_waiting_tails", "waitingTails", "Tails waiting for an entry"],
   ["quorumlog_uncommitted_bytes", "uncommittedBytes", "Bytes of entries that are not known to be committed"],
   ["quorumlog_sessions", "sessions", "Open client sessions"],
 ];
 
-/** What is counted of a group. */
+/** A group's counters. */
 const groupCounters: readonly Row<GroupCounts, number>[] = [
   ["quorumlog_votes_total", "votes", "Votes granted, the node's own included"],
   ["quorumlog_appended_entries_total", "appendedEntries", "Entries added to the node's log"],
   ["quorumlog_appended_bytes_total", "appendedBytes", "Record bytes added to the node's log"],
-  ["quorumlog_syncs_total", "syncs", "Times that entries of the log became durable"],
+  ["quorumlog_syncs_total", "syncs", "Syncs that made log entries durable"],
   ["quorumlog_applied_entries_total", "appliedEntries", "Entries applied to the state machine"],
-  ["quorumlog_truncations_total", "truncations", "Cuts of uncommitted entries for a new leader's"],
-  ["quorumlog_duplicates_total", "duplicates", "Retried appends answered with their first index"],
+  [
+    "quorumlog_truncations_total",
+    "truncations",
+    "Truncations of uncommitted entries that conflicted with a new leader's",
+  ],
+  ["quorumlog_duplicates_total", "duplicates", "Retried appends that were deduplicated"],
   ["quorumlog_reads_total", "reads", "Linearizable reads confirmed"],
-  ["quorumlog_torn_bytes_total", "tornBytes", "Bytes of torn tails cut at starts"],
+  ["quorumlog_torn_bytes_total", "tornBytes", "Bytes of torn writes truncated at startup"],
 ];
 
-/** The same, apart by one label. */
+/** A group's counters with one label. */
 const labelledCounters: readonly (readonly [...Row<GroupCounts, LabelledCounts>, label: string])[] = [
-  ["quorumlog_role_changes_total", "roleChanges", "Changes of the node's role, by the new one", "role"],
-  ["quorumlog_transfers_total", "transfers", "Transfers of leadership, by step", "change"],
+  ["quorumlog_role_changes_total", "roleChanges", "Role changes, by new role", "role"],
+  ["quorumlog_transfers_total", "transfers", "Leadership transfers, by step", "change"],
   [
     "quorumlog_peer_changes_total",
     "peers",
-    "Peers whose directory began or ceased to count, or turned away",
+    "Peers whose directory id was accepted or lost its vote, or that were rejected",
     "change",
   ],
   ["quorumlog_client_changes_total", "clients", "Clients disconnected", "change"],
@@ -71,39 +75,39 @@ const labelledCounters: readonly (readonly [...Row<GroupCounts, LabelledCounts>,
   [
     "quorumlog_snapshots_total",
     "snapshots",
-    "Snapshots written, given up, or received from a leader",
+    "Snapshots written, abandoned, or received from a leader",
     "change",
   ],
-  ["quorumlog_refusals_total", "refusals", "Calls of clients and peers refused, by code", "code"],
+  ["quorumlog_refusals_total", "refusals", "Client and peer requests rejected, by code", "code"],
   [
     "quorumlog_disk_faults_total",
     "diskFaults",
-    "Failures of the disk that ended the node's part, by code",
+    "Disk failures that stopped the node's participation, by code",
     "code",
   ],
-  ["quorumlog_damaged_records_total", "damage", "Records found damaged or mended from a peer", "change"],
+  ["quorumlog_damaged_records_total", "damage", "Records found corrupt, or repaired from a peer", "change"],
 ];
 
 export interface MetricsSources {
   readonly version: string;
   readonly groups: () => readonly GroupGauges[];
-  /** Of clients that are open. */
+  /** The number of open client connections. */
   readonly connections: () => number;
   readonly peers: () => Iterable<{ readonly peer: string; readonly connected: boolean }>;
   readonly directory: string;
-  /** Where the node has a certificate. */
+  /** Set if the node has a certificate. */
   readonly tls: TlsMaterial | undefined;
 }
 
 /**
- * The node's metrics: counters are plain fields raised by the trace, gauges are read when somebody asks, and the
- * library only renders them. `docs/METRICS.md` says what each means.
+ * The node's metrics. Counters are plain fields updated from trace events, gauges are collected at scrape
+ * time, and the library only renders them. `docs/METRICS.md` describes each one.
  */
 export class Metrics implements Trace {
   readonly detailed = true;
   readonly registry: MetricRegistry = new MetricRegistry();
   readonly disk: DiskCounts = new DiskCounts();
-  /** Connections that the port turned away at their first bytes, by reason. */
+  /** Connections that the port rejected during the handshake, by reason. */
   readonly turnedAway: LabelledCounts = new LabelledCounts();
   private readonly groups = new Map<string, GroupCounts>();
   private readonly gauges: () => readonly GroupGauges[];
@@ -112,17 +116,21 @@ export class Metrics implements Trace {
   constructor({ version, groups, connections, peers, directory, tls }: MetricsSources) {
     this.gauges = groups;
     this.defineGroupGauges();
-    this.registry.gauge("quorumlog_client_connections", "Open connections of clients", [], (add) =>
+    this.registry.gauge("quorumlog_client_connections", "Open client connections", [], (add) =>
       add(connections()),
     );
-    this.registry.gauge("quorumlog_peer_connected", "1 while the node reaches the peer", ["peer"], (add) => {
-      for (const { peer, connected } of peers()) add(connected ? 1 : 0, { peer });
-    });
+    this.registry.gauge(
+      "quorumlog_peer_connected",
+      "1 while the node is connected to the peer",
+      ["peer"],
+      (add) => {
+        for (const { peer, connected } of peers()) add(connected ? 1 : 0, { peer });
+      },
+    );
     this.defineCounters();
     this.defineFiles();
     defineProcess(this.registry, { version, directory, loop: this.loop });
-    const help =
-      "When the first of the node's certificate and those it hangs on expires, since the Unix epoch";
+    const help = "Earliest expiry in the node's certificate chain, since the Unix epoch";
     const expiry = tls && expiryOf(tls);
     this.registry.gauge("quorumlog_certificate_expiry_timestamp_seconds", help, [], (add) => {
       if (expiry !== undefined) add(expiry / 1_000);
@@ -178,28 +186,28 @@ export class Metrics implements Trace {
       this.registry.gauge(name, help, ["group", label], (add) => {
         for (const group of this.gauges()) add(1, { group: group.group, [label]: read(group) });
       });
-    state("quorumlog_role", "1 for the role that the node has in the group", "role", ({ role }) => role);
+    state("quorumlog_role", "1 for the node's current role in the group", "role", ({ role }) => role);
     state(
       "quorumlog_standing",
-      "1 for how far the node may take part",
+      "1 for the node's current state, which determines whether it may vote",
       "standing",
       ({ standing }) => standing,
     );
     state(
       "quorumlog_intake",
-      "1 for whether the node takes appends",
+      "1 for the node's current write mode",
       "intake",
       ({ group }) => this.countsOf(group).intake,
     );
-    gauge("quorumlog_has_leader", "1 while the node knows who leads", ({ leader }) =>
+    gauge("quorumlog_has_leader", "1 while the node knows the leader", ({ leader }) =>
       leader === "" ? 0 : 1,
     );
-    const vote = "1 while the member has a vote, 0 while it only takes entries";
+    const vote = "1 for a voter, 0 for a learner";
     this.registry.gauge("quorumlog_member_vote", vote, ["group", "member"], (add) => {
       for (const { group, members } of this.gauges())
         for (const { node, directory } of members) add(directory === "" ? 0 : 1, { group, member: node });
     });
-    const first = "Index of the first entry that the log keeps";
+    const first = "Index of the first retained entry";
     gauge("quorumlog_first_index", first, ({ group }) => this.countsOf(group).firstIndex);
     for (const [name, field, help] of groupGauges) gauge(name, help, (group) => group[field]);
   }
@@ -221,7 +229,7 @@ export class Metrics implements Trace {
   }
 
   private defineFiles(): void {
-    const refused = "Connections turned away at their first bytes, by reason";
+    const refused = "Connections rejected during the handshake, by reason";
     this.registry.counter("quorumlog_connections_refused_total", refused, ["reason"], (add) => {
       for (const [reason, count] of this.turnedAway.entries()) add(count, { reason });
     });
@@ -232,11 +240,11 @@ export class Metrics implements Trace {
     this.registry.counter("quorumlog_disk_read_bytes_total", "Bytes read from files", [], (add) =>
       add(disk.bytesRead),
     );
-    const waiting = "How long the disk has ended none of the syncs that are under way";
+    const waiting = "How long syncs have been in flight without any completing";
     this.registry.gauge("quorumlog_disk_sync_waiting_seconds", waiting, [], (add) =>
       add(disk.waitingSeconds),
     );
-    this.registry.histogram("quorumlog_disk_sync_seconds", "Time of one sync", (add) =>
+    this.registry.histogram("quorumlog_disk_sync_seconds", "Duration of a sync", (add) =>
       add(disk.syncSeconds),
     );
   }

@@ -4,16 +4,16 @@ import type { MetricRegistry } from "./metric-registry.ts";
 
 export interface ProcessSources {
   readonly version: string;
-  /** Whose file system is looked at. */
+  /** Free space is reported for this directory's file system. */
   readonly directory: string;
   readonly loop: LoopDelay;
 }
 
-/** What the process uses, and what the host has left for it. */
+/** The process's resource usage and limits. */
 export function defineProcess(registry: MetricRegistry, { version, directory, loop }: ProcessSources): void {
   const gauge = (name: string, help: string, read: () => number): void =>
     registry.gauge(name, help, [], (add) => add(read()));
-  /** One that is left out where the host does not tell. */
+  /** A gauge that is omitted if the operating system does not report it. */
   const asked = (name: string, help: string, read: () => Promise<number>): void =>
     registry.gauge(name, help, [], async (add) => {
       const value = await read().catch(() => Number.NaN);
@@ -22,27 +22,27 @@ export function defineProcess(registry: MetricRegistry, { version, directory, lo
   registry.gauge("quorumlog_build_info", "1, labelled with the version", ["version", "node_version"], (add) =>
     add(1, { version, node_version: process.version }),
   );
-  asked("quorumlog_disk_free_bytes", "Bytes that the file system has left for the node", async () => {
+  asked("quorumlog_disk_free_bytes", "Free bytes available to the node on its file system", async () => {
     const { bavail, bsize } = await fs.statfs(directory);
     return bavail * bsize;
   });
-  gauge("process_resident_memory_bytes", "Memory of the process", () => process.memoryUsage.rss());
+  gauge("process_resident_memory_bytes", "Resident memory of the process", () => process.memoryUsage.rss());
   gauge("process_heap_used_bytes", "JavaScript heap in use", () => process.memoryUsage().heapUsed);
   gauge(
     "process_start_time_seconds",
     "When the process started, since the Unix epoch",
     () => Math.round(performance.timeOrigin) / 1_000,
   );
-  // The descriptor that lists them is among them.
+  // Subtract the descriptor used for the listing.
   asked(
     "process_open_fds",
     "Open files and sockets",
     async () => (await fs.readdir("/proc/self/fd")).length - 1,
   );
-  asked("process_max_fds", "Open files and sockets that the process may have", async () =>
+  asked("process_max_fds", "Limit on open files and sockets", async () =>
     Number(/^Max open files +(\d+)/m.exec(await fs.readFile("/proc/self/limits", "utf8"))?.[1]),
   );
-  registry.counter("process_cpu_seconds_total", "Processor time, user and system", [], (add) => {
+  registry.counter("process_cpu_seconds_total", "CPU time, user and system", [], (add) => {
     const { user, system } = process.cpuUsage();
     add((user + system) / 1_000_000);
   });
@@ -53,7 +53,7 @@ export function defineProcess(registry: MetricRegistry, { version, directory, lo
   );
   gauge(
     "quorumlog_event_loop_delay_max_seconds",
-    "Event loop delay, the longest of the last minute or two",
+    "Event loop delay, maximum of the last minute or two",
     () => loop.maxSeconds,
   );
 }

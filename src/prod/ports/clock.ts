@@ -10,14 +10,16 @@ interface Armed {
   fire: (() => void) | undefined;
 }
 
-/** Dead timers in the heap before it is swept; below this a sweep costs more than it saves. */
+/**
+ * The heap is swept once it holds this many cancelled timers. Below this, a sweep costs more than it saves.
+ */
 const deadTimersMin = 256;
-/** Longest host timer: its delay is a 32-bit number of milliseconds. */
+/** The longest Node.js timer: its delay is a 32-bit number of milliseconds. */
 const hostDelayMsMax = 2_000_000_000;
 
 /**
- * The host's clocks. Node runs timers before it reads its sockets, so a due timer waits for one pass over pending
- * input: the host timer asks for a `setImmediate`, and between the two the event loop polls.
+ * The system clocks. Node.js runs timers before it reads sockets, so we delay each due timer by one poll for
+ * input: the Node.js timer schedules a `setImmediate`, and the event loop polls between the two.
  */
 export class SystemClock implements Clock {
   private readonly turns: Turns;
@@ -58,7 +60,7 @@ export class SystemClock implements Clock {
     if (timer.fire === undefined) return;
     timer.fire = undefined;
     this.dead += 1;
-    // Nothing left to wait for must not keep a process alive until the host's timer would have fired.
+    // With no live timers left, the Node.js timer must not keep the process alive.
     if (this.dead === this.heap.length) {
       this.heap = [];
       this.dead = 0;
@@ -90,7 +92,10 @@ export class SystemClock implements Clock {
     setImmediate(() => this.fireUpTo(due));
   }
 
-  /** Fires what was due before the pass over pending input; what fell due meanwhile waits for a pass of its own. */
+  /**
+   * Fires the timers that were due before the poll for input. Timers that became due since then wait for the
+   * next poll.
+   */
   private fireUpTo(due: Micros): void {
     try {
       for (let first = this.first(); first !== undefined && first.deadline <= due; first = this.first()) {

@@ -4,10 +4,9 @@ import { LogError } from "../../core/base/errors.ts";
 import { isNoRoom } from "../base/host-error.ts";
 
 /**
- * Makes a directory and the parents that are missing, durably where the host lets their parent be opened. Node's own
- * `recursive` never ends where a file system refuses a name in a directory that exists, as /proc does: it makes the parent and
- * tries again, for ever.
- * @throws what the file system says, with a `code`.
+ * Creates a directory and any missing parents, durably if their parents can be opened. Node's `recursive`
+ * option loops forever on a file system that rejects a name in an existing directory, as /proc does.
+ * @throws the file system's error, with a `code`.
  */
 export function makeDirectories(directory: string): void {
   const missing: string[] = [];
@@ -20,13 +19,13 @@ export function makeDirectories(directory: string): void {
       fs.mkdirSync(one);
       syncDirectory(path.dirname(one));
     } catch (error) {
-      // Another process may have made it meanwhile, or its parent cannot be synced: what matters is that it is there.
+      // Another process may have created it, or its parent cannot be synced. It only has to exist.
       if (!isDirectory(one)) throw error;
     }
   }
 }
 
-/** Makes the names in a directory durable. */
+/** Makes a directory's entries durable. */
 export function syncDirectory(directory: string): void {
   const fd = fs.openSync(directory, "r");
   try {
@@ -51,34 +50,34 @@ export interface DirectorySetting {
   /** The configuration key that names it; by default `storePathRootDir`. */
   readonly key?: string;
   readonly value: string;
-  /** `flag --data`, say. */
+  /** For example `flag --data`. */
   readonly origin: string;
 }
 
 /**
- * A data directory that cannot be made or written, as a fault of the configuration.
- * @returns undefined when it is the disk's fault, and another place on it would fare no better.
+ * Converts a failure to create or write a data directory into a configuration error.
+ * @returns undefined for a disk failure, where choosing another directory would not help.
  */
 export function directoryFault(
   { key = "storePathRootDir", value, origin }: DirectorySetting,
   error: NodeJS.ErrnoException,
 ): LogError | undefined {
   if (error.code === undefined || error.code === "EIO" || isNoRoom(error)) return undefined;
-  const text = `${key} is ${JSON.stringify(value)} (${origin}), which is no place for data: ${reason(error)}; name a directory that this user can make and write`;
+  const text = `${key} is ${JSON.stringify(value)} (${origin}), which cannot hold data: ${reason(error)}; specify a directory that this user can create and write to`;
   return new LogError("bad-configuration", text, { cause: error });
 }
 
 function reason({ code, message, path: at = "" }: NodeJS.ErrnoException): string {
   switch (code) {
     case "EEXIST":
-      return `${at} is there and is not a directory`;
+      return `${at} exists and is not a directory`;
     case "ENOTDIR":
-      return `something above ${at} is not a directory`;
+      return `a parent of ${at} is not a directory`;
     case "ENOENT":
-      return `nothing can be made in ${path.dirname(at)}`;
+      return `nothing can be created in ${path.dirname(at)}`;
     case "EACCES":
     case "EPERM":
-      return `this user may not write ${at}`;
+      return `no permission to write ${at}`;
     case "EROFS":
       return `the file system of ${at} is read-only`;
     default:

@@ -3,12 +3,12 @@ import type { Done } from "../../core/base/task.ts";
 import type { DiskFile } from "../../core/io/disk.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 
-/** Buffers in one writev; the host's limit is 1,024. */
+/** Buffers per writev. The system limit is 1,024. */
 const partsMax = 512;
 
 /**
- * Reads of the process under way at a time. Node.js has four threads for files: with all of them at a slow disk's old entries no
- * append, term or vote would be written.
+ * The limit on concurrent reads in this process. Node.js has four file I/O threads. If reads from a slow disk
+ * occupied all of them, no append, term or vote could be written.
  */
 const readsMax = 2;
 const readsWaiting: (() => void)[] = [];
@@ -28,9 +28,9 @@ function readDone(): void {
 
 type Complete = <T>(operation: string, done: Done<T>) => Done<T>;
 
-/** Counts what moves between the process and its files. */
+/** Counts file I/O. */
 export interface DiskMeter {
-  /** A sync has begun; `synced` tells its end. */
+  /** A sync has started; `synced` reports its completion. */
   syncing(): void;
   synced(seconds: number): void;
   wrote(bytes: number): void;
@@ -39,29 +39,35 @@ export interface DiskMeter {
 
 export interface OpenFileOptions {
   readonly fd: number;
-  /** Where it was opened. */
+  /** The path at which it was opened. */
   readonly path: string;
   /** For messages. */
   readonly name: string;
   readonly complete: Complete;
   readonly meter: DiskMeter | undefined;
-  /** Told before it is closed. */
+  /** Called before the file is closed. */
   readonly closing?: () => void;
 }
 
-/** An open file of the host. */
+/** An open file on the real file system. */
 export class OpenFile implements DiskFile {
   private readonly fd: number;
   private readonly path: string;
-  /** The same file again, each write of which is durable; undefined where the host has none, "unknown" before the first. */
+  /**
+   * A second descriptor, opened with O_DSYNC. Undefined if that is unsupported; "unknown" before the first
+   * synced write.
+   */
   private syncing: number | undefined | "unknown" = "unknown";
-  /** Writes that wait for it to be opened. */
+  /** Writes waiting for that descriptor to be opened. */
   private readonly openings: (() => void)[] = [];
   private readonly name: string;
   private readonly complete: Complete;
   private readonly meter: DiskMeter | undefined;
   private readonly closing: (() => void) | undefined;
-  /** Set by a failed write or sync: the host may have dropped dirty pages and would call the next sync good. */
+  /**
+   * Set after a failed write or sync. The kernel may have dropped dirty pages, and would report the next sync
+   * as successful.
+   */
   private broken: DiskFault | undefined;
 
   constructor({ fd, path, name, complete, meter, closing }: OpenFileOptions) {
@@ -79,12 +85,12 @@ export class OpenFile implements DiskFile {
       readDone();
       answer(error, value);
     };
-    // Without the zeros that the bytes read would replace.
+    // Skip zero-filling: the read overwrites the buffer.
     const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     const more = (filled: number): void => {
       fs.read(this.fd, bytes, filled, length - filled, offset + filled, (error, count) => {
         if (error !== null) return complete(error, bytes);
-        // A short read is the end of the file only when it reads nothing.
+        // Only a read of zero bytes means end of file.
         if (count > 0 && filled + count < length) return more(filled + count);
         this.meter?.read(filled + count);
         complete(undefined, filled + count === length ? bytes : bytes.slice(0, filled + count));
@@ -97,7 +103,7 @@ export class OpenFile implements DiskFile {
     this.writeTo(this.fd, offset, parts, this.failing(`write ${this.name}`, done));
   }
 
-  /** One call of the host instead of two, and of its threads: a write through O_DSYNC. */
+  /** Writes through O_DSYNC, which takes one system call and one thread-pool job instead of two. */
   writeSynced(offset: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const { syncing, broken } = this;
     if (syncing === "unknown") {
@@ -135,7 +141,7 @@ export class OpenFile implements DiskFile {
       const now = waiting.slice(0, partsMax);
       fs.writev(fd, now, at, (error, count) => {
         if (error !== null) return complete(error, undefined);
-        // A write that moves nothing and names no error would be repeated for ever.
+        // A write of zero bytes without an error would otherwise be retried forever.
         if (count === 0)
           return complete(new DiskFault("io", `write ${this.name}: nothing was written`), undefined);
         this.meter?.wrote(count);
@@ -182,7 +188,10 @@ export class OpenFile implements DiskFile {
     else closeOwn(null);
   }
 
-  /** A completion that remembers its fault. A full disk refused the write; the file itself is as it was. */
+  /**
+   * A completion that marks the file as broken on failure. A full disk does not: the write was rejected and
+   * the file is intact.
+   */
   private failing(operation: string, done: Done<void>): Done<void> {
     return this.complete<void>(operation, (error) => {
       if (error instanceof DiskFault && error.code !== "full") this.broken ??= error;
@@ -191,16 +200,17 @@ export class OpenFile implements DiskFile {
   }
 }
 
-/** Opens a file once more for writes that are durable by themselves. @param done told undefined where that cannot be done. */
+/** Opens a file again with O_DSYNC. @param done receives undefined if that is not possible. */
 function openSyncing(path: string, fd: number, done: (fd: number | undefined) => void): void {
   const flag: number | undefined = fs.constants.O_DSYNC;
-  // Elsewhere it may mean less than Node.js' fdatasync, which on macOS empties the drive's own cache too.
+  // On other systems O_DSYNC may be weaker than Node's fdatasync, which on macOS also flushes the drive's
+  // cache.
   if (process.platform !== "linux" || flag === undefined) return done(undefined);
   fs.open(path, fs.constants.O_WRONLY | flag, (error, syncing) => {
     if (error !== null) return done(undefined);
     fs.fstat(fd, (_error, known) =>
       fs.fstat(syncing, (_failed, again) => {
-        // Between the two openings the path may have become another file's.
+        // The path may refer to a different file by now.
         if (known?.ino === again?.ino && known?.dev === again?.dev && known !== undefined)
           return done(syncing);
         fs.close(syncing, () => done(undefined));
@@ -209,7 +219,7 @@ function openSyncing(path: string, fd: number, done: (fd: number | undefined) =>
   });
 }
 
-/** What is left of `parts` after their first `count` bytes. */
+/** The remainder of `parts` after the first `count` bytes. */
 function rest(parts: readonly Uint8Array[], count: number): Uint8Array[] {
   let at = 0;
   while (at < parts.length && count >= (parts[at] as Uint8Array).length) {

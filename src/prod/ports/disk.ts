@@ -17,13 +17,13 @@ const codes: { readonly [errno: string]: DiskFaultCode } = {
   EEXIST: "exists",
 };
 
-/** The fault that the core sees for an error of the host's file system. Whatever has no name of its own is `io`. */
+/** Converts a file system error to the fault that core sees. Errors without a specific code become `io`. */
 export function diskFaultOf(error: NodeJS.ErrnoException, operation: string): DiskFault {
   const code = isNoRoom(error) ? "full" : (codes[error.code ?? ""] ?? "io");
   return new DiskFault(code, `${operation}: ${hostMessage(error)}`, error);
 }
 
-/** What is in the log is for those whom the node lets read it. */
+/** Other users must not bypass the node's access control by reading its files. */
 const ownerOnly = 0o600;
 const ownerOnlyDirectory = 0o700;
 
@@ -31,10 +31,10 @@ type HostDone<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
 const nothing = (): void => undefined;
 
-/** How long a file waits before it asks again for a descriptor. */
+/** The retry interval when no file descriptor is available. */
 const descriptorWaitMs = 100;
 
-/** A node's directory on the host's file system. Every call runs on the host's threads, off the event loop. */
+/** A node's directory on the real file system. Every call runs on the thread pool, off the event loop. */
 export class FileDisk implements Disk {
   private readonly root: string;
   private readonly turns: Turns;
@@ -46,8 +46,8 @@ export class FileDisk implements Disk {
   private waiting = 0;
 
   /**
-   * @param root the node's directory; made, with its parents, by the first `makeDirectory("")`.
-   * @param starved is told of a file that waits for a descriptor.
+   * @param root the node's directory. The first `makeDirectory("")` creates it and its parents.
+   * @param onStarved is called when a file has to wait for a descriptor.
    */
   constructor(
     root: string,
@@ -61,17 +61,17 @@ export class FileDisk implements Disk {
     this.starved = starved;
   }
 
-  /** Something waits for a file descriptor. */
+  /** Whether an operation is waiting for a file descriptor. */
   get isStarved(): boolean {
     return this.waiting > 0;
   }
 
-  /** Nothing waits for a descriptor any more: a node that stops would wait with it, maybe for ever. */
+  /** Makes operations fail instead of waiting for a descriptor, which could block a shutdown forever. */
   waitNoMore(): void {
     this.patient = false;
   }
 
-  /** Nobody is told of anything any more: the process is about to end. */
+  /** Suppresses all further callbacks, because the process is about to exit. */
   abandon(): void {
     this.abandoned = true;
   }
@@ -79,8 +79,9 @@ export class FileDisk implements Disk {
   makeDirectory(name: string, done: Done<void>): void {
     const target = this.resolve(name);
     const complete = this.completion("make directory", done);
-    // A directory is durable once its parent is synced, so each parent of a new one is synced, deepest last; the node's own
-    // ones in any case: a process that made them may have been killed before it synced that.
+    // A directory is durable once its parent is synced, so sync the parent of each new one, from the top
+    // down. Always do so for the node's own directories: the process that created them may have been killed
+    // before its sync.
     const parents: string[] = [];
     for (let at = target; ; at = path.dirname(at)) {
       parents.unshift(at);
@@ -99,10 +100,10 @@ export class FileDisk implements Disk {
       const own = directory === this.root || directory.startsWith(`${this.root}${path.sep}`);
       fs.mkdir(directory, own ? ownerOnlyDirectory : undefined, (error) => {
         if (error === null) return sync(true);
-        // It exists, or the host's own directories are read-only: what matters is whether it is there.
+        // The directory may already exist, or its parent may be read-only. It only has to exist.
         fs.stat(directory, (missing, stat) => {
           if (missing !== null || !stat.isDirectory()) complete(error, undefined);
-          // What the node's directory is in belongs to the host, which may not let it be opened.
+          // We may lack permission to open the parent of the node's directory.
           else if (own) sync(directory !== this.root);
           else make(at + 1);
         });
@@ -198,20 +199,23 @@ export class FileDisk implements Disk {
     });
   }
 
-  /** Remembers which file the path led to. @param done is told what to call before the file is closed. */
+  /**
+   * Records which file the path refers to. @param done receives a function to call before the file is closed.
+   */
   private named(fd: number, file: string, done: (closing: () => void) => void): void {
     const { names } = this;
     if (names === undefined) return done(nothing);
     fs.fstat(fd, (error, stat) => {
-      // Reads and writes of such a file say by themselves what is wrong with it.
+      // If fstat fails, reads and writes of the file will report the problem.
       if (error !== null) return done(nothing);
       done(names.opened({ path: file, device: stat.dev, inode: stat.ino }));
     });
   }
 
   /**
-   * Makes each completion a turn of its own and each error a fault. Open files get this very function, and nothing that is made in
-   * `open`: that would keep alive, for as long as they are open, whoever waited for them and all that he had in hand.
+   * Runs each completion in its own turn, and converts errors to faults. Open files share this function
+   * instead of a closure created in `open`, which would retain the opener's callback and its captured data
+   * for as long as the file is open.
    */
   private readonly completion = <T>(operation: string, done: Done<T>): Done<T> => {
     return (error, value) => {
@@ -225,7 +229,7 @@ export class FileDisk implements Disk {
   private resolve(name: string): string {
     if (name === "" || name === ".") return this.root;
     const inside = name.split("/").every((part) => part !== "" && part !== "." && part !== "..");
-    assert(inside && !/[\\\0]/.test(name), "a path stays below the node's directory");
+    assert(inside && !/[\\\0]/.test(name), "a path must stay inside the node's directory");
     return path.join(this.root, name);
   }
 
@@ -234,8 +238,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Does what needs a descriptor once there is one: clients may have taken them all, on every node at a time. Nothing was done
-   * then, and nothing is wrong with the disk.
+   * Retries an operation until a file descriptor is available. Clients may have used them all, on every node
+   * at once. The failed attempt had no effect, and the disk is healthy.
    */
   private patiently<T>(file: string, call: (done: HostDone<T>) => void, done: HostDone<T>): void {
     let told = false;
@@ -256,7 +260,7 @@ export class FileDisk implements Disk {
     attempt();
   }
 
-  /** fsync of a directory: makes the names in it durable. */
+  /** Syncs a directory, which makes its entries durable. */
   private syncPath(directory: string, done: (error: NodeJS.ErrnoException | null) => void): void {
     this.openPatiently(directory, "r", (error, fd) => {
       if (error !== null) return done(error);

@@ -6,14 +6,14 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DiskFault } from "../../core/io/disk.ts";
 
-/** How long a killed holder may take to let go (its last writes are still in the kernel) before it counts as alive. */
+/** How long a killed holder may take to release the lock, while its last writes are still in the kernel. */
 const lettingGoMsMax = 3_000;
 const retryMs = 50;
 const answerMsMax = 250;
-/** A socket's path has room for 103 bytes on macOS, 107 on Linux; what is longer would be cut off. */
+/** A socket path is limited to 103 bytes on macOS and 107 on Linux. A longer one would be truncated. */
 const socketPathBytesMax = 103;
 
-/** Builds before December 2026 wrote their pid into a file of the second name. */
+/** Builds before December 2026 wrote their pid to a plain `quorumlog.lock` file. */
 const lockName = /^quorumlog(-[0-9a-f]{16})?\.lock(\.new)?$/;
 const answerPattern = /^(asks|holds) (\d{1,10}) (\S{1,255})$/;
 
@@ -27,10 +27,11 @@ export function isLockName(name: string): boolean {
 }
 
 /**
- * Keeps a second process out of a directory, also one in another container. Node has no flock: whoever wants the
- * directory puts a socket of its own into it and then looks for those of others, so that of two at least one sees the
- * other. A socket that refuses connections is a dead process's, for the kernel closes it, however the process ended.
- * @throws DiskFault locked; what the file system says.
+ * Locks a directory against other processes, including those in other containers. Node.js has no flock, so
+ * each contender creates its own socket in the directory and then looks for others: of any two, at least one
+ * sees the other. A socket that refuses connections belongs to a dead process, because the kernel closes it
+ * however the process exits.
+ * @throws DiskFault locked, or the file system's error.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const giveUpAt = performance.now() + lettingGoMsMax;
@@ -47,11 +48,11 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   }
 }
 
-/** A process that has a socket in the directory. One that does not answer may be dying, or stopped. */
+/** A process with a socket in the directory. One that does not respond may be exiting or suspended. */
 interface Other {
   readonly name: string;
   readonly state: "asks" | "holds" | "silent";
-  /** `process 17`, for people. */
+  /** A description for messages, such as `process 17`. */
   readonly who: string;
 }
 
@@ -66,7 +67,7 @@ class Claim implements DirectoryLock {
     this.name = name;
     this.server = net.createServer((socket) => {
       socket.on("error", () => socket.destroy());
-      // Whoever asked may be stopped: that must not keep this process from letting go.
+      // The prober may be suspended. Its open connection must not keep us from releasing the lock.
       socket.end(`${this.state} ${process.pid} ${os.hostname()}`, () => socket.destroy());
     });
   }
@@ -76,7 +77,8 @@ class Claim implements DirectoryLock {
     const file = path.join(directory, claim.name);
     await throughShortPath(directory, (short) => listen(claim.server, path.join(short, `${claim.name}.new`)));
     try {
-      // Others see the name only once somebody listens: whatever refuses connections is dead.
+      // Publish the name only once we are listening, so that a refused connection always means a dead
+      // process.
       await fs.rename(`${file}.new`, file);
     } catch (error) {
       claim.server.close();
@@ -86,7 +88,7 @@ class Claim implements DirectoryLock {
   }
 
   /**
-   * @returns false when another process asks at the same time and goes first.
+   * @returns false if a concurrent contender has priority.
    * @throws DiskFault locked.
    */
   async won(giveUpAt: number): Promise<boolean> {
@@ -106,7 +108,7 @@ class Claim implements DirectoryLock {
     }
   }
 
-  /** Those that live; what dead ones left is removed. */
+  /** The live contenders. Removes the sockets of dead ones. */
   private async others(): Promise<Other[]> {
     const others: Other[] = [];
     for await (const [name, other] of askAll(this.directory, this.name)) {
@@ -123,7 +125,8 @@ class Claim implements DirectoryLock {
 }
 
 /**
- * For a process that only reads, where it can put no socket of its own: others may write there all the same.
+ * For a reader that cannot create a socket in the directory. Other processes may still be able to write
+ * there.
  * @throws DiskFault locked.
  */
 export async function checkUnlocked(directory: string): Promise<void> {
@@ -131,7 +134,9 @@ export async function checkUnlocked(directory: string): Promise<void> {
     if (other !== undefined) throw new DiskFault("locked", `${directory} is in use by ${other.who}`);
 }
 
-/** Asks at every socket in a directory, but for one's own, who holds it; undefined where nobody listens any more. */
+/**
+ * Probes every lock socket in a directory except our own. Yields undefined for a socket without a listener.
+ */
 async function* askAll(
   directory: string,
   own?: string,
@@ -141,7 +146,9 @@ async function* askAll(
     yield [name, await throughShortPath(directory, (short) => ask(path.join(short, name)))];
 }
 
-/** A directory that is open has a short path on Linux; elsewhere the one from here may be shorter. */
+/**
+ * On Linux an open directory has a short path in /proc. Elsewhere, use the relative path if it is shorter.
+ */
 async function throughShortPath<T>(directory: string, use: (short: string) => Promise<T>): Promise<T> {
   const opened = process.platform === "linux" ? await fs.open(directory, "r") : undefined;
   try {
@@ -155,7 +162,9 @@ async function throughShortPath<T>(directory: string, use: (short: string) => Pr
 
 function listen(server: net.Server, at: string): Promise<void> {
   if (Buffer.byteLength(at) > socketPathBytesMax)
-    return Promise.reject(new DiskFault("io", `${at} is too long for a socket: name a shorter directory`));
+    return Promise.reject(
+      new DiskFault("io", `${at} is too long for a socket path: use a directory with a shorter path`),
+    );
   return new Promise((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => reject(Object.assign(error, { path: at })));
     server.listen({ path: at, exclusive: true }, () => {
@@ -165,7 +174,7 @@ function listen(server: net.Server, at: string): Promise<void> {
   });
 }
 
-/** @returns undefined when nobody listens there any more. */
+/** @returns undefined if no process is listening. */
 function ask(at: string): Promise<Omit<Other, "name"> | undefined> {
   return new Promise((resolve) => {
     const socket = net.connect(at);
@@ -183,7 +192,7 @@ function ask(at: string): Promise<Omit<Other, "name"> | undefined> {
       if (gone) return resolve(undefined);
       const [, state, pid, host] = answerPattern.exec(answer) ?? [];
       if (state !== "asks" && state !== "holds")
-        return resolve({ state: "silent", who: "a process that does not answer" });
+        return resolve({ state: "silent", who: "a process that does not respond" });
       resolve({ state, who: `process ${pid}${host === os.hostname() ? "" : ` on ${host}`}` });
     });
   });

@@ -2,21 +2,21 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import { DiskFault } from "../../core/io/disk.ts";
 
-/** A file that is open, and where it must be found. */
+/** An open file, and the path at which it must be found. */
 export interface NamedFile {
-  /** Undefined while the node itself takes the name away. */
+  /** Undefined while the node itself is renaming or removing it. */
   path: string | undefined;
   readonly device: number;
   readonly inode: number;
 }
 
 const lookMs = 1_000;
-/** A look at more files goes on where the last one ended, so that a long log costs no more than a short one. */
+/** Files are checked round-robin, this many at a time, so that a long log costs no more than a short one. */
 const filesOfLookMax = 256;
 
 /**
- * Looks up the names of open files again and again. Whoever removes or replaces a directory under a process, or mounts
- * something over it, disturbs no write: what is written to the old files is lost with the process.
+ * Periodically checks that open files are still at their paths. If a directory is removed, replaced or
+ * mounted over, writes to its open files still succeed, but the data is lost when the process exits.
  */
 export class OpenNames {
   private readonly files = new Set<NamedFile>();
@@ -24,19 +24,22 @@ export class OpenNames {
   private looking = false;
   private told = false;
 
-  /** @param lost is told once. */
+  /** @param onLost is called at most once. */
   constructor(lost: (fault: DiskFault) => void) {
     this.lost = lost;
   }
 
-  /** @returns what to call before the file is closed. */
+  /** @returns a function to call before the file is closed. */
   opened(file: NamedFile): () => void {
     this.files.add(file);
     this.lookSoon();
     return () => void this.files.delete(file);
   }
 
-  /** Something is about to happen to the name. @returns says what has become of it: another name, or none. */
+  /**
+   * Announces a rename or removal. @returns a function to call with the resulting path, or undefined if there
+   * is none.
+   */
   changing(path: string): (now: string | undefined) => void {
     const changed = [...this.files].filter((file) => file.path === path);
     for (const file of changed) file.path = undefined;
@@ -51,7 +54,7 @@ export class OpenNames {
     setTimeout(() => this.look([...this.files].slice(0, filesOfLookMax)), lookMs).unref();
   }
 
-  /** One file after the other: a disk that hangs takes one thread of Node.js only. */
+  /** Checks one file at a time, so that a hung disk blocks only one Node.js thread. */
   private look([file, ...rest]: readonly NamedFile[]): void {
     if (file === undefined) {
       this.looking = false;
@@ -59,16 +62,16 @@ export class OpenNames {
     }
     const { path } = file;
     if (path === undefined || !this.files.delete(file)) return this.look(rest);
-    // Behind all others, so that each has its turn.
+    // Move it to the back of the queue.
     this.files.add(file);
     fs.stat(path, (error, found) => {
       const gone = error === null ? !isSame(file, found) : isGone(error);
-      // Meanwhile the node may have closed, renamed or removed it itself.
+      // The node may have closed, renamed or removed the file in the meantime.
       if (!gone || file.path !== path || !this.files.has(file)) return this.look(rest);
       this.told = true;
-      const how = error === null ? "is another file now" : "is gone";
+      const how = error === null ? "has been replaced" : "has been deleted";
       this.lost(
-        new DiskFault("missing", `${path} ${how}, though this process has it open`, error ?? undefined),
+        new DiskFault("missing", `${path} ${how}, although this process has it open`, error ?? undefined),
       );
     });
   }
@@ -78,8 +81,9 @@ function isSame({ device, inode }: NamedFile, { dev, ino }: fs.Stats): boolean {
   return dev === device && ino === inode;
 }
 
-/** A name that cannot be looked up for another reason may still be there. */
+/** After any other error the file may still exist. */
 function isGone({ code, errno }: NodeJS.ErrnoException): boolean {
-  // What another machine removed from a shared file system is stale here, for which Node.js has no name.
+  // A file that another machine removed from a shared file system gives ESTALE, which Node.js has no name
+  // for.
   return code === "ENOENT" || code === "ENOTDIR" || errno === -os.constants.errno.ESTALE;
 }

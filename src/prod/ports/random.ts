@@ -1,15 +1,18 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { Random } from "../../core/io/random.ts";
 
-/** Streams are named by code, not by input; more than this many is a leak. */
+/** Stream names come from code, not from input, so more than this many indicates a leak. */
 const streamsMax = 4_096;
 
-/** The random port of a real process: seeded once from the host's entropy, then drawn by name like everywhere: (stream, key) gives one number. */
+/**
+ * The random port of a real process, seeded once from system entropy. As in simulation, each (stream, key)
+ * pair maps to one number.
+ */
 export class HostRandom implements Random {
   private readonly seed: Uint8Array;
   private readonly streams = new Map<string, Uint32Array>();
 
-  /** @param seed 16 bytes or more; from the host's entropy unless given. */
+  /** @param seed 16 bytes or more; by default from system entropy. */
   constructor(seed: Uint8Array = randomBytes(16)) {
     this.seed = seed;
   }
@@ -32,7 +35,7 @@ function streamKey(seed: Uint8Array, stream: string): Uint32Array {
   return words;
 }
 
-/** An integer hash of a 128-bit stream key and a key below 2^53; its finisher is murmur3's. */
+/** An integer hash of a 128-bit stream key and a key below 2^53, with murmur3's finalizer. */
 function mix(words: Uint32Array, key: number): number {
   let hash = words[0] as number;
   hash = round(hash, (words[1] as number) ^ (key >>> 0));

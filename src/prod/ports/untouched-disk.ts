@@ -9,16 +9,16 @@ import { checkUnlocked, isLockName, lockDirectory } from "./lock.ts";
 const chunkBytes = 65_536;
 const zeros: Uint8Array = new Uint8Array(chunkBytes);
 
-/** A file as it was found, with what was written to it since, which stays in memory. */
+/** A file on disk, with an in-memory overlay of the writes made to it. */
 class Contents {
   private readonly found: string | undefined;
   private readonly changed = new Map<number, Uint8Array>();
   private fd: number | undefined;
-  /** What is there of the file that was found: a shorter length takes the rest away for good. */
+  /** How much of the base file is still visible. Truncation hides the rest permanently. */
   private foundBytes = 0;
   size = 0;
 
-  /** @param found undefined for a new one. */
+  /** @param found the path of the base file; undefined for a new file. */
   constructor(found?: string) {
     this.found = found;
     if (found === undefined) return;
@@ -35,10 +35,11 @@ class Contents {
     this.fd = undefined;
   }
 
-  /** Keeps the whole file as it is now. */
+  /** Copies the whole file into memory as it is now. */
   hold(): void {
     this.open();
-    // Whoever appends writes forwards: read backwards, all that was written before what is seen is seen too.
+    // An appender writes forwards, so by reading backwards we see everything that was written before any data
+    // we see.
     for (let chunk = Math.ceil(this.size / chunkBytes) - 1; chunk >= 0; chunk--) {
       const own = new Uint8Array(chunkBytes);
       this.readFound(own, chunk * chunkBytes);
@@ -62,7 +63,7 @@ class Contents {
     const bytes = Buffer.concat(parts);
     for (const { chunk, from, to, at } of pieces(offset, bytes.length)) {
       const piece = bytes.subarray(at, at + to - from);
-      // The segment that is written ahead is all zeros.
+      // A preallocated segment is all zeros.
       if (piece.length === chunkBytes && piece.equals(zeros)) this.changed.set(chunk, zeros);
       else this.writable(chunk).set(piece, from);
     }
@@ -101,7 +102,9 @@ class Contents {
   }
 }
 
-/** What [offset, offset + length) has of each chunk: [from, to) of it, at a place within the whole. */
+/**
+ * Splits [offset, offset + length) by chunk: [from, to) within the chunk, and `at` within the whole range.
+ */
 function* pieces(
   offset: number,
   length: number,
@@ -115,12 +118,12 @@ function* pieces(
   }
 }
 
-/** What this user may not look at is not missing. */
+/** Throws if permission is denied, which does not mean that the file is missing. */
 function isThere(at: string): boolean {
   return fs.statSync(at, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Never inside the call. */
+/** Completes asynchronously, never inside the call. */
 function later<T>(operation: string, done: Done<T>, act: () => T): void {
   setImmediate(() => {
     let value: T;
@@ -137,29 +140,29 @@ function later<T>(operation: string, done: Done<T>, act: () => T): void {
 }
 
 /**
- * A directory on the host's file system that is only read: what is written stays in memory, until this is forgotten. So a
- * log can be recovered as by a start, from a disk that takes no writes or from evidence that must stay as it is.
+ * A copy-on-write view of a real directory: writes stay in memory. It lets normal startup recovery run on a
+ * read-only disk, or on data that must be preserved as evidence.
  */
 export class UntouchedDisk implements Disk {
   private readonly root: string;
-  /** Every file that was touched; undefined for one that was removed. */
+  /** Every file that has been accessed; undefined if it was removed. */
   private readonly files = new Map<string, Contents | undefined>();
   private readonly made = new Set<string>();
-  /** The names in directories whose list is held. */
+  /** The frozen directory listings. */
   private readonly lists = new Map<string, readonly string[]>();
 
   constructor(root: string) {
     this.root = path.resolve(root);
   }
 
-  /** Keeps the list of a directory as it is now. @returns it. */
+  /** Freezes a directory's listing, and returns it. */
   holdList(name: string): readonly string[] {
     const names = fs.readdirSync(path.join(this.root, name));
     this.lists.set(name, names);
     return names;
   }
 
-  /** Keeps a file as it is now, in memory, though another process goes on appending to it. */
+  /** Freezes a file's contents in memory, although another process may keep appending to it. */
   holdFile(name: string): void {
     const contents = new Contents(path.join(this.root, name));
     contents.hold();
@@ -222,10 +225,10 @@ export class UntouchedDisk implements Disk {
     later("sync directory", done, () => undefined);
   }
 
-  /** Nothing that is written here is to be found in the directory anyway. */
+  /** There is nothing to watch: writes never reach the directory. */
   watch(): void {}
 
-  /** Keeps processes out that would write, where the directory takes a lock, and never reads beside one. */
+  /** Locks out writers if the directory can be locked, and fails if a writer is already running. */
   lock(directory: string, done: Done<DiskLock>): void {
     lockToRead(path.join(this.root, directory)).then(
       (release) =>
@@ -250,14 +253,14 @@ export class UntouchedDisk implements Disk {
   }
 }
 
-/** @returns what lets go. */
+/** @returns a function that releases the lock. */
 async function lockToRead(directory: string): Promise<() => Promise<void>> {
   try {
     const lock = await lockDirectory(directory);
     return () => lock.release().catch(() => undefined);
   } catch (error) {
     if (error instanceof DiskFault && error.code === "locked") throw error;
-    // It takes no socket: a disk without room, or that is read-only, or another user's.
+    // We cannot create a socket: the disk is full or read-only, or the directory belongs to another user.
     await checkUnlocked(directory);
     return () => Promise.resolve();
   }

@@ -1,15 +1,16 @@
 import * as fs from "node:fs";
 import { devNull } from "node:os";
 
-/** Descriptors that are held back for the health pages. */
+/** Descriptors reserved for the health endpoints. */
 const heldMax = 8;
-/** With fewer free ones than this, those that are held are let go. */
+/** The reserve is released when fewer than this many are free. */
 const freeMin = 4;
 const lookMs = 250;
 
 /**
- * File descriptors for bad times. A process without any accepts no connection, and whoever asks after its health would take it for
- * dead. The reserve is let go just before the last descriptor is taken; while it is out (`isStarved`) nobody else may use it.
+ * A reserve of file descriptors. A process without any cannot accept connections, so health checks would
+ * report it as dead. The reserve is released just before descriptors run out. While `isStarved` is set, only
+ * the health endpoints may use it.
  */
 export class DescriptorReserve {
   isStarved = false;
@@ -17,7 +18,7 @@ export class DescriptorReserve {
   private timer: NodeJS.Timeout | undefined;
   private readonly changed: (starved: boolean) => void;
 
-  /** @param changed is told when the reserve is let go, and when it is full again. */
+  /** @param changed is called when the reserve is released, and when it is refilled. */
   constructor(changed: (starved: boolean) => void) {
     this.changed = changed;
   }
@@ -52,7 +53,7 @@ export class DescriptorReserve {
   }
 }
 
-/** Opens so many, or none when there are not enough. */
+/** Opens `count` descriptors, or none if there are not enough. */
 function take(count: number): readonly number[] | undefined {
   const taken: number[] = [];
   try {

@@ -6,8 +6,8 @@ import { HostRandom } from "../ports/random.ts";
 import { TcpNetwork } from "./network.ts";
 
 /**
- * The ports of this machine, over which a service runs as it was rehearsed. Connections are plain text.
- * @param directory the root of the disk port; it exists.
+ * The real ports, on which a service runs the same code as in simulation. Connections are plaintext.
+ * @param directory the root of the disk port. It must exist.
  */
 export function hostPorts(directory: string): NodePorts {
   const turns = new Turns();

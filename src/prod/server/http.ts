@@ -7,14 +7,14 @@ import { joinAddress } from "../base/address.ts";
 import { descriptorsKept, descriptorsMax } from "../base/descriptors.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 
-/** What the pages tell. */
+/** The data behind the HTTP endpoints. */
 export interface Pages {
-  /** Why the node cannot take part right now; empty when it can. */
+  /** Why the node is not ready; empty if it is. */
   notReady(): readonly string[];
   metrics(): Promise<string>;
-  /** The process has no descriptor left but for a few askers. */
+  /** Whether the process is out of file descriptors, apart from a small reserve. */
   isStarved?(): boolean;
-  /** The same for people, at `/metrics?pretty=true`. */
+  /** Human-readable metrics, at `/metrics?pretty=true`. */
   metricsByName?(): Promise<object>;
 }
 
@@ -26,10 +26,10 @@ export interface HttpAddress {
 const headerBytesMax = 8 * 1_024;
 const urlBytesMax = 1_024;
 const headersMsMax = 5_000;
-/** How often Node.js looks for requests that are late; its own half a minute would keep each of them as long. */
+/** How often Node.js checks for timed-out requests. Its default would keep them for up to 30 s. */
 const lateCheckMs = 1_000;
 const connectionsMax = 256;
-/** Where the process has no other descriptors left. */
+/** The connection limit while the process is out of file descriptors. */
 const starvedMax = 4;
 
 interface Answer {
@@ -41,15 +41,15 @@ interface Answer {
 
 const text = "text/plain; charset=utf-8";
 
-/** Health and metrics beside a node. It reads and never changes anything. */
+/** A node's read-only health and metrics endpoints. */
 export class HttpServer {
   private readonly server: Server;
   private readonly pages: Pages;
-  /** In the order in which they came. */
+  /** In order of arrival. */
   private readonly sockets = new Set<net.Socket>();
   private readonly socketsMax = Math.min(connectionsMax, descriptorsKept(descriptorsMax()));
 
-  /** @param tls serves HTTPS by it. Whoever trusts the authority may look: the pages hold no entries. */
+  /** @param tls enables HTTPS. No client certificate is required, because the endpoints expose no entries. */
   constructor(pages: Pages, tls?: TlsMaterial) {
     this.pages = pages;
     const options = {
@@ -80,7 +80,7 @@ export class HttpServer {
     this.server.on("connection", (socket: net.Socket) => this.admit(socket));
   }
 
-  /** When there are too many, the oldest goes: whoever asks now is answered, however many never finish asking. */
+  /** At the limit, closes the oldest connection, so that stalled clients cannot block a new request. */
   private admit(socket: net.Socket): void {
     this.sockets.add(socket);
     socket.once("close", () => this.sockets.delete(socket));
@@ -95,7 +95,7 @@ export class HttpServer {
   listen(at: HttpAddress): Promise<void> {
     return new Promise((resolve, reject) => {
       this.server.once("error", (error: NodeJS.ErrnoException) => {
-        const why = error.code === "EADDRINUSE" ? "another process listens there" : error.message;
+        const why = error.code === "EADDRINUSE" ? "another process is listening there" : error.message;
         const message = `cannot serve HTTP on ${joinAddress(at.host, at.port)}: ${why}`;
         reject(new LogError("unavailable", message, { cause: error }));
       });
@@ -118,7 +118,7 @@ export class HttpServer {
     request.resume();
     if (url.length > urlBytesMax) answer(response, { status: 414, body: "URI too long\n" });
     else if (request.method !== "GET" && request.method !== "HEAD")
-      answer(response, { status: 405, body: "only GET and HEAD\n", allow: "GET, HEAD" });
+      answer(response, { status: 405, body: "only GET and HEAD are allowed\n", allow: "GET, HEAD" });
     else answer(response, await this.page(url));
   }
 
@@ -148,7 +148,7 @@ export class HttpServer {
           type: "text/plain; version=0.0.4; charset=utf-8",
         };
       default:
-        return { status: 404, body: "no such page; there are /ping, /healthz, /readyz and /metrics\n" };
+        return { status: 404, body: "not found; the endpoints are /ping, /healthz, /readyz and /metrics\n" };
     }
   }
 }

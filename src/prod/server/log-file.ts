@@ -1,16 +1,20 @@
 import * as fs from "node:fs";
 
-/** Variable in which `quorumlog start` names its nodes' logs; none of the configuration, and so none with its prefix. */
+/**
+ * The variable in which `quorumlog start` passes each node's log file. It is not a configuration key, so it
+ * does not start with QUORUMLOG_.
+ */
 export const logFileVariable = "_QUORUMLOG_LOG_FILE";
 
-/** A log that has grown so far is put aside as `.1`, in place of the one before. */
+/** At this size the log is rotated to `.1`, replacing the previous one. */
 const fileBytesMax = 16 * 1_024 * 1_024;
-/** Of what is said before the file may be opened. */
+/** The limit on output buffered before the file is opened. */
 const heldBytesMax = 1_024 * 1_024;
 
 /**
- * A log file of bounded size. Until it is opened its lines are held: a node that does not get its directory's lock must
- * not write into the log of the one that has it. What is held at the end of the process goes to standard error.
+ * A log file of bounded size. Lines are buffered until it is opened, because a node that fails to lock its
+ * directory must not write to the log of the node that holds the lock. Lines still buffered at exit go to
+ * standard error.
  */
 export class LogFile {
   private readonly path: string;
@@ -25,7 +29,7 @@ export class LogFile {
     process.once("exit", () => this.tellHeld());
   }
 
-  /** Once is enough. @throws when it cannot be opened. */
+  /** Idempotent. @throws if the file cannot be opened. */
   open(): void {
     if (this.file !== undefined) return;
     this.file = fs.openSync(this.path, "a");
@@ -35,16 +39,16 @@ export class LogFile {
     if (held !== "") this.write(held);
   }
 
-  /** For who goes on without it. What keeps it from being opened is said by the next `open`. */
+  /** Ignores a failure, which the next `open` reports. */
   tryOpen(): void {
     try {
       this.open();
     } catch {
-      // What is said is held as before.
+      // Keep buffering.
     }
   }
 
-  /** At once, so that a crash leaves no line behind. A node does not die of a log that takes nothing. */
+  /** Synchronous, so that a crash loses no lines. A failed write does not stop the node. */
   write(text: string): void {
     if (this.file === undefined) {
       if (this.held.length < heldBytesMax) this.held += text;
@@ -54,21 +58,21 @@ export class LogFile {
       if (this.bytes > 0 && this.bytes + text.length > this.bytesMax) this.rotate(this.file);
       this.bytes += fs.writeSync(this.file, text);
     } catch {
-      // As on a full disk.
+      // For example, the disk is full.
     }
   }
 
-  /** Somebody moved the file away, or removed it: what follows goes to a new one of its name. */
+  /** Reopens the path after the file was moved or removed. */
   reopen(): void {
     const old = this.file;
-    // One that is not open yet will be a new one anyway.
+    // The first `open` will use the new file anyway.
     if (old === undefined) return;
     try {
       this.file = fs.openSync(this.path, "a");
       this.bytes = fs.fstatSync(this.file).size;
       fs.closeSync(old);
     } catch {
-      // As without a descriptor or a directory: the old one still takes lines.
+      // For example, out of descriptors or the directory is gone. Keep writing to the old file.
     }
   }
 
@@ -76,7 +80,7 @@ export class LogFile {
     try {
       fs.renameSync(this.path, `${this.path}.1`);
     } catch (error) {
-      // The last attempt got so far, and found no room for a new file.
+      // The previous attempt renamed the file, but had no space to create the new one.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
     this.file = fs.openSync(this.path, "a");
@@ -88,7 +92,7 @@ export class LogFile {
     try {
       if (this.held !== "") fs.writeSync(2, this.held);
     } catch {
-      // Nobody listens.
+      // Standard error is closed.
     }
   }
 }

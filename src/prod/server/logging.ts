@@ -5,40 +5,42 @@ import type { LogFile } from "./log-file.ts";
 
 type Level = "debug" | "info" | "warn" | "error";
 
-/** What is refused again and again is logged this often at most; how often it happened between is counted. */
+/** A repeated refusal is logged at most this often, with a count of the suppressed lines. */
 const refusalSilenceMs = 1_000;
 export const peerSilenceMs = 10_000;
-/** Kinds of refusal remembered at one time. */
+/** The number of kinds that the rate limiter tracks. */
 const refusalKindsMax = 1_024;
 
 /**
- * Lines of JSON on a file descriptor or in a file, written at once, so that a crash leaves none behind.
- * @param to 2 for standard error, a path, or what writes them.
+ * Creates a JSON-lines logger. It writes synchronously, so that a crash loses no lines.
+ * @param to 2 for standard error, a path, or a writer.
  */
 export function makeLogger(level: string, to: number | string | Pick<LogFile, "write">): Logger {
   const base = { pid: process.pid };
-  const stream = typeof to === "object" ? to : standing(to);
+  const stream = typeof to === "object" ? to : destinationOf(to);
   return pino({ level, base, timestamp: () => `,"time":"${new Date().toISOString()}"` }, stream);
 }
 
-/** Lines that cannot be written are kept up to so many bytes, and then left out. */
+/** Lines that cannot be written are buffered up to this size, and then dropped. */
 const keptBytesMax = 1_024 * 1_024;
 
-function standing(to: number | string): DestinationStream {
-  // A pipe whose reader stands still is not waited for: the node would stand still too, and be deposed.
+function destinationOf(to: number | string): DestinationStream {
+  // Never block on a pipe whose reader has stalled: the node would stall too, and be deposed.
   const patience = { maxLength: keptBytesMax, retryEAGAIN: () => false };
   const stream = destination({ dest: to, sync: true, append: true, mkdir: true, ...patience });
-  // Whoever read the log may be gone before the node is; a node does not die of that.
+  // The reader of the log may exit first, which must not crash the node.
   stream.on("error", () => undefined);
   return stream;
 }
 
-/** The node's log, made from the trace: what changes or fails. Entries and what belongs to them leave no line. */
+/**
+ * The node's log, derived from trace events. It reports state changes and failures, not individual entries.
+ */
 export class TraceLog implements Trace {
   readonly detailed = false;
   private readonly logger: Logger;
   private readonly silence = new Silence();
-  /** Terms that this node leads, by group, and in which nothing is committed yet. */
+  /** By group: the term in which this node is leader but has not committed anything yet. */
   private readonly unproven = new Map<string, number>();
 
   constructor(logger: Logger) {
@@ -65,7 +67,7 @@ export class TraceLog implements Trace {
     if (more !== undefined) this.logger[level](more === 0 ? event : { ...event, more }, message);
   }
 
-  /** A node that reaches no majority asks for pre-votes several times a second, in one term, for as long as that lasts. */
+  /** A node without a majority starts a pre-vote several times per second, all in the same term. */
   private roleHeard({ group, role, term }: Extract<TraceEvent, { kind: "role" }>): number | undefined {
     const kind = `${group} pre-candidate`;
     if (role === "pre-candidate") return this.silence.heard(`${kind} ${term}`, peerSilenceMs);
@@ -73,20 +75,20 @@ export class TraceLog implements Trace {
     return 0;
   }
 
-  /** The first commit of a term ends a change of leader: from then on appends are answered. */
+  /** The first commit of a term completes a leader change: from then on appends are acknowledged. */
   private committed({ node, group, term, index, leader }: Extract<TraceEvent, { kind: "commit" }>): void {
     if (!leader || this.unproven.get(group) !== term) return;
     this.unproven.delete(group);
     const line = { kind: "commit", node, group, term, index };
-    this.logger.info(line, `leads with everything up to ${index} committed in term ${term}`);
+    this.logger.info(line, `leading in term ${term}, with everything up to ${index} committed`);
   }
 }
 
-/** Keeps lines of one kind apart: what happens again and again is told now and then, and how often between. */
+/** Rate-limits log lines by kind, and counts the suppressed ones. */
 export class Silence {
   private readonly kinds = new Map<string, { since: number; more: number }>();
 
-  /** @returns undefined when the line is left out, else how many were left out before it. */
+  /** @returns undefined if the line is suppressed, or else the number suppressed since the last one. */
   heard(kind: string, silenceMs: number): number | undefined {
     const now = performance.now();
     const before = this.kinds.get(kind);
@@ -99,7 +101,7 @@ export class Silence {
     return before?.more ?? 0;
   }
 
-  /** What comes next of the kinds that begin so is news. */
+  /** Resets the kinds with this prefix, so that their next line is logged. */
   forget(kinds: string): void {
     for (const kind of this.kinds.keys()) if (kind.startsWith(kinds)) this.kinds.delete(kind);
   }
@@ -113,12 +115,12 @@ const standingLevels: { readonly [standing in Standing]: Level } = {
 };
 
 const intakeLines: { readonly [intake in Intake]: readonly [Level, string] } = {
-  open: ["info", "takes appends again"],
-  "read-only": ["warn", "is read-only: it takes no appends, and leads only while no writable node can"],
-  full: ["warn", "takes no appends: its disk is full but for the reserve"],
+  open: ["info", "accepting appends again"],
+  "read-only": ["warn", "read-only: rejecting appends, and leading only if no writable node can"],
+  full: ["warn", "rejecting appends: the disk is full except for the reserve"],
 };
 
-/** Level and text of an event's line; undefined for one that leaves none. */
+/** The level and text of an event's log line; undefined if it is not logged. */
 function sentence(event: TraceEvent): readonly [Level, string] | undefined {
   switch (event.kind) {
     case "recovered":
@@ -126,13 +128,13 @@ function sentence(event: TraceEvent): readonly [Level, string] | undefined {
     case "role":
       return ["info", roleSentence(event)];
     case "vote":
-      return ["info", `votes for ${event.candidate} in term ${event.term}`];
+      return ["info", `voted for ${event.candidate} in term ${event.term}`];
     case "refuse":
       return ["warn", `refused ${event.peer === "" ? "a client" : event.peer}: ${event.code}`];
     case "transfer":
       return [
         event.change === "failed" ? "warn" : "info",
-        `transfer of leadership to ${event.to}: ${event.change}`,
+        `leadership transfer to ${event.to}: ${event.change}`,
       ];
     case "damage":
       return [
@@ -140,17 +142,20 @@ function sentence(event: TraceEvent): readonly [Level, string] | undefined {
         `records ${event.from} to ${event.to}: ${event.change}`,
       ];
     case "standing":
-      // Each node of a new group passes through `wiped`: nothing is lost.
+      // Every node of a new group passes through `wiped`, so no data was lost.
       if (event.standing === "wiped" && event.reason === "adopted")
-        return ["info", "joined a new group, and takes part once all its nodes have"];
-      return [standingLevels[event.standing], `is now ${event.standing}: ${event.reason}`];
+        return ["info", "joined a new group; waiting for its other nodes before voting"];
+      return [standingLevels[event.standing], `node state is now ${event.standing}: ${event.reason}`];
     case "intake":
       return intakeLines[event.intake];
     case "disk":
       return ["error", `disk: ${event.operation} failed with ${event.code}`];
     case "peer":
       if (event.change === "surplus")
-        return ["warn", `closed the oldest connection of ${event.peer || "strangers"}: ${event.reason}`];
+        return [
+          "warn",
+          `closed the oldest connection of ${event.peer || "unidentified peers"}: ${event.reason}`,
+        ];
       return [
         event.change === "connected" ? "info" : "warn",
         `peer ${event.peer} ${event.change}: ${event.reason}`,
@@ -158,9 +163,12 @@ function sentence(event: TraceEvent): readonly [Level, string] | undefined {
     case "client":
       return ["warn", `disconnected the client ${JSON.stringify(event.name)}: ${event.reason}`];
     case "truncate":
-      return ["warn", `uncommitted entries from ${event.from} on were cut for the leader's`];
+      return [
+        "warn",
+        `truncated uncommitted entries from ${event.from} on, which conflict with the leader's`,
+      ];
     case "start":
-      return ["info", `the log begins at entry ${event.first} now`];
+      return ["info", `the log now begins at entry ${event.first}`];
     case "members":
       return ["info", `the voters are ${event.voters.join(", ")}`];
     case "snapshot":
@@ -169,7 +177,7 @@ function sentence(event: TraceEvent): readonly [Level, string] | undefined {
         `snapshot up to ${event.index}: ${event.change}`,
       ];
     case "restored":
-      return ["info", `took the leader's snapshot of everything up to ${event.index}`];
+      return ["info", `installed the leader's snapshot up to ${event.index}`];
     case "session":
       return ["debug", `session ${event.session} ${event.change}`];
     case "fault":
@@ -184,7 +192,7 @@ function roleSentence(event: Extract<TraceEvent, { kind: "role" }>): string {
   return `${event.role}${led} in term ${event.term}: ${event.reason}`;
 }
 
-/** One trace for several listeners. */
+/** Sends one trace to several listeners. */
 export function fanOut(traces: readonly Trace[]): Trace {
   return {
     detailed: traces.some((trace) => trace.detailed),

@@ -14,31 +14,31 @@ import { PortGuard } from "../wire/port-guard.ts";
 import type { TlsDial } from "../wire/tls-dial.ts";
 
 /**
- * For what is still coming in, of all connections together. Clients never leave the other nodes without room, nor calls of
- * gRPC the clients that send frames.
+ * Budgets for partly received input, across all connections. They are nested, so that clients cannot starve
+ * peers, and gRPC calls cannot starve native clients.
  */
 const incomingBytesMax = 128 * 1_024 * 1_024;
 const clientBytesMax = 96 * 1_024 * 1_024;
 const callBytesMax = 48 * 1_024 * 1_024;
 
 export interface NetworkOptions extends EntranceEvents {
-  /** Without them everything is plain text. */
+  /** Without these, connections are plaintext. */
   readonly dial?: TlsDial | undefined;
   readonly listen?: TlsListen | undefined;
   readonly turns: Turns;
-  /** The plain methods of the service `Log`; without it they answer `UNIMPLEMENTED`. */
+  /** The plain methods of the `Log` service. Without it they return `UNIMPLEMENTED`. */
   readonly logService?: GrpcService;
-  /** A node that was dialled does not let this one in, is not believed by it, or neither understands the other. */
+  /** A dialled node rejected this one, failed verification, or speaks an incompatible protocol. */
   readonly distrusted?: (address: Address, service: Service, why: string) => void;
-  /** What a client is told whose connection the node closes at once. */
+  /** The message for a client that is rejected by the connection limit. */
   readonly full?: string | undefined;
-  /** The process has no descriptor left: whoever comes is turned away at once. */
+  /** Whether the process is out of file descriptors. New connections are then rejected immediately. */
   readonly isStarved?: () => boolean;
 }
 
 /**
- * The network port over TCP. Peers and clients exchange frames, each connection behind a greeting; the same port serves
- * gRPC for people and other languages. The first bytes tell which of them somebody speaks.
+ * The network port over TCP. Peers and clients send a greeting and then exchange frames. The same port serves
+ * gRPC for tools and other languages, and the first bytes of a connection select the protocol.
  */
 export class TcpNetwork extends DialNetwork<NetworkOptions> {
   override listen(address: Address, accept: Accept, done: (error: Error | undefined) => void): Listener {

@@ -2,23 +2,23 @@ import type { Logger } from "pino";
 import type { Group } from "../../core/node/group.ts";
 import type { Opening } from "../../core/node/status.ts";
 
-/** How often a start that takes long says how far it is. */
+/** How often a slow startup logs its progress. */
 const tellMs = 5_000;
 
-/** How far a start has read the log: `it has read 1.2 of 3.4 GiB of its log`. */
+/** Startup progress, such as `it has read 1.2 of 3.4 GiB of its log`. */
 export function openingText({ readBytes, bytes }: Opening): string {
-  if (bytes === 0) return "it opens its log";
+  if (bytes === 0) return "it is opening its log";
   const [unit, name] = bytes < 2 ** 30 ? [2 ** 20, "MiB"] : [2 ** 30, "GiB"];
   return `it has read ${(readBytes / unit).toFixed(1)} of ${(bytes / unit).toFixed(1)} ${name} of its log`;
 }
 
 export interface TellOptions {
-  /** Told before each time. */
+  /** Called before each progress line. */
   readonly slow?: (() => void) | undefined;
   readonly everyMs?: number;
 }
 
-/** Says every few seconds how far each group is while the node starts: a large log takes long to read. */
+/** Logs each group's progress every few seconds during startup, because a large log takes long to read. */
 export async function tellOpening(
   node: { readonly groups: ReadonlyMap<string, Pick<Group, "group" | "status">> },
   logger: Pick<Logger, "info">,
@@ -28,7 +28,7 @@ export async function tellOpening(
   const tell = (): void => {
     for (const group of node.groups.values()) {
       const { opening } = group.status();
-      // Before anything is read another process may have the directory.
+      // Until reading begins, another process may hold the directory.
       if (opening === undefined || opening.bytes === 0) continue;
       slow?.();
       logger.info({ group: group.group, ...opening }, `still starting: ${openingText(opening)}`);

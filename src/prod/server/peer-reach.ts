@@ -3,10 +3,10 @@ import type { Address, CloseReason, Connection, ConnectionEvents, Network } from
 import type { PeerAddress } from "../../core/node/config.ts";
 import type { Node } from "../../core/node/node.ts";
 
-/** A peer that restarts is back sooner; nobody needs to hear of that. */
+/** A restarting peer is back within this time, so shorter outages are not logged. */
 const silentMsMax = 3_000;
 
-/** The nodes of a node's groups: as their logs name them, or else the configuration. */
+/** The members of a node's groups, from their logs or else from the configuration. */
 export function nodesOf({ groups }: Pick<Node, "groups">): readonly PeerAddress[] {
   return [...groups.values()].flatMap(({ nodes }) => nodes);
 }
@@ -14,23 +14,23 @@ export function nodesOf({ groups }: Pick<Node, "groups">): readonly PeerAddress[
 interface Seen {
   readonly peer: string;
   connected: boolean;
-  /** When it was reached last, or the first attempt began. */
+  /** When it was last reachable, or when the first attempt began. */
   since: number;
   told: boolean;
 }
 
 /**
- * Which peers this node reaches, seen at its network: nodes dial each other, and again for as long as that fails. The
- * log tells whom it cannot reach, which no event of Raft does while there is a majority.
+ * Tracks which peers are reachable by observing this node's connection attempts, which repeat until they
+ * succeed. It logs unreachable peers, which no Raft event reports while there is a majority.
  */
 export class PeerReach {
-  /** Asked each time, since members come, go and move. */
+  /** A function, because members and their addresses change. */
   private readonly others: () => readonly PeerAddress[];
   private seen = new Map<Address, Seen>();
   private readonly logger: Pick<Logger, "info" | "warn">;
   private readonly now: () => number;
 
-  /** @param others the other nodes, as far as they are known. */
+  /** @param others the other nodes, as currently known. */
   constructor(
     others: () => readonly PeerAddress[],
     logger: Pick<Logger, "info" | "warn">,
@@ -57,7 +57,7 @@ export class PeerReach {
     return this.seen.get(address);
   }
 
-  /** The same network, watched. */
+  /** Wraps the network to observe its connections. */
   watch(network: Network): Network {
     return {
       listen: (address, accept, done) => network.listen(address, accept, done),
@@ -91,7 +91,7 @@ export class PeerReach {
       send: (frame, rest) => connection.send(frame, rest),
       queuedBytes: () => connection.queuedBytes(),
       close: () => {
-        // The node gives up a peer that stays silent, and dials anew.
+        // The node closes the connection to an unresponsive peer, and then reconnects.
         if (seen.connected) this.lost(seen);
         connection.close();
       },
@@ -99,7 +99,7 @@ export class PeerReach {
   }
 
   private reached(seen: Seen): void {
-    if (seen.told) this.logger.info({ peer: seen.peer }, `reaches peer ${seen.peer} again`);
+    if (seen.told) this.logger.info({ peer: seen.peer }, `peer ${seen.peer} is reachable again`);
     seen.connected = true;
     seen.told = false;
   }
@@ -116,7 +116,7 @@ export class PeerReach {
     const { peer } = seen;
     this.logger.warn(
       { peer, reason },
-      `has not reached peer ${peer} for ${silentMsMax / 1_000} s: ${reason}`,
+      `peer ${peer} has been unreachable for ${silentMsMax / 1_000} s: ${reason}`,
     );
   }
 }

@@ -14,7 +14,7 @@ import { checkedSwitch } from "../client/client-input.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
 import { LogClient } from "../client/log-client.ts";
 
-/** @throws LogError bad-configuration: one program is the state of one group. */
+/** @throws LogError bad-configuration unless the node has exactly one group. */
 export function withProgram(config: NodeConfig, application: Application | undefined): NodeConfig {
   if (application === undefined) return config;
   return { ...config, groups: [{ ...onlyGroup(config), application }] };
@@ -23,7 +23,10 @@ export function withProgram(config: NodeConfig, application: Application | undef
 function onlyGroup({ groups }: NodeConfig): GroupConfig {
   const [group] = groups;
   if (group !== undefined && groups.length === 1) return group;
-  throw new LogError("bad-configuration", `a program lives on one group, and this node has ${groups.length}`);
+  throw new LogError(
+    "bad-configuration",
+    `a program needs exactly one group, but this node has ${groups.length}`,
+  );
 }
 
 export interface ProgramCallsOptions<P> {
@@ -31,13 +34,13 @@ export interface ProgramCallsOptions<P> {
   readonly config: NodeConfig;
   readonly clock: Clock;
   readonly turns: Turns;
-  /** Reaches the other nodes. */
+  /** The network to the other nodes. */
   readonly tcp: Network;
 }
 
-/** What the process of a node asks of the program that lives there. */
+/** Proposals and queries from a node's own process to its program. */
 export class ProgramCalls<P extends Application> {
-  /** That of the node too: what it asks of itself needs no socket. */
+  /** The node uses it too, so that requests to the local node need no socket. */
   readonly network: Network;
   private readonly application: P;
   private readonly self: NodeId;

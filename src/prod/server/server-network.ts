@@ -13,7 +13,7 @@ import type { NetworkOptions } from "./network.ts";
 
 export interface ServerNetworkParts {
   readonly config: ServerConfig;
-  /** The nodes of the groups, as far as they are known. */
+  /** The members of the groups, as currently known. */
   readonly peers: () => readonly PeerAddress[];
   readonly authorise: Authorise;
   readonly logger: Logger;
@@ -21,13 +21,13 @@ export interface ServerNetworkParts {
   readonly trace: Trace;
 }
 
-/** What is wrong where nobody knows more; strangers and scanners leave no line. */
+/** Explanations for refusals that carry none. Other reasons, such as port scans, are not logged. */
 const usually: { readonly [reason in GuardRefusal]?: string } = {
-  tls: "it speaks TLS, and this node does not (tlsCert)",
-  "too-many": "the process has as many connections as its limit of open files allows",
+  tls: "it uses TLS, but this node does not (tlsCert)",
+  "too-many": "the process has reached the connection limit that its open file limit allows",
 };
 
-/** What a server's network is told, and whom it tells of those that it turns away. */
+/** The network options of a server, with logging and metrics for rejected connections. */
 export function serverNetwork(parts: ServerNetworkParts): Omit<NetworkOptions, "turns" | "logService"> {
   const { config, logger, turnedAway } = parts;
   const silence = new Silence();
@@ -40,7 +40,7 @@ export function serverNetwork(parts: ServerNetworkParts): Omit<NetworkOptions, "
     refused: (reason, from, why) => {
       turnedAway.add(reason);
       const text = why ?? usually[reason];
-      if (text !== undefined) warn(`${reason} ${text}`, `turned a connection away: ${text}`, { from });
+      if (text !== undefined) warn(`${reason} ${text}`, `rejected a connection: ${text}`, { from });
     },
     denied: (service, from, why) => {
       turnedAway.add("not-authorised");
@@ -49,7 +49,7 @@ export function serverNetwork(parts: ServerNetworkParts): Omit<NetworkOptions, "
     distrusted: (address, service, why) => {
       if (service !== "client") tellDistrust(parts, address, why);
     },
-    full: `this node has as many clients as it takes (connectionsMax is ${config.node.limits.connectionsMax})`,
+    full: `this node has reached its client connection limit (connectionsMax is ${config.node.limits.connectionsMax})`,
   };
 }
 
@@ -63,7 +63,10 @@ function tlsParts({ config, peers, authorise }: ServerNetworkParts): Pick<Networ
   };
 }
 
-/** A peer and this node do not believe each other: log, metrics and `/readyz` hear of it as of any other refusal. */
+/**
+ * Emits a failed handshake with a peer as a refusal, so that it appears in the log, the metrics and
+ * `/readyz`.
+ */
 function tellDistrust({ config, peers, trace }: ServerNetworkParts, address: string, reason: string): void {
   const peer = peers().find((one) => one.address === address);
   if (peer === undefined) return;

@@ -1,6 +1,9 @@
 import type { Role } from "../../core/io/trace.ts";
 
-/** What a server tells its parent: that it listens, or runs and waits for others, that it could not start, its role and who leads ("": unknown). */
+/**
+ * A server's messages to its parent process: it has started (and may be waiting for others), it failed to
+ * start, or its role changed. `leader` is "" if unknown.
+ */
 export type ServerNews =
   | { readonly type: "started"; readonly waits?: string | undefined }
   | { readonly type: "failed"; readonly message: string }

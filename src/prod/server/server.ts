@@ -41,17 +41,17 @@ import { endBy, leaveBy, onStopSignal, threadsIdle } from "./stop-signals.ts";
 const noDescriptors = "the process has no file descriptor left (ulimit -n)";
 
 export interface QuorumServerOptions<P extends Application = Application> {
-  /** Makes the program that lives on the log of this node's group: see docs/PROGRAMS.md. */
+  /** Creates the program that runs on this node's log. See docs/PROGRAMS.md. */
   readonly application?: () => P;
-  /** Hears the trace beside log and metrics. */
+  /** Receives trace events, in addition to the log and the metrics. */
   readonly listener?: Trace;
-  /** Told when a start takes long that has its directory for itself, before the log says so. */
+  /** Called before each progress line of a slow startup, once the node has locked its directory. */
   readonly slow?: () => void;
-  /** What clients may do, where the port speaks TLS; by default what their certificates' roles say. */
+  /** Authorises clients when TLS is enabled. By default the roles in their certificates decide. */
   readonly authorise?: Authorise;
 }
 
-/** One node of this process, with everything around it. */
+/** A node in this process, with its disk, network, metrics and HTTP endpoints. */
 export class QuorumServer<P extends Application = Application> {
   readonly config: ServerConfig;
   readonly node: Node;
@@ -93,11 +93,11 @@ export class QuorumServer<P extends Application = Application> {
       tls: config.tls?.material,
     });
     this.disk = new FileDisk(config.dataDirectory, turns, this.metrics.disk, (file) =>
-      logger.warn({ file }, "no file descriptor is left, and the log waits for one: see ulimit -n"),
+      logger.warn({ file }, "no file descriptor is left, and the log is waiting for one: see ulimit -n"),
     );
     this.reserve = new DescriptorReserve((starved) => {
-      if (starved) logger.warn(`${noDescriptors}; new connections are turned away`);
-      else logger.info("there are file descriptors again");
+      if (starved) logger.warn(`${noDescriptors}; rejecting new connections`);
+      else logger.info("file descriptors are available again");
     });
     const isStarved = (): boolean => this.reserve.isStarved;
     const service = new LogService(
@@ -135,21 +135,22 @@ export class QuorumServer<P extends Application = Application> {
     );
   }
 
-  /** Health and metrics are encrypted where others than this machine ask for them. */
+  /** Health and metrics use TLS unless they are served on loopback. */
   private get httpTls(): TlsMaterial | undefined {
     return isLoopback(this.config.httpHost) ? undefined : this.config.tls?.material;
   }
 
   /**
-   * Once: who wants the node back makes another server.
-   * @throws LogError: the directory or a port is in use, the directory is another's, the disk fails.
+   * Can be called only once. To restart a node, create a new server.
+   * @throws LogError if the directory or a port is in use, the directory belongs to another node, or the disk
+   * fails.
    */
   async start(): Promise<void> {
     const { config } = this;
     if (this.begun || this.stopping) {
       const { self } = config.node;
-      const state = `node ${self} was ${this.stopping ? "stopped" : "started"} already`;
-      throw new Error(`${state}, and a QuorumServer starts once: make a new one to start the node again`);
+      const state = `node ${self} was already ${this.stopping ? "stopped" : "started"}`;
+      throw new Error(`${state}, and a QuorumServer starts only once: create a new one to restart the node`);
     }
     this.begun = true;
     for (const warning of config.warnings) this.logger.warn(warning);
@@ -178,19 +179,20 @@ export class QuorumServer<P extends Application = Application> {
   }
 
   /**
-   * Has the group carry out a command, whichever node leads. What is sent again after an election still happens once.
+   * Proposes a command to the group, through whichever node is leader. A command that is retried after an
+   * election is still applied only once.
    * @returns the program's outcome, once the command is committed and applied.
-   * @throws what the program's `decode` throws, such as a Refusal; LogError: `outcome-unknown` when the command may have been
-   *   carried out, or may be yet.
+   * @throws what the program's `decode` throws, such as a Refusal; LogError `outcome-unknown` if the command
+   * may have been applied, or may still be.
    */
   propose(command: CommandOf<P>, options?: CallOptions): Promise<OutcomeOf<P>> {
     return this.calls.propose(command, options);
   }
 
   /**
-   * Asks the state on this node, which has by then all that was committed before the call.
-   * @param ask looks at the state and changes nothing; it gives its answer at once, not a promise.
-   * @param options `linearizable: false` asks the state as it is here, at no cost: it may be a little old.
+   * Queries this node's state, once it has applied everything that was committed before the call.
+   * @param read must not modify the state, and must return its result synchronously.
+   * @param options `linearizable: false` reads the local state immediately, which may be slightly stale.
    */
   query<T>(ask: (program: P) => T, options?: ReadOptions): Promise<T> {
     return this.calls.query(ask, options);
@@ -198,10 +200,13 @@ export class QuorumServer<P extends Application = Application> {
 
   private get calls(): ProgramCalls<P> {
     if (this.program !== undefined) return this.program;
-    throw new LogError("bad-configuration", "no program lives here: give QuorumServer an `application`");
+    throw new LogError(
+      "bad-configuration",
+      "this server has no program: pass an `application` to QuorumServer",
+    );
   }
 
-  /** Hands leadership over, closes the log and the ports. */
+  /** Transfers leadership, and closes the log and the ports. */
   async stop(): Promise<void> {
     this.stopping = true;
     await this.program?.close();
@@ -211,7 +216,9 @@ export class QuorumServer<P extends Application = Application> {
     this.logger.info("stopped");
   }
 
-  /** Leaves a start where it is: the process is about to end, and nobody was promised anything yet. */
+  /**
+   * Abandons a startup because the process is about to exit. This is safe: nothing has been acknowledged yet.
+   */
   async abandon(): Promise<void> {
     this.disk.abandon();
     await threadsIdle();
@@ -234,20 +241,23 @@ export class QuorumServer<P extends Application = Application> {
       if (opening !== undefined) reasons.push(`group ${group.group} is starting: ${openingText(opening)}`);
       else if (removed || outdated) reasons.push(reason);
       else if (joins && cluster === "")
-        reasons.push("the node waits until a group adds it: quorumlog log add ID=HOST:PORT");
+        reasons.push("the node is waiting to be added to a group: quorumlog log add ID=HOST:PORT");
       else if (standing !== "member") reasons.push(`group ${group.group} is ${standing}: ${reason}${waits}`);
       else if (leader === "") reasons.push(`group ${group.group} has no leader${waits}`);
     }
-    // A node that takes part all the same is ready, whatever a third one thinks of it.
+    // Peer refusals only explain why a node is not ready. They do not make a participating node unready.
     if (reasons.length > 0) reasons.push(...this.refusals.reasons());
     return reasons;
   }
 }
 
-/** A refusal that lasts comes again within this time. */
+/** A persistent refusal recurs within this time. */
 const refusalMsMax = 10_000;
 
-/** The peers that turn this node away, or that it turns away, and why: a directory of another cluster, say. */
+/**
+ * Recent refusals between this node and its peers, with their reasons, such as a directory of another
+ * cluster.
+ */
 class PeerRefusals implements Trace {
   readonly detailed = false;
   private readonly byPeer = new Map<string, { readonly reason: string; readonly at: number }>();
@@ -267,18 +277,18 @@ class PeerRefusals implements Trace {
 }
 
 /**
- * How much the old part of the heap may grow between two full collections. The engine's own measure is what is left
- * after one, some 20 MiB at a node, and under load entries that wait to be committed fill as much several times a second:
- * a third of all processor time went into full collections. docs/PERFORMANCE.md has the figures.
+ * How much the old generation may grow between two full collections. V8 bases its limit on the live heap,
+ * about 20 MiB for a node. Under load, uncommitted entries fill that several times per second, and full
+ * collections took a third of all CPU time. See docs/PERFORMANCE.md.
  */
 const heapGrowthPercent = 400;
 
 /**
- * Runs one node until SIGTERM, SIGINT or the end of the process that started it; the second signal ends it at once.
- * @param tell what the process that started this one wants to know.
- * @param logFile where the log goes instead of standard error, once the directory is this node's.
+ * Runs one node until SIGTERM, SIGINT or the exit of its parent process. A second signal exits immediately.
+ * @param notifyParent sends a message to the parent process.
+ * @param logFile replaces standard error as the log, once the node has locked its directory.
  * @returns the exit code.
- * @throws LogError when the node cannot start.
+ * @throws LogError if the node cannot start.
  */
 export async function runServer(
   config: ServerConfig,
@@ -286,18 +296,19 @@ export async function runServer(
   logFile?: LogFile,
 ): Promise<number> {
   v8.setFlagsFromString(`--heap-growing-percent=${heapGrowthPercent}`);
-  // The system waits five seconds for a name server that is silent, each time, before it asks the next one.
+  // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying
+  // the next.
   process.env["RES_OPTIONS"] ??= "timeout:1 attempts:2";
   const logger = makeLogger(config.logLevel, logFile ?? 2);
-  // A server tells it in its log.
+  // A server reports uncaught exceptions in its log.
   process.removeAllListeners("uncaughtException");
   process.on("uncaughtException", (error) => {
-    logger.fatal({ err: error }, `stopped by a fault of its own: ${error.message}`);
+    logger.fatal({ err: error }, `stopped by an internal error: ${error.message}`);
     process.exit(exitCodes.internal);
   });
   onRotateSignal((signal) => {
     logFile?.reopen();
-    const done = logFile === undefined ? "the log goes on to standard error" : "opened the log file anew";
+    const done = logFile === undefined ? "still logging to standard error" : "reopened the log file";
     logger.info(`${signal}: ${done}`);
   });
   const asked = askedToStop();
@@ -305,7 +316,8 @@ export async function runServer(
     detailed: false,
     emit: (event) => {
       if (event.kind === "role") tell({ type: "role", role: event.role, leader: event.leader });
-      // Its log may be gone with its other files, and whoever started it looks elsewhere.
+      // The log file may have been lost with the node's other files, and the parent process watches standard
+      // error.
       if (event.kind === "standing" && event.standing === "failed" && logFile !== undefined)
         process.stderr.write(`${event.node} has failed: ${event.reason}\n`);
     },
@@ -313,8 +325,9 @@ export async function runServer(
   const server = new QuorumServer(config, logger, { listener, slow: () => logFile?.tryOpen() });
   const early = await Promise.race([server.start(), asked]);
   if (early !== undefined) {
-    // The whole log is read at a start, which may take long. Nobody was promised anything yet, and the next one begins anew.
-    logger.info(`${early}: leaving before it has started`);
+    // Startup may take long, because it reads the log. Nothing has been acknowledged yet, and the next
+    // startup begins again.
+    logger.info(`${early}: exiting before startup has finished`);
     leaveBy(config.stopTimeoutMs, logger);
     await server.abandon();
     process.exit(exitCodes.ok);
@@ -322,21 +335,21 @@ export async function runServer(
   logFile?.open();
   tell({ type: "started" });
   const reason = await asked;
-  logger.info(`${reason}: handing leadership over and stopping`);
+  logger.info(`${reason}: transferring leadership and stopping`);
   const late = leaveBy(config.stopTimeoutMs, logger);
   await server.stop();
   late.unref();
   return exitCodes.ok;
 }
 
-/** The first reason to stop; a second signal ends the process. */
+/** Resolves with the first reason to stop. A second signal kills the process. */
 function askedToStop(): Promise<string> {
   return new Promise((resolve) => {
     onStopSignal((signal, again) => {
       if (again) endBy(signal);
       resolve(signal);
     });
-    // Nodes of `quorumlog start` do not outlive it, whatever became of it.
-    process.once("disconnect", () => resolve("the process that started it is gone"));
+    // The nodes of `quorumlog start` must not outlive it, however it exits.
+    process.once("disconnect", () => resolve("the parent process has exited"));
   });
 }

@@ -5,19 +5,22 @@ import { exitCodes } from "../base/exit-codes.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
 
-/** How a process ends that one of them did not let end in order. */
+/** The exit codes of a process that a signal ended without a graceful shutdown. */
 export const stopExitCodes: { readonly [signal in StopSignal]: number } = {
   SIGINT: exitCodes.interrupted,
   SIGTERM: exitCodes.terminated,
 };
 
-/** Signals closer together than this are one: a terminal sends Ctrl-C to npm and to its child, and npm passes it on. */
+/**
+ * Signals within this interval count as one: a terminal sends Ctrl-C to npm and to its child, and npm
+ * forwards it too.
+ */
 const sameSignalMs = 500;
 
 /**
- * Calls `listener` when the user asks to stop (Ctrl-C, SIGTERM), and once more with `again` for each further time: whoever
- * asks twice does not want to wait.
- * @returns what ends it.
+ * Calls `listener` on Ctrl-C or SIGTERM. `again` is set for repeated signals, which mean that the user does
+ * not want to wait.
+ * @returns a function that removes the listener.
  */
 export function onStopSignal(listener: (signal: StopSignal, again: boolean) => void): () => void {
   let firstAt: number | undefined;
@@ -37,41 +40,44 @@ export function onStopSignal(listener: (signal: StopSignal, again: boolean) => v
 }
 
 /**
- * Ends the process by the signal itself, which a shell shows as the same exit code. `process.exit` waits for the threads
- * of Node.js, and one that hangs in a disk or a named pipe may wait for ever.
+ * Kills the process with the signal itself, which a shell reports with the same exit code. `process.exit`
+ * waits for Node's threads, and one that is blocked on a disk or a named pipe may never finish.
  */
 export function endBy(signal: StopSignal): void {
   process.removeAllListeners(signal);
   endAtOnce(signal);
 }
 
-/** @param signal one that nobody in this process listens to. */
+/** @param signal must have no listener in this process. */
 export function endAtOnce(signal: StopSignal | "SIGKILL"): void {
   process.kill(process.pid, signal);
   if (process.pid !== 1) return;
-  // Linux lets no signal from within end the first process of a container; a crash does. The memory that it would write to
-  // the working directory may hang there, and holds keys.
+  // Linux ignores signals that a container's PID 1 sends to itself, so abort instead. Avoid a core dump: it
+  // would contain keys, and writing it to the working directory may hang.
   process.chdir("/");
   try {
     fs.writeFileSync("/proc/self/coredump_filter", "0");
   } catch {
-    // There is no /proc, and the crash is what matters.
+    // There is no /proc. Abort anyway.
   }
   process.abort();
 }
 
-/** Ends the process when it is still there by then. An exit would wait for what hangs in the disk, or in a name server. */
+/**
+ * Kills the process if it is still running after the timeout. A normal exit would wait for a hung disk or DNS
+ * lookup.
+ */
 export function leaveBy(stopTimeoutMs: number, logger: Logger): NodeJS.Timeout {
   return setTimeout(() => {
-    logger.error(`not stopped within ${stopTimeoutMs} ms: leaving`);
+    logger.error(`not stopped within ${stopTimeoutMs} ms: forcing an exit`);
     endAtOnce("SIGKILL");
   }, stopTimeoutMs);
 }
 
-/** How often the threads are looked at. */
+/** The polling interval for busy threads. */
 const idleMs = 5;
 
-/** Waits until Node.js has no thread at work: `process.exit` waits for them too, and cannot be told to stop waiting. */
+/** Waits until Node's thread pool is idle. `process.exit` also waits for it, but cannot be interrupted. */
 export async function threadsIdle(): Promise<void> {
   const works = (resource: string): boolean => /^(FSReq|GetAddrInfoReq)/.test(resource);
   while (process.getActiveResourcesInfo().some(works)) await pause(idleMs);

@@ -2,12 +2,15 @@ import type { SecureContext } from "node:tls";
 import type { ProxyLink, ProxyLinkEvents, ProxyNetwork } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
 
-/** Write proxies, reached over gRPC. Its library is large, and loaded only by programs that write streams. */
+/**
+ * Connects to write proxies over gRPC. The library is large, so it is loaded only when a program writes to a
+ * stream.
+ */
 export class GrpcProxies implements ProxyNetwork {
   readonly turns: Turns;
   readonly tls: SecureContext | undefined;
 
-  /** @param tls for proxies that speak it. */
+  /** @param tls for proxies that use TLS. */
   constructor(turns: Turns, tls?: SecureContext) {
     this.turns = turns;
     this.tls = tls;

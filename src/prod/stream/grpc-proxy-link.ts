@@ -49,7 +49,7 @@ export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls
       for (const { id, outcome } of answers) events.answered(id, outcome);
     });
     call.on("error", ({ details, message }: ServiceError) => lost(details || message));
-    call.on("end", () => lost("it ended the connection"));
+    call.on("end", () => lost("it closed the connection"));
     turns.enter();
     events.opened();
   });

@@ -9,7 +9,7 @@ import { guardCall } from "../grpc/call-guard.ts";
 import type { Answered } from "./proxy-messages.ts";
 import { bytesOfAnswer, bytesOfWrite, inMessages } from "./proxy-messages.ts";
 
-/** What one client may have without an answer; then nothing more is read from it. */
+/** Limits on a client's unacknowledged records. Beyond them, the proxy stops reading from it. */
 const openBytesMax = 16 * 1_024 * 1_024;
 const openRecordsMax = 50_000;
 
@@ -23,26 +23,29 @@ export interface WriteCallOptions {
   report(error: unknown): void;
 }
 
-/** Serves the method `Write`: answers that come together leave in one message. */
+/** Serves the `Write` method. Responses that are ready together share a message. */
 export function serveWrites(call: WriteCall, proxy: WriteProxy, options: WriteCallOptions): void {
   const session = new ProxySession(proxy);
   new WriteStream(call, (write, answer) => session.receive(write, answer), options).start();
 }
 
-/** Answers whatever comes that it is not written. */
+/** Rejects every record of a call with the given fault. */
 export function refuseWrites(call: WriteCall, fault: StreamFault, options: WriteCallOptions): void {
   new WriteStream(call, (_write, answer) => answer({ fault }), options).start();
 }
 
-/** Takes records only while few are without an answer, and while the client reads its answers. */
+/** Accepts records only while few are in flight and the client is reading its responses. */
 class WriteStream {
   private readonly call: WriteCall;
   private readonly receive: ProxySession["receive"];
   private readonly options: WriteCallOptions;
-  /** The message that is being taken, which may hold more records than may be open, and its next record. */
+  /**
+   * The current message, which may hold more records than the in-flight limit, and the index of its next
+   * record.
+   */
   private message: readonly ProxyWrite[] = [];
   private next = 0;
-  /** Taken, and their answers not written yet. */
+  /** Records accepted whose responses have not been written yet. */
   private open = 0;
   private openBytes = 0;
   private answers: Answered[] = [];
@@ -79,7 +82,7 @@ class WriteStream {
   }
 
   private step(): void {
-    // The client has given its records up, and may have written others meanwhile.
+    // The client has abandoned these records, and may have written others since.
     if (this.isOver) return;
     const run = (): void => {
       this.options.turns.enter();

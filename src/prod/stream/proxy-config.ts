@@ -9,7 +9,10 @@ import { OriginalConfig } from "../config/original-config.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
 import { readServerTls, tlsRules } from "../config/original-tls.ts";
 
-/** What a write proxy's configuration file says. Its place among others comes from the command line. */
+/**
+ * The settings of a write proxy's configuration file. Its namespace, ports and shard come from the command
+ * line.
+ */
 export interface ProxySettings {
   readonly streams: StreamConfig;
   readonly host: string;
@@ -26,10 +29,10 @@ const retentionHoursUsual = 72;
 const sampleRateLimit = "52428800";
 /** 0 and -1 roll by size alone. */
 const rollingMinutes = wholeNumber(-1, 1_000_000, segmentSpan / minute);
-/** 0 and -1 keep segments for ever. */
+/** 0 and -1 keep segments forever. */
 const retentionHours = wholeNumber(-1, 1_000_000, retentionHoursUsual);
 
-/** The keys of DistributedLog's configuration that mean something here, and two of our own. */
+/** The DistributedLog keys that we support, plus quorumlog's own. */
 const rules = {
   "ensemble-size": wholeNumber(1, 255, ensembleSize),
   "write-quorum-size": wholeNumber(1, 255, writeQuorumSize),
@@ -65,7 +68,7 @@ function misspeltVariables(environment: Environment): readonly string[] {
   });
 }
 
-/** @throws LogError bad-configuration, one line for each thing that is wrong. */
+/** @throws LogError bad-configuration, with one line per problem. */
 export function loadProxySettings(file: string, environment: Environment = process.env): ProxySettings {
   const config = new OriginalConfig(file, rules, distributedlogKeys, environment);
   config.problems.push(...misspeltVariables(environment));
@@ -95,8 +98,8 @@ export function loadProxySettings(file: string, environment: Environment = proce
   };
   if (streams.ensembleSize < streams.writeQuorumSize || streams.writeQuorumSize < streams.ackQuorumSize)
     config.problems.push(
-      `${file}: the ensemble has ${streams.ensembleSize} bookies, ${streams.writeQuorumSize} get an entry and ` +
-        `${streams.ackQuorumSize} must have it; allowed: each at most as large as the one before`,
+      `${file}: the ensemble size is ${streams.ensembleSize}, the write quorum ${streams.writeQuorumSize} and the ack quorum ${streams.ackQuorumSize}; ` +
+        "allowed: ensemble size >= write quorum >= ack quorum",
     );
   const host = config.value("listenHost");
   const tls = readServerTls(config, { file, dials: false, places: [{ key: "listenHost", host }] });

@@ -13,13 +13,13 @@ import { ProtoReader, ProtoWriter } from "../../core/ledger/protocol/protobuf-by
 import { isStreamFaultCode, StreamFault } from "../../core/stream/fault.ts";
 import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 
-/** An answer, and which record it is for. */
+/** The outcome of one record, with the record's id. */
 export interface Answered {
   readonly id: number;
   readonly outcome: ProxyOutcome;
 }
 
-// The messages of `streams.proto`. Whoever writes one may leave out a field that is zero or empty.
+// The messages of `streams.proto`. A sender may omit any field that is zero or empty.
 
 interface WireRecord {
   readonly id?: number;
@@ -85,17 +85,17 @@ function encoded<T>(type: MessageType<T>, value: T): Buffer {
   return Buffer.from(buffer, byteOffset, length);
 }
 
-/** What it holds are views, which are no Buffers: a Buffer's `slice` does not copy. */
+/** Byte fields are plain Uint8Array views, because Buffer's `slice` does not copy. */
 function decoded<T>(type: MessageType<T>, { buffer, byteOffset, length }: Buffer): T {
   return type.getFields(new ProtoReader(new Uint8Array(buffer, byteOffset, length)), {});
 }
 
 /** One message carries records or outcomes up to this, or a single larger one. Both ends accept four times as much. */
 export const messageBytesMax: number = 1_024 * 1_024;
-/** Tags, lengths and numbers of a record or an outcome, at most. */
+/** An upper bound on the tags, lengths and numbers of one record or outcome. */
 const fieldBytesMax = 64;
 
-/** At most. A UTF-16 code unit takes up to three bytes. */
+/** An upper bound: a UTF-16 code unit takes up to three bytes. */
 export function bytesOfWrite({ stream, payload }: ProxyWrite): number {
   return fieldBytesMax + 3 * stream.length + payload.length;
 }
@@ -105,7 +105,7 @@ export function bytesOfAnswer({ outcome }: Answered): number {
   return fieldBytesMax + 3 * text.length;
 }
 
-/** Splits records or outcomes into messages, in their order. */
+/** Splits records or outcomes into messages, preserving their order. */
 export function inMessages<T>(items: readonly T[], bytesOf: (item: T) => number): T[][] {
   const messages: T[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
@@ -164,7 +164,7 @@ function outcomeOf({ place: at, owner, refusal }: WireOutcome): ProxyOutcome {
     return { dlsn: { segment, entryId: entry, slot } };
   }
   if (owner !== undefined) return { owner };
-  const { code = "", message = "" } = refusal ?? { message: "the proxy's answer makes no sense" };
+  const { code = "", message = "" } = refusal ?? { message: "the proxy's response is malformed" };
   return { fault: new StreamFault(isStreamFaultCode(code) ? code : "outcome-unknown", message) };
 }
 

@@ -2,7 +2,7 @@ import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
 import { LabelledCounts } from "../metrics/counters.ts";
 import { MetricRegistry } from "../metrics/metric-registry.ts";
 
-/** What a write proxy tells Prometheus. */
+/** A write proxy's Prometheus metrics. */
 export class ProxyMetrics {
   private readonly registry = new MetricRegistry();
   private readonly refusals = new LabelledCounts();
@@ -18,9 +18,14 @@ export class ProxyMetrics {
     registry.counter("quorumlog_proxy_bytes_total", "Bytes of records that were acknowledged", [], (add) =>
       add(this.bytes),
     );
-    registry.counter("quorumlog_proxy_refusals_total", "Records that were not", ["code"], (add) => {
-      for (const [code, count] of this.refusals.entries()) add(count, { code });
-    });
+    registry.counter(
+      "quorumlog_proxy_refusals_total",
+      "Records that were not acknowledged",
+      ["code"],
+      (add) => {
+        for (const [code, count] of this.refusals.entries()) add(count, { code });
+      },
+    );
   }
 
   count(outcome: ProxyOutcome, bytes: number): void {

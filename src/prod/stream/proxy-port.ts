@@ -13,16 +13,16 @@ import { listenError } from "../wire/listen-error.ts";
 const connectionsMax = 10_000;
 const drainMsMax = 300;
 
-/** Where clients reach a write proxy: gRPC, behind TLS where the configuration has certificates. */
+/** A write proxy's client port: gRPC, over TLS if certificates are configured. */
 export class ProxyPort {
   private readonly listener: net.Server;
   private readonly door: TlsDoor | undefined;
   private readonly gatekeeper: Gatekeeper | undefined;
   private readonly drain: () => void;
 
-  /** @param failed is told of handshakes that came to nothing. */
+  /** @param failed is called when a TLS handshake fails. */
   constructor(grpc: Server, tls: ServerTls | undefined, failed: (why: string, from: string) => void) {
-    // gRPC is given what comes out of the encryption.
+    // TLS is terminated here, so gRPC sees plaintext.
     const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
     widenWindows(grpc);
     limitUnsentBytes(grpc);
@@ -46,7 +46,7 @@ export class ProxyPort {
     });
   }
 
-  /** Why somebody may not write; undefined when he may. @param peer as gRPC names the other end of a call. */
+  /** Why a client may not write; undefined if it may. @param peer the remote address, as gRPC reports it. */
   refusal(peer: string): string | undefined {
     if (this.door === undefined) return undefined;
     return this.gatekeeper?.refusal(this.door.of(peer), "append");

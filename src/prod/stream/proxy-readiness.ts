@@ -16,7 +16,7 @@ export interface ProxyDependencies {
   readonly root: string;
 }
 
-/** Whether the services that a write proxy depends on can take a record. */
+/** Checks whether the services that a write proxy depends on can accept a record. */
 export class ProxyReadiness {
   private readonly on: ProxyDependencies;
   private readonly ackQuorumSize: number;
@@ -43,7 +43,7 @@ export class ProxyReadiness {
     const { clock, metadata, ledgerMetadata } = this.on;
     const { writable, ackQuorumSize } = this;
     if (clock.monotonic() >= Math.min(metadata.leaseUntil(), ledgerMetadata.leaseUntil()))
-      return ["no metadata server answers"];
+      return ["no metadata server responds"];
     if (writable === undefined) return ["the list of bookies cannot be read"];
     return writable < ackQuorumSize ? [`a record needs ${ackQuorumSize} bookies; writable: ${writable}`] : [];
   }

@@ -25,21 +25,21 @@ import { ProxyReadiness } from "./proxy-readiness.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 
 export interface ProxyPlace {
-  /** `distributedlog://...`: what it serves. */
+  /** The namespace that it serves: `distributedlog://...`. */
   readonly namespace: string;
   readonly port: number;
-  /** Of its health page and metrics; 0 for none. */
+  /** The port for health and metrics; 0 disables it. */
   readonly statsPort: number;
   readonly shard: number;
 }
 
-/** How long clients may take to leave when the proxy stops. */
+/** How long clients have to disconnect when the proxy stops. */
 const shutdownMsMax = 1_000;
 const announceAgainMs = 1_000;
-/** What keeps records from being written is logged again after so long. */
+/** The same write failure is logged at most this often. */
 const sameFaultMs = 60_000;
 
-/** A write proxy of this process, with its health page and metrics. */
+/** A write proxy in this process, with its health and metrics endpoints. */
 export class ProxyServer {
   private readonly settings: ProxySettings;
   private readonly place: ProxyPlace;
@@ -62,9 +62,11 @@ export class ProxyServer {
     this.logger = logger;
     this.cluster = new StreamCluster(place.namespace, settings.zkTimeoutMs);
     this.cluster.suspected = (bookie) => {
-      // One that is restarted is suspected by each stream.
+      // Every stream reports a restarting bookie, so rate-limit the warning.
       if (this.silence.heard(`bookie ${bookie}`, sameFaultMs) === undefined) return;
-      this.logger.warn(`bookie ${bookie} fails: streams go on with the others while these are enough`);
+      this.logger.warn(
+        `bookie ${bookie} is failing: streams continue on the other bookies while there are enough`,
+      );
     };
     this.metrics = new ProxyMetrics(() => this.proxy?.streams ?? 0);
     const pages = {
@@ -129,7 +131,7 @@ export class ProxyServer {
       this.unwatch = logSilence(metadata, cluster.servers, this.logger);
       metadata.onSession((state) => {
         if (state !== "expired") return;
-        this.logger.warn("the session with the metadata servers has ended: other proxies take the streams");
+        this.logger.warn("the metadata session has expired: other proxies take over the streams");
         this.member = undefined;
         this.announceAgain();
       });
@@ -144,7 +146,7 @@ export class ProxyServer {
     if (this.isStopping || !("fault" in outcome) || !isTurnedAway(outcome)) return;
     const { message } = outcome.fault;
     if (this.silence.heard(message, sameFaultMs) !== undefined)
-      this.logger.warn(`cannot take records: ${message}`);
+      this.logger.warn(`cannot accept records: ${message}`);
   }
 
   private announce(): Promise<void> {
@@ -174,7 +176,7 @@ export class ProxyServer {
     );
   }
 
-  /** Sends clients elsewhere, answers what it has, completes its segments, and goes. */
+  /** Redirects clients, finishes pending writes, completes its segments, and shuts down. */
   async stop(): Promise<void> {
     this.isStopping = true;
     this.unwatch();

@@ -28,13 +28,13 @@ import { checkedFrom, checkedTxid } from "./stream-input.ts";
 export interface StreamClientOptions {
   /** `distributedlog://HOST:PORT/PATH`. */
   readonly namespace: string;
-  /** After so long without the metadata servers the client begins anew. Default: 10 000. */
+  /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */
   readonly zkTimeoutMs?: number;
-  /** For write proxies that speak TLS: paths of PEM files, or their bytes. */
+  /** For write proxies that use TLS: paths of PEM files, or their bytes. */
   readonly tls?: TlsOptions;
 }
 
-/** A record as readers get it. */
+/** A record as it is delivered to readers. */
 export interface StreamRecord {
   readonly dlsn: Dlsn;
   readonly txid: bigint;
@@ -42,18 +42,24 @@ export interface StreamRecord {
 }
 
 export interface AppendRecordOptions {
-  /** At least that of the record before. Default: the proxy's time in milliseconds. */
+  /** Must not be lower than the previous record's. Default: the proxy's time in milliseconds. */
   readonly txid?: bigint;
 }
 
 export interface ReadStreamOptions {
-  /** The first record, the last one of now, those behind it, a place, or a transaction id. Default: "start". */
+  /**
+   * Where to start: the first record, the current last record, after it, a DLSN, or a transaction id.
+   * Default: "start".
+   */
   readonly from?: "start" | "last" | "end" | Dlsn | { readonly txid: bigint };
-  /** Ends the reading. */
+  /** Stops the read. */
   readonly signal?: AbortSignal;
 }
 
-/** Streams of one namespace: written through its write proxies, read from its bookies. Make one client and share it. */
+/**
+ * The client API for the streams of one namespace. It writes through the write proxies and reads from the
+ * bookies. Create one client and share it.
+ */
 export class StreamClient {
   private readonly cluster: StreamCluster;
   private readonly proxies: ProxyClient;
@@ -73,9 +79,10 @@ export class StreamClient {
   }
 
   /**
-   * Makes a stream.
-   * @returns false when there was one.
-   * @throws LogError bad-configuration for an invalid name; StreamFault, with `outcome-unknown` if the stream may exist now.
+   * Creates a stream.
+   * @returns false if it already existed.
+   * @throws LogError bad-configuration for an invalid name; StreamFault, with `outcome-unknown` if the stream
+   * may exist now.
    */
   async create(stream: string): Promise<boolean> {
     checkNewName(stream);
@@ -95,9 +102,10 @@ export class StreamClient {
   }
 
   /**
-   * Adds a record. Records of one stream land in the order of the calls, without waiting for each other. The data is
-   * copied before the call returns.
-   * @returns its place, once it is safe. @throws StreamFault: where its `retry` is "unknown", the record may be there.
+   * Appends a record. Appends are pipelined, and the records of one stream are stored in call order. The data
+   * is copied before the call returns.
+   * @returns its DLSN, once it is durable.
+   * @throws StreamFault. If its `retry` is "unknown", the record may have been stored.
    */
   append(stream: string, data: Uint8Array | string, options: AppendRecordOptions = {}): Promise<Dlsn> {
     return promised((done) => {
@@ -116,7 +124,7 @@ export class StreamClient {
     });
   }
 
-  /** Every record from a place on, and then each new one as soon as it is safe. */
+  /** Yields every record from a position on, and then each new one as soon as it is durable. */
   read(stream: string, { from = "start", signal }: ReadStreamOptions = {}): AsyncGenerator<StreamRecord> {
     // The generator starts later, when the caller may have changed its object.
     return this.records(stream, deepCopy(from), signal);
@@ -166,7 +174,7 @@ export class StreamClient {
     });
   }
 
-  /** Ends every call and every connection. */
+  /** Cancels all calls and closes all connections. */
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;

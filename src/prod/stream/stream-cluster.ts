@@ -15,15 +15,15 @@ import { WireTcp } from "../wire/wire-tcp.ts";
 
 const connectMsMax = 10_000;
 
-/** Connections to what the streams of one namespace live on. */
+/** Connections to the metadata servers and bookies of one namespace. */
 export class StreamCluster {
   readonly turns: Turns = new Turns();
   readonly clock: SystemClock = new SystemClock(this.turns);
   readonly namespace: string;
   readonly metadata: ZookeeperMetadata;
-  /** Of the metadata. */
+  /** The metadata servers. */
   readonly servers: string;
-  /** Told each time that a bookie fails. */
+  /** Called each time a bookie fails. */
   suspected: (bookie: string) => void = () => undefined;
   /** The session and the znode of the bookies, once the cluster is open. */
   bookies: { readonly ledgerMetadata: ZookeeperMetadata; readonly root: string } | undefined;
@@ -32,7 +32,7 @@ export class StreamCluster {
   private ledgerMetadata: ZookeeperMetadata | undefined;
   private ledgers: Ledgers | undefined;
 
-  /** @param uri of the namespace. @throws LogError bad-configuration. */
+  /** @param uri the namespace's URI. @throws LogError bad-configuration. */
   constructor(uri: string, zkTimeoutMs: number) {
     const { servers, path } = parseNamespaceUri(uri);
     useNativeCrc32();

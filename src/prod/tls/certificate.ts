@@ -2,7 +2,7 @@ import type { KeyObject, X509Certificate } from "node:crypto";
 import { createHash, randomBytes, sign } from "node:crypto";
 import * as net from "node:net";
 
-/** What a certificate says. Units (OU) are the roles of `tls-identity.ts`. */
+/** The contents of a certificate. Units (OU) are the roles of `tls-identity.ts`. */
 export interface CertificatePlan {
   readonly name: string;
   readonly units: readonly string[];
@@ -13,7 +13,7 @@ export interface CertificatePlan {
   readonly notAfter: Date;
 }
 
-/** Who signs: the holder itself when `certificate` is undefined. */
+/** The signer. If `certificate` is undefined, the certificate is self-signed. */
 export interface Issuer {
   readonly key: KeyObject;
   readonly certificate: X509Certificate | undefined;
@@ -27,17 +27,18 @@ const signatures: { readonly [keyType: string]: () => Buffer } = {
   rsa: () => sequence(oid("1.2.840.113549.1.1.11"), tlv(0x05)),
 };
 
-/** The types of keys that can sign here. */
+/** The supported types of signing key. */
 export const signingKeys: readonly string[] = Object.keys(signatures);
 
 /**
- * Makes an X.509 v3 certificate, signed with SHA-256 and a key of one of `signingKeys`. Node.js reads certificates
- * and makes none; what a cluster needs of RFC 5280 is these few fields in DER.
+ * Creates an X.509 v3 certificate, signed with SHA-256 and a key of a type in `signingKeys`. Node.js can read
+ * certificates but not create them, and a cluster needs only these few DER fields of RFC 5280.
  * @returns PEM.
  */
 export function makeCertificate(plan: CertificatePlan, publicKey: KeyObject, issuer: Issuer): string {
   const algorithm = signatures[issuer.key.asymmetricKeyType ?? ""]?.();
-  if (algorithm === undefined) throw new Error(`a key of type ${issuer.key.asymmetricKeyType} signs nothing`);
+  if (algorithm === undefined)
+    throw new Error(`cannot sign with a key of type ${issuer.key.asymmetricKeyType}`);
   const spki = publicKey.export({ type: "spki", format: "der" });
   const subject = nameOf(plan);
   const body = sequence(
@@ -84,7 +85,7 @@ function oid(text: string): Buffer {
   return tlv(0x06, Buffer.from(bytes));
 }
 
-/** RFC 5280 4.1.2.5: two digits of the year until 2049, four afterwards. */
+/** RFC 5280 4.1.2.5: two-digit years through 2049, four-digit years afterwards. */
 function time(at: Date): Buffer {
   const text = at.toISOString().replace(/[-:T]|\.\d+/g, "");
   return at.getUTCFullYear() < 2050
@@ -92,7 +93,7 @@ function time(at: Date): Buffer {
     : tlv(0x18, Buffer.from(text, "latin1"));
 }
 
-/** Positive, and of 128 bits, so that no two are alike. */
+/** A positive 128-bit random number, so that serial numbers are unique. */
 function serialNumber(): Buffer {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] as number) & 0x7f) | 0x40;
@@ -115,7 +116,7 @@ function subjectOf(certificate: X509Certificate): Buffer {
   return der.subarray(at, contentsAt(der, at).end);
 }
 
-/** What a certificate calls its own key; authorities choose that as they like. Undefined where it has no name. */
+/** A certificate's subject key identifier, which CAs may choose freely. Undefined if it has none. */
 function subjectKeyId({ raw: der }: X509Certificate): Buffer | undefined {
   const wanted = oid("2.5.29.14");
   const body = contentsAt(der, contentsAt(der, 0).start);
@@ -137,7 +138,7 @@ interface Contents {
   readonly end: number;
 }
 
-/** The values within one, each with the place of its tag. */
+/** The values inside a DER value, each with the offset of its tag. */
 function* partsOf(der: Buffer, whole: Contents): Generator<Contents & { readonly at: number }> {
   for (let at = whole.start; at < whole.end; ) {
     const part = { at, ...contentsAt(der, at) };
@@ -158,7 +159,7 @@ function contentsAt(der: Buffer, at: number): Contents {
 
 function extensions(plan: CertificatePlan, spki: Buffer, issuer: Issuer): Buffer[] {
   const authority = plan.usage === "authority";
-  // RFC 5280 4.2.1.1: the issuer's own name for its key, or none.
+  // RFC 5280 4.2.1.1: use the issuer's own key identifier, or none.
   const issuerKeyId = issuer.certificate === undefined ? keyId(spki) : subjectKeyId(issuer.certificate);
   const list = [
     extension("2.5.29.19", true, authority ? sequence(yes) : sequence()),
@@ -192,7 +193,7 @@ function hostName(host: string): Buffer {
 
 /** The 16 bytes of an IPv6 address. */
 function addressBytes(host: string): Buffer {
-  // What the URL parser gives has at most one "::", and no dotted end.
+  // The URL parser normalises the address: at most one "::", and no dotted-quad suffix.
   const text = new URL(`http://[${host}]`).hostname.slice(1, -1);
   const [left = "", right] = text.split("::");
   const words = (part: string): string[] => (part === "" ? [] : part.split(":"));

@@ -22,34 +22,34 @@ export interface CredentialsPlan {
   readonly directory: string;
   readonly peers: readonly PeerAddress[];
   readonly clients: readonly ClientCredential[];
-  /** Names and addresses of every node beside the one in its address. */
+  /** Additional host names and addresses for every node's certificate. */
   readonly hosts: readonly string[];
   readonly days: number;
-  /** Makes new certificates in place of those that are there, by the same authority. */
+  /** Replaces existing certificates with new ones from the same CA. */
   readonly renew: boolean;
 }
 
 export interface Credential {
-  /** What stands in its certificate: a node's id, a client's name. */
+  /** The name in its certificate: a node's id or a client's name. */
   readonly name: string;
   readonly role: Action | "node" | "authority";
   readonly certificate: string;
   readonly key: string;
-  /** False when it was there already and is left as it is. */
+  /** False if it already existed and was left unchanged. */
   readonly made: boolean;
 }
 
 const dayMs = 24 * 3_600 * 1_000;
-/** An authority outlives the certificates that it signs. */
+/** A CA must outlive the certificates that it signs. */
 const authorityDays = 3_650;
-/** Clocks of a cluster differ. */
+/** Certificates are backdated to allow for clock skew. */
 const earlyMs = 3_600 * 1_000;
 
 /**
- * Makes an authority, a certificate for each node and one for each client. What is there already stays: to add a client,
- * or a node on another host, is to do the same again. Nothing is written when something is wrong.
- * @throws LogError bad-configuration when the directory cannot be used, holds half of an authority, or holds a
- *   certificate that does not say what is asked for; disk-full.
+ * Creates a CA and a certificate for each node and client. Existing files are kept, so run it again to add a
+ * client or a node. Nothing is written if a check fails.
+ * @throws LogError bad-configuration if the directory is unusable, holds only the CA's key or only its
+ * certificate, or holds a certificate that does not match the request; disk-full.
  */
 export function makeCredentials(plan: CredentialsPlan): readonly Credential[] {
   try {
@@ -75,18 +75,18 @@ interface Holder {
 }
 
 interface Leaf extends Holder {
-  /** Without its ending. */
+  /** The file name without its extension. */
   readonly file: string;
 }
 
-/** A client of such a name would have the file in which another's key is, in whichever order the two were made. */
+/** Such a client's certificate would have the same file name as another holder's key. */
 export function clientNameFault(name: string): string | undefined {
   return /(^|-)key$/i.test(name)
-    ? `no client is called ${name}: files that end in -key.pem hold keys`
+    ? `a client cannot be called ${name}: files that end in -key.pem hold keys`
     : undefined;
 }
 
-/** Each name once, and no file twice. */
+/** Checks that names and file names are unique. */
 function holdersOf({ peers, clients, hosts }: CredentialsPlan): readonly Leaf[] {
   const nodes = peers.map(({ node, address }): Leaf => {
     const own = [...new Set([splitAddress(address).host, ...hosts])];
@@ -109,7 +109,10 @@ function holdersOf({ peers, clients, hosts }: CredentialsPlan): readonly Leaf[] 
   return holders;
 }
 
-/** Whatever stays says what was asked for: a certificate with another role than the one reported would mislead. */
+/**
+ * Existing certificates must match the request. Otherwise we would report a role that a certificate does not
+ * have.
+ */
 function checkKept(
   directory: string,
   holders: readonly Leaf[],
@@ -121,12 +124,12 @@ function checkKept(
     if (!isThere(files)) continue;
     if (authority === undefined) {
       const { certificate, key } = filesOf(directory, "ca");
-      const text = `${files.certificate} is there without its authority: bring back ${certificate} and ${key}, or make a new authority and all certificates anew with --renew`;
+      const text = `${files.certificate} exists without its CA: restore ${certificate} and ${key}, or create a new CA and replace all certificates with --renew`;
       throw new LogError("bad-configuration", text);
     }
     const found = keptDifferences(files, { name, unit: role, hosts }, authority);
     if (found.length === 0) continue;
-    const todo = `ask for what it says, make it anew with --renew (and with it all that the command names), or remove ${files.certificate} and ${files.key}`;
+    const todo = `change the request to match it, replace it with --renew (which replaces all certificates that the command names), or remove ${files.certificate} and ${files.key}`;
     problems.push(`${found.join("; ")}: ${todo}`);
   }
   if (problems.length > 0) throw new LogError("bad-configuration", problems.join("\n"));
@@ -142,32 +145,30 @@ interface Authority {
   readonly certificate: X509Certificate;
 }
 
-/** @returns undefined when the directory has none yet. */
+/** @returns undefined if the directory has no CA yet. */
 function authorityIn(directory: string): Authority | undefined {
   const files = filesOf(directory, "ca");
   const there = [files.certificate, files.key].filter((file) => fs.existsSync(file));
   if (there.length === 0) return undefined;
-  const todo = `bring back ${files.certificate} and ${files.key}, or name another directory`;
+  const todo = `restore ${files.certificate} and ${files.key}, or use another directory`;
   const fault = (what: string, cause?: unknown): LogError =>
     new LogError("bad-configuration", `${what}: ${todo}`, { cause });
-  if (there.length === 1) throw fault(`${there[0]} is there without its other half`);
+  if (there.length === 1) throw fault(`${there[0]} exists, but the CA's other file is missing`);
   const read = <T>(file: string, what: string, decode: (bytes: Buffer) => T): T => {
     const bytes = fs.readFileSync(file);
     try {
       return decode(bytes);
     } catch (error) {
-      throw fault(`${file} holds no ${what} that can be read`, error);
+      throw fault(`${file} contains no readable ${what}`, error);
     }
   };
   const certificate = read(files.certificate, "certificate", (bytes) => new X509Certificate(bytes));
   const key = read(files.key, "private key", (bytes) => createPrivateKey(bytes));
   if (!certificate.checkPrivateKey(key)) throw fault(`${files.key} is not the key of ${files.certificate}`);
-  if (!certificate.ca) throw fault(`${files.certificate} is no authority's`);
+  if (!certificate.ca) throw fault(`${files.certificate} is not a CA certificate`);
   const type = key.asymmetricKeyType ?? "unknown";
   if (!signingKeys.includes(type))
-    throw fault(
-      `${files.key} is of type ${type}, and certificates are signed by ${signingKeys.join(" or ")}`,
-    );
+    throw fault(`${files.key} is of type ${type}, but the signing key must be ${signingKeys.join(" or ")}`);
   const credential = { name: "authority", role: "authority", ...files, made: false } as const;
   return { issuer: { key, certificate }, credential, certificate };
 }
@@ -175,7 +176,7 @@ function authorityIn(directory: string): Authority | undefined {
 function newAuthority({ directory, days }: CredentialsPlan): Authority {
   const files = filesOf(directory, "ca");
   const pair = newKey();
-  // Two authorities never have one name: a client that trusts both must find the right one.
+  // Give each CA a unique name, so that a client that trusts two can find the right one.
   const name = `authority ${randomBytes(4).toString("hex")}`;
   const plan = planOf({ name, role: "authority", hosts: [] }, Math.max(days, authorityDays));
   const pem = makeCertificate(plan, pair.publicKey, { key: pair.privateKey, certificate: undefined });
@@ -196,11 +197,11 @@ function leaf(plan: CredentialsPlan, issuer: Issuer, holder: Leaf): Credential {
   return { name, role, ...files, made: true };
 }
 
-/** An authority of somebody else's may not be allowed to sign certificates (keyUsage). */
+/** An external CA may not be allowed to sign certificates (keyUsage). */
 function checkSigned(made: X509Certificate, { certificate: authority }: Issuer, directory: string): void {
   if (authority === undefined || (made.checkIssued(authority) && made.verify(authority.publicKey))) return;
   const { certificate } = filesOf(directory, "ca");
-  const why = `what ${certificate} signs does not verify: its keyUsage must allow keyCertSign`;
+  const why = `certificates signed by ${certificate} do not verify: its keyUsage must allow keyCertSign`;
   throw new LogError("bad-configuration", why);
 }
 
@@ -230,7 +231,7 @@ function filesOf(directory: string, name: string): Files {
   return { certificate: path.join(directory, `${name}.pem`), key: path.join(directory, `${name}-key.pem`) };
 }
 
-/** The key first: a certificate without one is noticed, and made again. */
+/** Writes the key first, so that an interrupted write is detected and redone. */
 function write(files: Files, certificate: string, key: KeyObject): void {
   replace(files.key, key.export({ type: "pkcs8", format: "pem" }).toString(), 0o600);
   replace(files.certificate, certificate, 0o644);
@@ -243,7 +244,7 @@ function replace(file: string, text: string, mode: number): void {
     fs.writeFileSync(next, text, { mode, flag: "wx" });
     fs.renameSync(next, file);
   } catch (error) {
-    // A full disk leaves the first part of a key.
+    // A full disk would leave a partial key behind.
     fs.rmSync(next, { force: true });
     throw error;
   }

@@ -12,24 +12,24 @@ import { decodeHello, frameTypes, readFrameHeader } from "../../core/node/peer-f
 import type { Action, Authorise, Identity } from "./tls-identity.ts";
 import { authoriseByRole, describe } from "./tls-identity.ts";
 
-/** What the other end of a connection showed: a certificate that was checked, one that was refused, or none. */
+/** The certificate that the remote end presented: verified, rejected, or none. */
 export interface Presented {
   readonly identity?: Identity;
-  /** Why nothing it asks for is done. */
+  /** Why all its requests are rejected. */
   readonly fault?: string;
 }
 
 export interface GatekeeperOptions {
-  /** Whether other nodes have anything to do here. */
+  /** Whether the port serves other nodes. */
   readonly forNodes: boolean;
-  /** Whether a client must show a certificate; a node must, whatever this says. */
+  /** Whether clients must present a certificate. Nodes always must. */
   readonly clientAuth: boolean;
   readonly authorise: Authorise;
   /** Explains a refusal by `authorise` where no client role would help. */
   readonly whyRefused?: (who: string) => string;
 }
 
-/** Decides who may do what on a port that speaks TLS. Its answers are reasons to refuse; undefined lets in. */
+/** Authorises requests on a TLS port. Its methods return a reason to refuse, or undefined to allow. */
 export class Gatekeeper {
   private readonly options: GatekeeperOptions;
 
@@ -37,15 +37,19 @@ export class Gatekeeper {
     this.options = options;
   }
 
-  /** Any node speaks as a peer, by its own name. Whether it belongs to the group is for the log to say, which this node may not have yet. */
+  /**
+   * Any node certificate may connect as a peer, under its own name. Membership is decided by the log, which
+   * this node may not have yet.
+   */
   peerRefusal({ identity, fault }: Presented): string | undefined {
     if (fault !== undefined) return fault;
-    if (identity === undefined) return "a node shows its certificate (tlsCert, tlsKey), and none came";
+    if (identity === undefined)
+      return "a node must present its certificate (tlsCert, tlsKey), but none was presented";
     if (this.options.forNodes && identity.roles.includes("node")) return undefined;
-    return `the certificate is of ${describe(identity)}; peers have the unit node`;
+    return `the certificate belongs to ${describe(identity)}; peers need the unit node`;
   }
 
-  /** Whether a client has not shown what it must, so that nobody needs to ask what it wants. */
+  /** Whether a client failed to authenticate, so that all its requests are rejected. */
   isStranger({ identity, fault }: Presented): boolean {
     return fault !== undefined || (identity === undefined && this.options.clientAuth);
   }
@@ -53,13 +57,13 @@ export class Gatekeeper {
   refusal({ identity, fault }: Presented, action: Action): string | undefined {
     if (fault !== undefined) return fault;
     if (identity === undefined && this.options.clientAuth)
-      return "a client shows its certificate here (--tls-cert, --tls-key), and none came";
-    // A node proposes what its program wants, and reads for it: as a leader it may write the log anyway.
+      return "a client certificate is required (--tls-cert, --tls-key), but none was presented";
+    // A node proposes and reads on behalf of its program. As leader it could write the log anyway.
     if (action !== "admin" && identity !== undefined && this.peerRefusal({ identity }) === undefined)
       return undefined;
     if (this.options.authorise(identity, action)) return undefined;
     const who = identity === undefined ? "a client without a certificate" : describe(identity);
-    return this.options.whyRefused?.(who) ?? `${who} has not the role ${action}`;
+    return this.options.whyRefused?.(who) ?? `${who} does not have the role ${action}`;
   }
 }
 
@@ -78,7 +82,7 @@ export function clientRefusal(
   return gatekeeper.refusal(presented, "admin") && gatekeeper.peerRefusal(presented);
 }
 
-/** What a request of the client protocol takes. A hello tells who leads, and that much any role may know. */
+/** The permission that each client request needs. A hello reveals the leader, which any role may know. */
 const actionOfRequest: { readonly [type in ClientRequest["type"]]: Action } = {
   "client-hello": "read",
   get: "read",
@@ -95,7 +99,7 @@ const actionOfRequest: { readonly [type in ClientRequest["type"]]: Action } = {
   "change-members": "admin",
 };
 
-/** Of the methods of the service `Log`. What is said on a session is looked at frame by frame. */
+/** The same for the methods of the `Log` service. The frames of a `Session` are checked individually. */
 export const actionOfMethod: { readonly [method: string]: Action } = {
   Session: "read",
   Append: "append",
@@ -108,7 +112,7 @@ export const actionOfMethod: { readonly [method: string]: Action } = {
   Check: "read",
 };
 
-/** What each request takes, by the number of its type. */
+/** The permission that each request needs, by its numeric type. */
 const actionOfType: ReadonlyMap<number, Action> = new Map(
   Object.entries(actionOfRequest).map(([type, action]) => [
     requestTypes[type as ClientRequest["type"]],
@@ -116,7 +120,7 @@ const actionOfType: ReadonlyMap<number, Action> = new Map(
   ]),
 );
 
-/** The answer to a frame of a client that is not let in. */
+/** The response to a frame from a rejected client. */
 export function refusalFrame(frame: Uint8Array, why: string, code: FaultCode = "not-authorised"): Uint8Array {
   const requestId =
     frame.length < requestIdAt + 4 ? 0 : new DataView(frame.buffer, frame.byteOffset).getUint32(requestIdAt);
@@ -125,7 +129,7 @@ export function refusalFrame(frame: Uint8Array, why: string, code: FaultCode = "
   return writer.finish();
 }
 
-/** A connection whose frames pass a gate; everything else passes as it is. */
+/** Intercepts a connection's frames, and passes other events through. */
 function through(inner: ConnectionEvents, frame: ConnectionEvents["frame"]): ConnectionEvents {
   return {
     opened: () => inner.opened(),
@@ -135,7 +139,7 @@ function through(inner: ConnectionEvents, frame: ConnectionEvents["frame"]): Con
   };
 }
 
-/** A client's connection, of which only what it may do comes through. */
+/** Passes on only the requests that the client is authorised to make. */
 export function gatedClient(
   inner: ConnectionEvents,
   connection: Connection,
@@ -145,12 +149,12 @@ export function gatedClient(
     // A type that is not classified needs the highest role. Then the codec refuses it.
     const why = refusal(actionOfType.get(frame[frameTypeAt] ?? 0) ?? "admin");
     if (why === undefined) inner.frame(frame);
-    // A client that does not read its refusals gets no more of them.
+    // If the client does not read its refusals, further ones are dropped.
     else connection.send(refusalFrame(frame, why));
   });
 }
 
-/** A peer's connection, on which it may introduce itself by the name in its certificate only. */
+/** Lets a peer introduce itself only by the name in its certificate. */
 export function gatedPeer(
   inner: ConnectionEvents,
   name: string,
@@ -159,11 +163,11 @@ export function gatedPeer(
   return through(inner, (frame) => {
     const said = frame[1] === frameTypes.hello ? nameInHello(frame) : undefined;
     if (said === undefined || said === name) inner.frame(frame);
-    else refuse(`it says that it is ${said}, and its certificate is of ${name}`);
+    else refuse(`it claims to be ${said}, but its certificate belongs to ${name}`);
   });
 }
 
-/** @returns undefined for a frame that is malformed, which is for the codec to refuse. */
+/** @returns undefined for a malformed frame, which the codec will reject. */
 function nameInHello(frame: Uint8Array): string | undefined {
   try {
     const reader = new ByteReader(frame);

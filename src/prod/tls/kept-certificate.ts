@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import { describe, identityOf } from "./tls-identity.ts";
 
-/** What a certificate must say to be kept as it is. */
+/** What an existing certificate must contain to be kept. */
 export interface Wanted {
   readonly name: string;
   readonly unit: string;
@@ -16,8 +16,8 @@ interface Files {
 }
 
 /**
- * In what a certificate and its key differ from what was asked for, in words; empty when they do not. More hosts than
- * asked for do no harm: a command that adds a client need not name them all again.
+ * Describes how a certificate and its key differ from the request; empty if they match. Extra hosts are
+ * accepted, so that a command that adds a client need not list them all again.
  */
 export function keptDifferences(
   { certificate: file, key: keyFile }: Files,
@@ -25,21 +25,23 @@ export function keptDifferences(
   authority: X509Certificate,
 ): readonly string[] {
   const certificate = readOr(file, (bytes) => new X509Certificate(bytes));
-  if (certificate === undefined) return [`${file} holds no certificate that can be read`];
+  if (certificate === undefined) return [`${file} contains no readable certificate`];
   const key = readOr(keyFile, (bytes) => createPrivateKey(bytes));
   const found: string[] = [];
   const identity = identityOf(certificate.toLegacyObject().subject);
   if (identity.name !== name || identity.roles.length !== 1 || identity.roles[0] !== unit)
-    found.push(`${file} is of ${describe(identity)}, not of ${describe({ name, roles: [unit as "node"] })}`);
+    found.push(
+      `${file} belongs to ${describe(identity)}, not to ${describe({ name, roles: [unit as "node"] })}`,
+    );
   const missing = hosts.filter((host) => !covers(certificate, host));
   if (missing.length > 0)
     found.push(
       `${file} is not for ${missing.join(", ")} (it is for ${certificate.subjectAltName ?? "no host"})`,
     );
-  if (key === undefined) found.push(`${keyFile} holds no private key that can be read`);
+  if (key === undefined) found.push(`${keyFile} contains no readable private key`);
   else if (!certificate.checkPrivateKey(key)) found.push(`${keyFile} is not the key of ${file}`);
   if (!certificate.checkIssued(authority) || !certificate.verify(authority.publicKey))
-    found.push(`${file} is not signed by the authority of this directory`);
+    found.push(`${file} is not signed by this directory's CA`);
   if (Date.now() > Date.parse(certificate.validTo)) found.push(`${file} expired at ${certificate.validTo}`);
   return found;
 }

@@ -6,8 +6,8 @@ import { Gatekeeper } from "./gatekeeper.ts";
 import { contextOf } from "./tls-files.ts";
 
 /**
- * For a group whose log nobody but its nodes comes to: clients speak another protocol, at ports of their own.
- * @param peers as they are now: members come, go and move.
+ * TLS options for a group whose log only its own nodes access. Clients use another protocol, on other ports.
+ * @param peers a function, because members and their addresses change.
  */
 export function peersOnly(
   tls: ServerTls | undefined,

@@ -10,18 +10,18 @@ const handshakeMsMax = 5_000;
 
 export interface DoorEvents {
   secured(socket: net.Socket): void;
-  /** The handshake failed: the other end believes this node's certificate as little, or speaks another version. */
+  /** The handshake failed: the remote end rejected this node's certificate, or uses another TLS version. */
   failed(why: string, from: string): void;
 }
 
 /**
- * The server's side of TLS handshakes. Whoever shows a certificate that is refused, or none, is let in and told so by
- * name at its first call: a handshake that ends in an alert tells people nothing.
+ * The server side of TLS handshakes. A client with an invalid certificate, or none, completes the handshake
+ * and gets an explanation on its first call, because a TLS alert tells the user nothing.
  */
 export class TlsDoor {
   private readonly server: Server;
   private readonly presented = new Map<string, Presented>();
-  /** Connections whose handshake is under way, by the address of the other end. */
+  /** Connections with a handshake in progress, by remote address. */
   private readonly shaking = new Map<string, net.Socket>();
 
   constructor({ ca, cert, key }: TlsMaterial, events: DoorEvents) {
@@ -31,7 +31,7 @@ export class TlsDoor {
         cert,
         key,
         minVersion: "TLSv1.3",
-        // A ticket would let somebody in by a certificate that was looked at long ago.
+        // A session ticket would admit a client based on a certificate that was verified long ago.
         secureOptions: constants.SSL_OP_NO_TICKET,
         requestCert: true,
         rejectUnauthorized: false,
@@ -45,16 +45,16 @@ export class TlsDoor {
       },
     );
     this.server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
-      // One that just went away has nothing against us.
+      // A client that simply disconnected is not a handshake failure.
       if (error.code !== "ECONNRESET") events.failed(error.message, socket.remoteAddress ?? "");
       socket.destroy();
     });
   }
 
-  /** A connection whose first bytes are a handshake. */
+  /** Accepts a connection that begins with a TLS handshake. */
   accept(socket: net.Socket): void {
     const address = addressOf(socket);
-    // It is gone already: there is nobody to remember anything of.
+    // The socket has already closed.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     this.shaking.set(address, socket);
     socket.once("close", () => {
@@ -63,33 +63,33 @@ export class TlsDoor {
     this.server.emit("connection", socket);
   }
 
-  /** Connections that are remembered. */
+  /** The number of tracked connections. */
   get size(): number {
     return this.shaking.size + this.presented.size;
   }
 
-  /** Handshakes under way end with the port. */
+  /** Aborts the handshakes in progress. */
   close(): void {
     for (const socket of this.shaking.values()) socket.destroy();
   }
 
-  /** What the other end of a connection showed; `address` is as gRPC gives it, with its port. */
+  /** What the remote end presented. `address` includes the port, as gRPC reports it. */
   of(address: string): Presented {
-    return this.presented.get(address) ?? { fault: "this connection is gone" };
+    return this.presented.get(address) ?? { fault: "this connection is closed" };
   }
 
-  /** @param socket stays known until it closes. */
+  /** @param socket is tracked until it closes. */
   remember(socket: net.Socket, presented: Presented): void {
     const address = addressOf(socket);
     this.presented.set(address, presented);
     socket.once("close", () => {
-      // The port may be somebody else's by now.
+      // Another connection may have reused the address by now.
       if (this.presented.get(address) === presented) this.presented.delete(address);
     });
   }
 }
 
-/** The other end of a connection, as gRPC names it. */
+/** The remote address of a connection, in gRPC's format. */
 export function addressOf(socket: net.Socket): string {
   return `${socket.remoteAddress}:${socket.remotePort}`;
 }
@@ -100,22 +100,22 @@ function presentedBy(socket: TLSSocket): Presented {
   if (subject === undefined) return {};
   if (socket.authorized) return { identity: identityOf(subject) };
   const error = socket.authorizationError as unknown;
-  return { fault: `the certificate shown here is refused: ${refusalText(error)}` };
+  return { fault: `the presented certificate was rejected: ${refusalText(error)}` };
 }
 
-/** OpenSSL's codes, in the words of people. */
+/** Explains OpenSSL's error codes. */
 function refusalText(error: unknown): string {
   const code = String(
     error instanceof Error ? ((error as NodeJS.ErrnoException).code ?? error.message) : error,
   );
   const words: { readonly [code: string]: string } = {
-    CERT_HAS_EXPIRED: "it has expired; make a new one (quorumlog certs --renew)",
+    CERT_HAS_EXPIRED: "it has expired; renew it (quorumlog certs --renew)",
     CERT_NOT_YET_VALID: "it is not valid yet; is a clock wrong?",
-    DEPTH_ZERO_SELF_SIGNED_CERT: "it is self-signed, and not one of this node's tlsCa",
-    SELF_SIGNED_CERT_IN_CHAIN: "its authority is not in this node's tlsCa",
-    UNABLE_TO_GET_ISSUER_CERT: "its authority is not in this node's tlsCa",
-    UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its authority is not in this node's tlsCa",
-    UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its authority is not in this node's tlsCa",
+    DEPTH_ZERO_SELF_SIGNED_CERT: "it is self-signed, and is not in this node's tlsCa",
+    SELF_SIGNED_CERT_IN_CHAIN: "its CA is not in this node's tlsCa",
+    UNABLE_TO_GET_ISSUER_CERT: "its CA is not in this node's tlsCa",
+    UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its CA is not in this node's tlsCa",
+    UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its CA is not in this node's tlsCa",
   };
   return words[code] ?? code;
 }

@@ -7,7 +7,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 import { describe, identityOf } from "./tls-identity.ts";
 
-/** A setting that names a file, and who says so; bytes, and text in PEM form, are the file's contents themselves. */
+/** A setting that names a file, with its origin. Bytes and PEM text are taken as the file's contents. */
 export interface TlsSetting {
   readonly key: string;
   readonly value: string | Uint8Array;
@@ -15,18 +15,18 @@ export interface TlsSetting {
 }
 
 export interface TlsSettings {
-  /** The authorities whose certificates are believed. */
+  /** The trusted CAs. */
   readonly ca: TlsSetting;
-  /** One's own certificate (and the chain behind it) and its key; a client may have none. */
+  /** Our certificate, with its chain, and its key. Optional for a client. */
   readonly own: { readonly cert: TlsSetting; readonly key: TlsSetting } | undefined;
 }
 
-/** The node that the certificate must be of. */
+/** The node that the certificate must belong to. */
 export interface TlsOwner {
-  /** Its id; undefined where any node's will do. */
+  /** Its id; undefined if any node's certificate is acceptable. */
   readonly node: string | undefined;
   readonly host: string;
-  /** It dials other nodes, to which it is a client. */
+  /** Whether it also connects to other nodes, as a TLS client. */
   readonly dials: boolean;
 }
 
@@ -38,13 +38,13 @@ export interface TlsMaterial {
 
 const fileBytesMax = 1_024 * 1_024;
 const chainMax = 8;
-const renew = "make a new one (quorumlog certs --renew), or set this machine's clock";
+const renew = "renew it (quorumlog certs --renew), or correct this machine's clock";
 
 /**
- * Reads and checks what TLS needs, so that what is wrong shows at the start and not in somebody's handshake.
- * @param owner undefined for a client, whose name is the nodes' concern.
- * @throws LogError bad-configuration, a line for each problem: key, value, origin, what to do. Where nothing but dates is wrong,
- * which a clock that is set mends, `retry` is `later`.
+ * Reads and validates TLS files, so that problems are reported at startup instead of during a handshake.
+ * @param owner undefined for a client, whose name the nodes check.
+ * @throws LogError bad-configuration, with one line per problem: key, value, origin and advice. If only
+ * validity dates are wrong, `retry` is `later`, because correcting the clock may fix them.
  */
 export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
   const ca = contentsOrPath(settings.ca);
@@ -62,8 +62,8 @@ export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
       return undefined;
     }
   };
-  const authorities = attempt(() => certificatesOf(ca, "of an authority"));
-  const chain = own && attempt(() => certificatesOf(own.cert, "and the chain behind it"));
+  const authorities = attempt(() => certificatesOf(ca, "of a CA"));
+  const chain = own && attempt(() => certificatesOf(own.cert, "and its chain"));
   const key = own && attempt(() => keyOf(own.key));
   const [first] = chain ?? [];
   if (own !== undefined && first !== undefined) {
@@ -88,7 +88,7 @@ export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
   return material;
 }
 
-/** Some certificates can be read, and are too weak to be used. */
+/** A certificate may parse and still be too weak for OpenSSL to use. */
 function checkUse(setting: TlsSetting, material: TlsMaterial): void {
   try {
     contextOf(material);
@@ -97,12 +97,12 @@ function checkUse(setting: TlsSetting, material: TlsMaterial): void {
     throw new TlsProblem(
       setting,
       why,
-      "make a new one, signed with SHA-256 and a key of at least 2,048 bits",
+      "create a new one, signed with SHA-256 and a key of at least 2,048 bits",
     );
   }
 }
 
-/** Both ends are of this project, so nothing older than TLS 1.3 is spoken. */
+/** Both ends run quorumlog, so we can require TLS 1.3. */
 export function contextOf({ ca, cert, key }: TlsMaterial): SecureContext {
   return createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
 }
@@ -115,10 +115,16 @@ class TlsProblem extends Error {
   }
 }
 
-/** Today is outside a certificate's dates: the clock may be wrong, as at the boot of a machine that keeps no time. */
+/**
+ * The current time is outside a certificate's validity period. The clock may be wrong, as after booting a
+ * machine without a real-time clock.
+ */
 class DateProblem extends TlsProblem {}
 
-/** Text in PEM form, as a variable may hold it, is no path: it is the contents, and a key is never shown. */
+/**
+ * Treats PEM text, as from an environment variable, as the contents instead of a path. This also keeps keys
+ * out of messages.
+ */
 function contentsOrPath(setting: TlsSetting): TlsSetting {
   const { value } = setting;
   return typeof value === "string" && isPem(value) ? { ...setting, value: Buffer.from(value) } : setting;
@@ -135,7 +141,7 @@ function contentsOf(setting: TlsSetting): string {
     return readSmallFile(value, fileBytesMax).toString("latin1");
   } catch (error) {
     const why = whyUnreadable(error as NodeJS.ErrnoException);
-    throw new TlsProblem(setting, why, "name a file that this user can read");
+    throw new TlsProblem(setting, why, "specify a file that this user can read");
   }
 }
 
@@ -146,22 +152,22 @@ function certificatesIn(text: string): readonly string[] {
 function certificatesOf(setting: TlsSetting, what: string): readonly X509Certificate[] {
   const text = contentsOf(setting);
   const blocks = certificatesIn(text);
-  const todo = `name a file with the certificate ${what} in PEM form`;
-  if (blocks.length === 0) throw new TlsProblem(setting, "it holds no certificate", todo);
+  const todo = `specify a PEM file with the certificate ${what}`;
+  if (blocks.length === 0) throw new TlsProblem(setting, "it contains no certificate", todo);
   return blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch {
-      throw new TlsProblem(setting, "it holds a certificate that cannot be read", todo);
+      throw new TlsProblem(setting, "it contains an unreadable certificate", todo);
     }
   });
 }
 
 function keyOf(setting: TlsSetting): KeyObject {
   const text = contentsOf(setting);
-  const todo = "name a file with a private key in PEM form, without a passphrase";
+  const todo = "specify a PEM file with a private key that has no passphrase";
   if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text))
-    throw new TlsProblem(setting, "it holds no private key", todo);
+    throw new TlsProblem(setting, "it contains no private key", todo);
   try {
     return createPrivateKey(text);
   } catch (error) {
@@ -183,30 +189,33 @@ function checkOwner(setting: TlsSetting, certificate: X509Certificate, { node, h
   if (!identity.roles.includes("node") || (node !== undefined && identity.name !== node))
     throw new TlsProblem(
       setting,
-      `it is of ${describe(identity)}, and this is ${node === undefined ? "a server" : `node ${node}`}`,
+      `it belongs to ${describe(identity)}, but this is ${node === undefined ? "a server" : `node ${node}`}`,
       node === undefined
-        ? "name one with the unit node"
-        : `name the one of ${node} (common name ${node}, unit node)`,
+        ? "use a certificate with the unit node"
+        : `use the certificate of ${node} (common name ${node}, unit node)`,
     );
   const covered = net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
   if (covered === undefined)
     throw new TlsProblem(
       setting,
-      `it is not for ${host}, where others dial this node (${certificate.subjectAltName ?? "no names in it"})`,
-      "make one for that host (quorumlog certs --host)",
+      `it is not for ${host}, where others connect to this node (${certificate.subjectAltName ?? "it lists no hosts"})`,
+      "create one for that host (quorumlog certs --host)",
     );
 }
 
 const serverPurpose = { id: "1.3.6.1.5.5.7.3.1", name: "serverAuth" };
 const clientPurpose = { id: "1.3.6.1.5.5.7.3.2", name: "clientAuth" };
 
-/** RFC 5280 4.2.1.12: a certificate that names purposes is good for those alone. A node serves, and is a client of the others. */
+/**
+ * RFC 5280 4.2.1.12: a certificate that lists purposes is valid only for those. A node is both a server and a
+ * client of its peers.
+ */
 function checkPurposes(
   setting: TlsSetting,
   { keyUsage: named }: X509Certificate,
   owner: TlsOwner | undefined,
 ): void {
-  // Types say that it is always there; without the extension it is undefined.
+  // Despite its type, it is undefined if the extension is absent.
   if ((named as readonly string[] | undefined) === undefined) return;
   const needed = [
     ...(owner === undefined ? [] : [serverPurpose]),
@@ -215,18 +224,18 @@ function checkPurposes(
   const missing = needed.filter(({ id }) => !named.includes(id)).map(({ name }) => name);
   if (missing.length === 0) return;
   const who =
-    owner === undefined ? "a client" : owner.dials ? "a node, server and client at once," : "a node";
+    owner === undefined ? "a client" : owner.dials ? "a node, which is both server and client," : "a node";
   throw new TlsProblem(
     setting,
     `its purposes (extendedKeyUsage) do not include ${missing.join(" and ")}`,
-    `name one for ${who} with ${needed.map(({ name }) => name).join(" and ")}`,
+    `use a certificate for ${who} with ${needed.map(({ name }) => name).join(" and ")}`,
   );
 }
 
 interface Trust {
   readonly authorities: readonly X509Certificate[];
   readonly ca: TlsSetting;
-  /** The holder looks at others' certificates too, by the same authorities. */
+  /** Whether the holder also verifies other certificates against the same CAs. */
   readonly dials: boolean;
 }
 
@@ -234,7 +243,7 @@ function endOf({ validTo }: X509Certificate): number {
   return Date.parse(validTo);
 }
 
-/** An authority may be there more than once, renewed: the one that lasts longest counts. */
+/** A renewed CA may appear more than once. Picks the one that expires last. */
 function lastSigner(
   authorities: readonly X509Certificate[],
   below: X509Certificate,
@@ -245,13 +254,13 @@ function lastSigner(
 
 function checkAuthority(ca: TlsSetting, signer: X509Certificate): void {
   if (Date.now() <= endOf(signer)) return;
-  const todo = "make a new authority, and by it certificates for all (quorumlog certs in another directory)";
-  throw new DateProblem(ca, `the authority expired at ${signer.validTo}`, todo);
+  const todo = "create a new CA and reissue all certificates (quorumlog certs in another directory)";
+  throw new DateProblem(ca, `the CA expired at ${signer.validTo}`, todo);
 }
 
 /**
- * When others cease to believe the certificate, in milliseconds since the Unix epoch: when it, its chain or the authority behind
- * them expires. Undefined without one.
+ * The earliest expiry of the certificate, its chain and their CA, in milliseconds since the Unix epoch.
+ * Undefined without a certificate.
  */
 export function expiryOf({ ca, cert }: TlsMaterial): number | undefined {
   if (cert === undefined) return undefined;
@@ -261,7 +270,9 @@ export function expiryOf({ ca, cert }: TlsMaterial): number | undefined {
   return Math.min(...[...chain, ...signers].map(endOf));
 }
 
-/** A handshake believes only what leads to an authority that signed itself, as a company's department does not. */
+/**
+ * A handshake trusts only chains that end in a self-signed root, so an intermediate CA alone is not enough.
+ */
 function checkRoot(
   ca: TlsSetting,
   signer: X509Certificate,
@@ -276,11 +287,11 @@ function checkRoot(
     at = above;
   }
   const name = (text: string): string => text.split("\n").join(", ");
-  const why = `the authority ${name(at.subject)} is itself signed by ${name(at.issuer)}, which is not there`;
-  throw new TlsProblem(ca, why, "add the certificate of that one to the file");
+  const why = `the CA ${name(at.subject)} is itself signed by ${name(at.issuer)}, which is missing`;
+  throw new TlsProblem(ca, why, "add that CA's certificate to the file");
 }
 
-/** From the certificate through its chain to one of the authorities. */
+/** Checks that the certificate's chain leads to one of the CAs. */
 function checkChain(
   setting: TlsSetting,
   [first, ...chain]: readonly X509Certificate[],
@@ -302,8 +313,8 @@ function checkChain(
   const why = selfSigned ? "it is self-signed" : `it is signed by ${issuer}`;
   throw new TlsProblem(
     setting,
-    `${why}, not by an authority in ${where}`,
-    "name one that is, or its authority",
+    `${why}, not by a CA in ${where}`,
+    "use a certificate that is, or add its CA",
   );
 }
 
@@ -319,9 +330,5 @@ function checkMatch(
 ): void {
   if (certificate.checkPrivateKey(key)) return;
   const where = typeof cert.value === "string" ? cert.value : cert.key;
-  throw new TlsProblem(
-    setting,
-    `it is not the key of ${where}`,
-    "name the key and the certificate of one pair",
-  );
+  throw new TlsProblem(setting, `it is not the key of ${where}`, "use a matching key and certificate");
 }

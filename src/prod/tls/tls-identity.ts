@@ -1,28 +1,28 @@
 import type { PeerCertificate } from "node:tls";
 
-/** What a client may do. Each one includes those before it. */
+/** Client permissions. Each one includes those before it. */
 export const actions = ["read", "append", "admin"] as const;
 export type Action = (typeof actions)[number];
 
-/** What a certificate (its units, OU) makes its holder: a node of the cluster, or a client that may act. */
+/** The role that a certificate's units (OU) grant: a cluster node, or a client with a permission. */
 export type Role = Action | "node";
 
-/** Who is at the other end of a connection, by the certificate that was checked. */
+/** The remote end of a connection, according to its verified certificate. */
 export interface Identity {
-  /** The certificate's common name; of a node its id. */
+  /** The certificate's common name. For a node, this is its id. */
   readonly name: string;
   readonly roles: readonly Role[];
 }
 
 /**
- * Whether somebody may do something.
- * @param identity undefined: a client without a certificate, where none is asked for.
+ * Whether a client may perform an action.
+ * @param identity undefined for a client without a certificate, if none is required.
  */
 export type Authorise = (identity: Identity | undefined, action: Action) => boolean;
 
 /**
- * By the roles of the certificate. Who has none was let in by the configuration (`tlsClientAuth=false`), and is anybody: he
- * appends and reads, and administers nothing.
+ * Authorises by the certificate's roles. An anonymous client, admitted by `tlsClientAuth=false`, may append
+ * and read but not administer.
  */
 export const authoriseByRole: Authorise = (identity, action) =>
   (identity?.roles ?? ["append"]).some(
@@ -31,7 +31,7 @@ export const authoriseByRole: Authorise = (identity, action) =>
 
 type Subject = PeerCertificate["subject"];
 
-/** What the subject of a certificate says; units that are no roles are passed over. */
+/** The identity in a certificate's subject. Units that are not roles are ignored. */
 export function identityOf(subject: Partial<Subject> | undefined): Identity {
   const list = (value: string | string[] | undefined): string[] =>
     value === undefined ? [] : Array.isArray(value) ? value : [value];

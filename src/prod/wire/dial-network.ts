@@ -15,13 +15,13 @@ import { RefusableConnection } from "./tls-dial.ts";
 
 export interface DialOptions {
   readonly turns: Turns;
-  /** Without it everything is plain text. */
+  /** Without it, connections are plaintext. */
   readonly dial?: TlsDial | undefined;
-  /** A node that was dialled does not let this one in, is not believed by it, or neither understands the other. */
+  /** A dialled node rejected this one, failed verification, or speaks an incompatible protocol. */
   readonly distrusted?: (address: Address, service: Service, why: string) => void;
 }
 
-/** The half of the network that clients need: nothing of gRPC is loaded for it. */
+/** The outbound half of the network, which is all that clients need. It does not load gRPC. */
 export class DialNetwork<Options extends DialOptions = DialOptions> implements Network {
   protected readonly options: Options;
 

@@ -11,28 +11,32 @@ import { decodeAnswer, encodeGreeting } from "./greeting.ts";
 import type { TlsDial } from "./tls-dial.ts";
 import { tlsOptions, whyDistrusted } from "./tls-dial.ts";
 
-/** A connection that is not welcomed so long after its address is known ends with `timeout`. */
+/** A connection fails with `timeout` if it is not accepted within this time after DNS resolution. */
 const welcomeMsMax = 3_000;
 
 export interface DialledOptions {
   readonly address: Address;
   readonly service: Service;
   readonly stream: FrameStream;
-  /** Without it everything is plain text. */
+  /** Without it, the connection is plaintext. */
   readonly dial: TlsDial | undefined;
-  /** It is not let in. Where the two ends do not believe each other, dialling again does not help. */
+  /** The connection was rejected. If authentication failed, reconnecting will not help. */
   refused(refusal: Refused): void;
-  /** What answered speaks something else. */
+  /** The remote end speaks a different protocol. */
   mistaken(why: string): void;
 }
 
-/** Dials, greets, and gives the stream what comes behind the answer. The events come in turns of their own. */
+/**
+ * Connects, sends the greeting, and passes everything after the response to the stream. Each event runs in
+ * its own turn.
+ */
 export function dial(options: DialledOptions): Duplex {
   const { address, service, stream } = options;
   const socket = connected(options);
   socket.write(encodeGreeting(service));
   let seen: Buffer = Buffer.alloc(0);
-  // A name server that is silent keeps every lookup waiting, and the next one answers: that time is not the peer's.
+  // Start the timer after the lookup: time lost to an unresponsive DNS server must not count against the
+  // peer.
   let late = net.isIP(splitAddress(address).host) === 0 ? undefined : welcomedBy(stream);
   socket.once("lookup", (error: Error | null) => {
     if (error === null && !stream.isEnded) late ??= welcomedBy(stream);
@@ -65,7 +69,7 @@ export function dial(options: DialledOptions): Duplex {
   const detach = (): void => {
     socket.off("data", greeted).off("error", ended).off("end", gone).off("close", gone);
   };
-  /** What follows from hanging up is no news. */
+  /** Closes the socket, and ignores the events that follow. */
   const hangUp = (): void => {
     clearTimeout(late);
     detach();
@@ -93,7 +97,8 @@ function connected({ address, dial: secured }: DialledOptions): net.Socket {
   const to = splitAddress(address);
   const socket =
     secured === undefined ? net.connect(to) : tls.connect({ ...to, ...tlsOptions(secured, address) });
-  // The option of that name is ignored by `tls.connect` of Node.js 20 and 22, and small frames then wait for 40 ms.
+  // `tls.connect` in Node.js 20 and 22 ignores the `noDelay` option, and small frames would be delayed by 40
+  // ms.
   return socket.once("connect", () => socket.setNoDelay(true));
 }
 
@@ -106,7 +111,7 @@ function answerIn(seen: Uint8Array): Answer | LogError | undefined {
   }
 }
 
-/** `refused` and `reset` tell of a process that is gone. */
+/** `refused` and `reset` indicate that the remote process is gone. */
 export function lossOf(error: NodeJS.ErrnoException | undefined): CloseReason {
   if (error?.code === "ETIMEDOUT") return "timeout";
   if (error?.code === "ENOTFOUND" || error?.code === "EAI_AGAIN") return "no-host";

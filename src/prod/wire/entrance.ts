@@ -8,28 +8,31 @@ import type { Action } from "../tls/tls-identity.ts";
 import type { FrameStream } from "./frame-stream.ts";
 import type { GuardRefusal } from "./port-guard.ts";
 
-/** TLS on the side that listens. */
+/** The TLS settings of a listener. */
 export interface TlsListen {
   readonly material: TlsMaterial;
   readonly gatekeeper: Gatekeeper;
 }
 
 export interface EntranceEvents {
-  /** A connection was turned away before it said what it wants, or for there are too many; `why` says more where more is known. */
+  /** A connection was rejected before its greeting, or by a connection limit. `why` gives details, if any. */
   readonly refused?: ((reason: GuardRefusal, from: string, why?: string) => void) | undefined;
-  /** Whoever opened a connection may not: what it showed is not enough. */
+  /** A connection's certificate does not authorise its request. */
   readonly denied?: ((service: Service, from: string, why: string) => void) | undefined;
 }
 
 export type Accept = (connection: Connection, service: Service) => ConnectionEvents;
 
-/** Who comes in at a port: TLS handshakes, what each connection showed, and what it may therefore do. */
+/**
+ * A port's authentication and authorisation: TLS handshakes, each connection's certificate, and its
+ * permissions.
+ */
 export class Entrance {
   private readonly events: EntranceEvents;
   private readonly gatekeeper: Gatekeeper | undefined;
   private readonly door: TlsDoor | undefined;
 
-  /** @param secured is given each connection whose handshake is done. */
+  /** @param secured receives each connection that has completed its handshake. */
   constructor(listen: TlsListen | undefined, events: EntranceEvents, secured: (socket: net.Socket) => void) {
     this.events = events;
     if (listen === undefined) return;
@@ -38,16 +41,16 @@ export class Entrance {
     this.door = new TlsDoor(listen.material, { secured, failed });
   }
 
-  /** Undefined where nobody speaks TLS. */
+  /** Undefined if TLS is not configured. */
   get handshake(): ((socket: net.Socket) => void) | undefined {
     const { door } = this;
     return door && ((socket) => door.accept(socket));
   }
 
-  /** A connection that came in plain text. Where TLS is spoken it is told so by name, as everybody who is refused. */
+  /** Records a plaintext connection. On a TLS port, its first request is rejected with an explanation. */
   plain(socket: net.Socket): void {
     this.door?.remember(socket, {
-      fault: "this node speaks TLS, and this connection is plain text: give tlsCa (--tls-ca)",
+      fault: "this node requires TLS, but the connection is plaintext: set tlsCa (--tls-ca)",
     });
   }
 
@@ -55,13 +58,13 @@ export class Entrance {
     this.door?.close();
   }
 
-  /** Whether a client there may nothing, whatever it asks for. */
+  /** Whether the client at this address failed to authenticate. */
   isStranger(from: string): boolean {
     const presented = this.shownBy(from);
     return presented !== undefined && this.gatekeeper?.isStranger(presented) === true;
   }
 
-  /** What is refused, and why; undefined lets it in. */
+  /** Why an action is refused; undefined if it is allowed. */
   refusal(
     from: string,
     service: Service,
@@ -76,12 +79,15 @@ export class Entrance {
     return why;
   }
 
-  /** A connection that was let in and that the node has no room for. */
+  /** Reports an authorised connection that exceeds one of the node's limits. */
   turnedAway(from: string, why: string): void {
     this.events.refused?.("too-many", from, why);
   }
 
-  /** What the node hears of a connection that was let in: only what the other end may say. */
+  /**
+   * Passes a connection to the node, and filters out the frames that the remote end is not authorised to
+   * send.
+   */
   admit(from: string, service: Service, stream: FrameStream, accept: Accept): ConnectionEvents {
     const events = accept(stream, service);
     const presented = this.shownBy(from);
@@ -94,7 +100,7 @@ export class Entrance {
     });
   }
 
-  /** @returns undefined where nobody shows anything. */
+  /** @returns undefined if TLS is not configured. */
   private shownBy(from: string): Presented | undefined {
     return this.door?.of(from);
   }

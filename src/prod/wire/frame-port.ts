@@ -9,26 +9,26 @@ import { bufferLimits, FrameStream } from "./frame-stream.ts";
 import type { Greeting } from "./greeting.ts";
 import { encodeAnswer, greetingVersion } from "./greeting.ts";
 
-/** A probe of the host's own for a peer or client whose machine is gone without a word. */
+/** TCP keepalive detects a peer or client whose machine died without closing the connection. */
 const keepAliveMs = 30_000;
-/** Until somebody has introduced himself he sends no frame that is larger. */
+/** The size limit of a connection's first frame, before it has identified itself. */
 const firstBytesMax = 64 * 1_024;
-/** How often it is looked whether a frame that keeps room of the node has gone on. */
+/** How often to check that a partly received frame, which holds memory, is making progress. */
 const standstillMsMax = 60_000;
 
 export interface FramePortOptions {
   readonly turns: Turns;
   readonly entrance: Entrance;
   readonly accept: Accept;
-  /** For frames that are still coming in, of all connections together. */
+  /** The budget for partly received frames, across all connections. */
   readonly incoming: IncomingBudget;
   /** The part of it that clients may use. */
   readonly fromClients: IncomingBudget;
-  /** What a client is told whose connection the node closes at once. */
+  /** The message for a client that is rejected by the connection limit. */
   readonly full: string | undefined;
 }
 
-/** The accepting side of connections that carry frames: peers, and clients of this library. */
+/** Accepts connections that carry frames: those of peers and of native clients. */
 export class FramePort {
   private readonly options: FramePortOptions;
   private readonly streams = new Set<FrameStream>();
@@ -37,7 +37,7 @@ export class FramePort {
     this.options = options;
   }
 
-  /** A connection that greeted; whatever it said behind the greeting is still to be read. */
+  /** Takes over a connection after its greeting. Any bytes after the greeting are still unread. */
   greeted(socket: net.Socket, greeting: Greeting): void {
     const { turns, entrance, accept } = this.options;
     const { version, service } = greeting;
@@ -49,7 +49,7 @@ export class FramePort {
     const stream = new FrameStream(turns, bufferLimits[service]);
     turns.enter();
     const events = entrance.admit(from, service, stream, accept);
-    // The node may have closed it at once, for it has too many.
+    // The node may have closed it immediately, because of its connection limit.
     if (stream.isEnded) return turnAway(socket, encodeAnswer("full", this.tooMany(from, service)));
     this.streams.add(stream);
     socket.setKeepAlive(true, keepAliveMs);
@@ -69,18 +69,21 @@ export class FramePort {
       budget: service === "client" ? fromClients : incoming,
       firstBytesMax,
       noRoom: () =>
-        entrance.turnedAway(from, "the frames that others have half sent leave no room for its own"),
+        entrance.turnedAway(
+          from,
+          "partly received frames of other connections have used up the receive buffer",
+        ),
     };
   }
 
   private tooMany(from: string, service: Service): string {
-    const { full = "this node has as many clients as it takes", entrance } = this.options;
-    const why = service === "client" ? full : "this node has as many connections of peers as it takes";
+    const { full = "this node has reached its client connection limit", entrance } = this.options;
+    const why = service === "client" ? full : "this node has reached its peer connection limit";
     entrance.turnedAway(from, why);
     return why;
   }
 
-  /** Ends every connection in order. */
+  /** Closes every connection gracefully. */
   close(): void {
     for (const stream of [...this.streams]) stream.close();
     this.streams.clear();
@@ -88,8 +91,8 @@ export class FramePort {
 }
 
 function unknown(version: number): string {
-  if (version === greetingVersion) return "this node does not know the service that the greeting names";
-  return `the greeting is of version ${version}, and this node speaks ${greetingVersion}`;
+  if (version === greetingVersion) return "the greeting names a service that this node does not know";
+  return `the greeting has version ${version}, but this node speaks version ${greetingVersion}`;
 }
 
 function turnAway(socket: net.Socket, answer: Uint8Array): void {
@@ -98,9 +101,9 @@ function turnAway(socket: net.Socket, answer: Uint8Array): void {
 }
 
 /**
- * Gives a stream what comes in on its socket, behind the greeting.
- * @param over is told why it ended, at least once.
- * @returns takes bytes that were read already.
+ * Feeds a socket's input after the greeting to a stream.
+ * @param onEnd is called at least once with the reason when the connection ends.
+ * @returns a function that feeds in bytes that were already read.
  */
 export function listenTo(
   socket: net.Socket,
@@ -113,7 +116,7 @@ export function listenTo(
     const parsed = parser.push(chunk);
     if (parsed === "more") return;
     socket.off("data", take).resume();
-    // What the other end sends is no frame: it is told so, if it still listens.
+    // The input is not a valid frame. Notify the remote end, if it is still reading.
     if (parsed === "broken") stream.finish("protocol", true);
     over(parser.reason);
     if (!socket.writableEnded) endSocket(socket);

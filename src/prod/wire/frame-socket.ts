@@ -5,26 +5,29 @@ import { frameBytesMax } from "../../core/io/network.ts";
 import type { Duplex, OutgoingFrame } from "./frame-stream.ts";
 
 /**
- * Frames on a socket, behind the greeting: each is its length in 32 bits (big-endian) and its bytes. Lengths that no
- * frame has are words: the connection ends here in order, or it is broken because of what the other end sent. One
- * that ends without a word has lost its process.
+ * Framing on a socket after the greeting: a 32-bit big-endian length, then the bytes. Two impossible lengths
+ * are markers, for a graceful close and for a protocol error by the remote end. A connection that ends
+ * without a marker has lost its process.
  */
 const lengthBytes = 4;
 const endWord = 0xffff_fffe;
 const brokenWord = 0xffff_ffff;
 
-/** Frames up to here are copied behind each other: one buffer for the host costs less than many small ones. */
+/** Frames up to this size are coalesced, because one buffer is cheaper to write than many small ones. */
 const copiedBytesMax = 4_096;
-/** A frame that is still coming in has this much memory at least, and at most so many times what is there of it. */
+/**
+ * The buffer of a partly received frame has at least this size, and at most `growth` times the bytes
+ * received.
+ */
 const incomingBytesMin = 4_096;
 const growth = 4;
-/** How long a connection that ends may stand still, with bytes to send or without an answer, before it is destroyed. */
+/** How long a closing connection may stall, with unsent bytes or without a reply, before it is destroyed. */
 const endMsMax = 1_000;
 
 /** The writing side of a socket. */
 export class SocketDuplex implements Duplex {
   private readonly socket: net.Socket;
-  /** Whether the other end is told when this one breaks the connection. */
+  /** Whether `cancel` sends the error marker to the remote end. */
   private readonly tells: boolean;
 
   constructor(socket: net.Socket, tells: boolean) {
@@ -61,7 +64,7 @@ export class SocketDuplex implements Duplex {
   }
 }
 
-/** Ends a socket in order; one that goes no further is destroyed. */
+/** Closes a socket gracefully, and destroys it if it stalls. */
 export function endSocket(socket: net.Socket, last?: Uint8Array): void {
   if (last === undefined) socket.end();
   else socket.end(last);
@@ -73,7 +76,7 @@ export function endSocket(socket: net.Socket, last?: Uint8Array): void {
   socket.once("close", () => clearInterval(late));
 }
 
-/** What goes to the host: small pieces copied behind each other, large ones as they are. */
+/** The buffers to write: small pieces are coalesced, and large ones are passed without copying. */
 function partsOf(frames: readonly OutgoingFrame[]): Uint8Array[] {
   let copied = 0;
   for (const { first, rest } of frames) {
@@ -106,15 +109,17 @@ function copiedOf({ length }: Uint8Array): number {
   return length <= copiedBytesMax ? length : 0;
 }
 
-/** What came of some bytes: more may follow, the other end took its leave, or it sends what is no frame. */
+/**
+ * The result of parsing a chunk: more may follow, the remote end closed, or the input is not a valid frame.
+ */
 export type Parsed = "more" | "left" | "broken";
 
-/** Memory for what is still coming in, shared by the connections of a port. */
+/** A memory budget for partly received input, shared by the connections of a port. */
 export class IncomingBudget {
   private left: number;
   private readonly of: IncomingBudget | undefined;
 
-  /** @param of another one, of which this is a part. */
+  /** @param parent an enclosing budget, which is charged too. */
   constructor(bytes: number, of?: IncomingBudget) {
     this.left = bytes;
     this.of = of;
@@ -124,7 +129,7 @@ export class IncomingBudget {
     return this.left;
   }
 
-  /** @returns whether there were as many. */
+  /** @returns whether the bytes were available. */
   take(bytes: number): boolean {
     if (bytes > this.left || this.of?.take(bytes) === false) return false;
     this.left -= bytes;
@@ -139,42 +144,42 @@ export class IncomingBudget {
 
 export interface ParserLimits {
   readonly budget: IncomingBudget;
-  /** The largest first frame: who has not introduced himself yet gets no more. */
+  /** The size limit of the first frame, before the sender has identified itself. */
   readonly firstBytesMax: number;
-  /** Told when a frame finds none, which ends its connection. */
+  /** Called when a frame exceeds the budget, which ends its connection. */
   noRoom(): void;
 }
 
-/** Takes the bytes of a connection apart. */
+/** Splits a connection's bytes into frames. */
 export class FrameParser {
   private readonly take: (frame: Uint8Array) => void;
   private readonly limits: ParserLimits | undefined;
   private bytesMax: number;
   private readonly length = new Uint8Array(lengthBytes);
   private lengthFilled = 0;
-  /** The frame that is still coming in: its length, and what is there of it. */
+  /** The partly received frame: its length, its buffer, and the bytes received. */
   private frameBytes = 0;
   private frame: Uint8Array | undefined;
   private filled = 0;
-  /** Bytes that came, now and when it was last looked whether any do. */
+  /** Total bytes received, now and at the last stall check. */
   private received = 0;
   private receivedBefore = 0;
-  /** How the connection ends; nothing comes behind it. */
+  /** Why the connection ended. No input is accepted afterwards. */
   private ending: CloseReason | undefined;
 
-  /** @param take is given each frame; what it throws is nobody's here. */
+  /** @param take receives each frame. Its exceptions are not handled here. */
   constructor(take: (frame: Uint8Array) => void, limits?: ParserLimits) {
     this.take = take;
     this.limits = limits;
     this.bytesMax = limits?.firstBytesMax ?? frameBytesMax;
   }
 
-  /** Why the connection is over, once it has ended. */
+  /** The close reason, once the connection has ended. */
   get reason(): CloseReason {
     return this.ending ?? "reset";
   }
 
-  /** @param chunk belongs to the parser: frames that lie in it as a whole are views into it. */
+  /** @param chunk is owned by the parser from now on: frames that it contains entirely are views into it. */
   push(chunk: Uint8Array): Parsed {
     let at = 0;
     this.received += chunk.length;
@@ -191,7 +196,7 @@ export class FrameParser {
     return this.ending === undefined ? "more" : "left";
   }
 
-  /** Whether a frame is half there, and nothing came since this was last asked. Such a frame is given up. */
+  /** Abandons a partly received frame if nothing has arrived since the last call. @returns whether it did. */
   standsStill(): boolean {
     const still = this.frame !== undefined && this.received === this.receivedBefore;
     this.receivedBefore = this.received;
@@ -201,13 +206,13 @@ export class FrameParser {
     return true;
   }
 
-  /** Gives up the frame that is still coming in. */
+  /** Discards the partly received frame. */
   release(): void {
     if (this.frame !== undefined) this.limits?.budget.give(this.frame.length);
     this.frame = undefined;
   }
 
-  /** @returns where the chunk goes on; -1 when there is no room for more. */
+  /** @returns the next offset in the chunk; -1 if the budget is exhausted. */
   private fill(incoming: Uint8Array, chunk: Uint8Array, at: number): number {
     const end = Math.min(chunk.length, at + this.frameBytes - this.filled);
     const frame = this.withRoom(incoming, this.filled + end - at);
@@ -221,7 +226,7 @@ export class FrameParser {
     return end;
   }
 
-  /** Memory grows with what is there: a length that is only claimed takes none. */
+  /** Grows the buffer with the bytes received, so that merely claiming a large length allocates nothing. */
   private withRoom(frame: Uint8Array, bytes: number): Uint8Array | undefined {
     if (bytes <= frame.length) return frame;
     const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));

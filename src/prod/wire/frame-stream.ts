@@ -2,11 +2,11 @@ import type { CloseReason, Connection, ConnectionEvents, Service } from "../../c
 import { frameBytesMax } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
 
-/** A frame on its way out, in pieces that stand behind each other. */
+/** An outgoing frame, as consecutive pieces. */
 export interface OutgoingFrame {
   readonly first: Uint8Array;
   readonly rest: readonly Uint8Array[];
-  /** Of all pieces. */
+  /** The total size of all pieces. */
   readonly bytes: number;
 }
 
@@ -16,17 +16,19 @@ export function outgoing(first: Uint8Array, rest: readonly Uint8Array[] = []): O
   return { first, rest, bytes };
 }
 
-/** The writing side of what carries frames: a socket, or a stream of gRPC. */
+/** The writing side of a frame transport: a socket or a gRPC stream. */
 export interface Duplex {
-  /** @returns false when the stream wants no more before `drain`; `done` once the bytes went to the host. */
+  /**
+   * @returns false if the caller should wait for `drain`. `done` is called once the bytes reach the kernel.
+   */
   write(frames: readonly OutgoingFrame[], done: () => void): boolean;
-  /** Ends this side in order. */
+  /** Closes this side gracefully. */
   end(): void;
-  /** Breaks the stream. */
+  /** Aborts the stream. */
   cancel(): void;
 }
 
-/** What a connection may hold that the network has not taken. */
+/** Limits on a connection's unsent data. */
 export interface BufferLimits {
   readonly bufferBytesMax: number;
   readonly bufferFramesMax: number;
@@ -38,12 +40,12 @@ export const bufferLimits: { readonly [service in Service]: BufferLimits } = {
   client: { bufferBytesMax: 4 << 20, bufferFramesMax: 4_096 },
 };
 
-/** Frame bytes in one write; a larger frame travels alone. */
+/** Frame bytes in one write. A larger frame is written alone. */
 const writeBytesMax = 256 * 1_024;
 
 /**
- * A connection over a socket or a stream of gRPC. Frames queued in one turn leave in one write; while it is under way
- * the next ones gather, so load makes writes larger instead of more.
+ * A connection over a socket or a gRPC stream. Frames queued in one turn go out in one write. More frames
+ * accumulate while it is in flight, so load produces larger writes instead of more of them.
  */
 export class FrameStream implements Connection {
   private readonly limits: BufferLimits;
@@ -68,14 +70,14 @@ export class FrameStream implements Connection {
     this.events = events;
   }
 
-  /** The other side is there; what was queued meanwhile leaves. */
+  /** The connection is established: sends what was queued. */
   start(): void {
     this.ready = true;
     this.schedule();
   }
 
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
-    // What is sent on a connection that has ended is lost, as on one that ends a moment later.
+    // Frames sent on a closed connection are dropped, just as if it had closed a moment later.
     if (this.ended) return true;
     const frame = outgoing(first, rest);
     if (frame.bytes > frameBytesMax) {
@@ -84,7 +86,7 @@ export class FrameStream implements Connection {
     }
     const { bufferBytesMax, bufferFramesMax } = this.limits;
     const full = this.queued + frame.bytes > bufferBytesMax || this.queue.length >= bufferFramesMax;
-    // A frame larger than the whole buffer passes when it is alone, or it never would.
+    // Accept a frame that is larger than the buffer if the queue is empty. Otherwise it could never be sent.
     if (full && this.queue.length > 0) {
       this.refused = true;
       return false;
@@ -106,7 +108,7 @@ export class FrameStream implements Connection {
       this.duplex?.cancel();
       return;
     }
-    // What was sent before leaves before the end.
+    // Flush queued frames before closing.
     while (this.queue.length > 0) this.writeBatch(() => undefined);
     this.duplex?.end();
   }
@@ -128,7 +130,7 @@ export class FrameStream implements Connection {
     this.events?.frame(frame);
   }
 
-  /** The last event, once. */
+  /** Emits the final `closed` event, once. */
   finish(reason: CloseReason, cancel = false): void {
     if (this.ended) return;
     this.ended = true;
@@ -162,7 +164,10 @@ export class FrameStream implements Connection {
     });
   }
 
-  /** One write at a time is under way: its callback comes when the bytes left, which is stricter than what `write()` answers. */
+  /**
+   * Only one write is in flight. We wait for its callback, which is stricter than the return value of
+   * `write()`.
+   */
   private writeBatch(done: () => void): void {
     let count = 0;
     let bytes = 0;

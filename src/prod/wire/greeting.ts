@@ -5,14 +5,14 @@ import type { Service } from "../../core/io/network.ts";
 import { visible } from "../base/visible.ts";
 
 /**
- * What opens a connection between nodes, and between clients and nodes, before its frames:
+ * The handshake that precedes the frames on every connection to a node, from a peer or a client:
  *
- * | offset | bytes | whoever dials | the answer |
+ * | offset | bytes | greeting | response |
  * |---|---|---|---|
  * | 0 | 4 | "QLOG" | "QLOG" |
- * | 4 | 1 | version | version of this end |
- * | 5 | 1 | 1 control, 2 bulk, 3 client | 0 welcome, 1 not let in, 2 not understood, 3 full: later perhaps |
- * | 6 | 2 | 0 | bytes of the reason, UTF-8, behind it |
+ * | 4 | 1 | version | the server's version |
+ * | 5 | 1 | 1 control, 2 bulk, 3 client | 0 accepted, 1 refused, 2 not understood, 3 full: retry later |
+ * | 6 | 2 | 0 | length of the UTF-8 reason that follows |
  */
 export interface Greeting {
   readonly version: number;
@@ -45,7 +45,7 @@ export function decodeGreeting(bytes: Uint8Array): Greeting {
 const verdicts = ["welcome", "refused", "not-understood", "full"] as const;
 export type Verdict = (typeof verdicts)[number];
 
-/** @param why it is not welcome, for people. */
+/** @param why a human-readable reason for a rejection. */
 export function encodeAnswer(verdict: Verdict, why = ""): Uint8Array {
   const reason = new TextEncoder().encode(why).subarray(0, reasonBytesMax);
   const bytes = new Uint8Array(greetingBytes + reason.length);
@@ -57,30 +57,32 @@ export function encodeAnswer(verdict: Verdict, why = ""): Uint8Array {
   return bytes;
 }
 
-/** Why a connection is not let in: `pending-full` may be over when somebody else has left. */
+/** Why a connection was rejected. `pending-full` may clear once another client disconnects. */
 export interface Refused {
   readonly code: Extract<FaultCode, "not-authorised" | "pending-full">;
   readonly why: string;
 }
 
-/** What the answer to a greeting says, and how many bytes it took. */
+/** A decoded response to a greeting, and its length in bytes. */
 export interface Answer {
-  /** Why the connection is not let in; undefined when it is welcome. */
+  /** Why the connection was rejected; undefined if it was accepted. */
   readonly refusal: Refused | undefined;
   readonly bytes: number;
 }
 
 /**
- * @returns undefined while bytes are missing.
- * @throws LogError malformed-frame when this is no answer, wrong-version when the other end does not understand.
+ * @returns undefined while the response is incomplete.
+ * @throws LogError malformed-frame if this is not a valid response, wrong-version if the remote end did not
+ * understand the greeting.
  */
 export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   for (let at = 0; at < Math.min(bytes.length, greetingMagic.length); at++)
     if (bytes[at] !== greetingMagic[at])
-      throw new LogError("malformed-frame", "this is no node of quorumlog");
+      throw new LogError("malformed-frame", "this is not a quorumlog node");
   if (bytes.length < greetingBytes) return undefined;
   const length = getU16(bytes, 6);
-  if (length > reasonBytesMax) throw new LogError("malformed-frame", "a refusal without end");
+  if (length > reasonBytesMax)
+    throw new LogError("malformed-frame", "the reason in the greeting response is too long");
   const end = greetingBytes + length;
   if (bytes.length < end) return undefined;
   const verdict = verdicts[bytes[5] as number];
@@ -89,5 +91,5 @@ export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   if (verdict === "refused") return { refusal: { code: "not-authorised", why: reason }, bytes: end };
   if (verdict === "full") return { refusal: { code: "pending-full", why: reason }, bytes: end };
   if (verdict === "not-understood") throw new LogError("wrong-version", reason);
-  throw new LogError("malformed-frame", `no answer to a greeting is ${bytes[5]}`);
+  throw new LogError("malformed-frame", `unknown greeting response ${bytes[5]}`);
 }

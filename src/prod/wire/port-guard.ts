@@ -3,47 +3,48 @@ import { descriptorOf, descriptorsKept, descriptorsMax } from "../base/descripto
 import type { Greeting } from "./greeting.ts";
 import { decodeGreeting, greetingBytes, greetingMagic } from "./greeting.ts";
 
-/** What every HTTP/2 client says first. */
+/** The first bytes that every HTTP/2 client sends. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 const http1 = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT|TRACE) /;
 /** The first byte of a TLS handshake. */
 const handshakeByte = 0x16;
-/** The alert `protocol_version`, which a TLS client understands where nobody speaks TLS. */
+/** The `protocol_version` alert, sent to a TLS client on a port without TLS. */
 const noTls = Buffer.from([0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x46]);
 const http1Answer =
   "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n" +
   "This port speaks gRPC and frames. Health and metrics are on the node's HTTP port.\n";
 
-/** A connection that does not say the preface within this long is dropped. */
+/** A connection that sends no greeting or preface within this time is dropped. */
 const prefaceMsMax = 10_000;
 /** File descriptors kept for the log, peers and the rest of the process. */
 const descriptorsReserved = 512;
 const connectionsMaxDefault = 16_384;
 
-/** Why a connection was turned away before it was anybody's. */
+/** Why a connection was rejected before it reached a protocol handler. */
 export type GuardRefusal = "http1" | "garbage" | "silent" | "too-many" | "tls";
 
 export interface GuardEvents {
-  /** It opened with a greeting; `secured` when it came out of TLS. */
+  /** It began with a greeting. `secured` is set if it uses TLS. */
   greeted(socket: net.Socket, greeting: Greeting, secured: boolean): void;
-  /** It opened with the HTTP/2 preface. */
+  /** It began with the HTTP/2 preface. */
   http2(socket: net.Socket, secured: boolean): void;
-  /** It opened with a TLS handshake. Without this one, nobody here speaks TLS. */
+  /** It began with a TLS handshake. Undefined if the port does not use TLS. */
   readonly handshake: ((socket: net.Socket) => void) | undefined;
   refused(reason: GuardRefusal, from: string): void;
-  /** The process has no descriptor left for anybody. */
+  /** Whether the process is out of file descriptors. */
   isStarved?(): boolean;
 }
 
 /**
- * The listening socket, which looks at the first bytes of a connection. Only a greeting and the HTTP/2 preface get
- * through, so random bytes, half a frame, HTTP/1 and thousands of idle connections cost a socket each and no more.
+ * The listening socket, which detects the protocol from a connection's first bytes. Only a greeting or the
+ * HTTP/2 preface gets through, so garbage, partial frames, HTTP/1 and idle connections cost only a socket
+ * each.
  */
 export class PortGuard {
   private readonly events: GuardEvents;
   private readonly server: net.Server;
   private readonly waiting = new Set<net.Socket>();
-  /** A connection with a higher one is turned away. */
+  /** A connection with a higher file descriptor is rejected. */
   private readonly lastDescriptor: number;
 
   constructor(events: GuardEvents) {
@@ -74,13 +75,13 @@ export class PortGuard {
     });
   }
 
-  /** The port in use, when port 0 asked for any. */
+  /** The bound port, which is useful when port 0 was requested. */
   get port(): number {
     const address = this.server.address();
     return address !== null && typeof address === "object" ? address.port : 0;
   }
 
-  /** Turns a client away that would take the last descriptors that peers may have. @returns whether it did. */
+  /** Rejects a client that would use the descriptors reserved for peers. @returns whether it did. */
   isTooMany(client: net.Socket): boolean {
     if (descriptorOf(client) <= this.lastDescriptor * (1 - peersShare)) return false;
     this.events.refused("too-many", client.remoteAddress ?? "");
@@ -93,7 +94,7 @@ export class PortGuard {
     for (const socket of this.waiting) socket.destroy();
   }
 
-  /** @param secured it comes out of TLS: nobody shakes hands twice. */
+  /** @param secured the connection already uses TLS, so a second handshake is not allowed. */
   meet(socket: net.Socket, secured: boolean): void {
     this.waiting.add(socket);
     const from = socket.remoteAddress ?? "";
@@ -109,11 +110,11 @@ export class PortGuard {
       socket.resume();
       socket.end(answer, () => socket.destroy());
     };
-    /** Hands the socket on, with what was read of it. */
+    /** Hands the socket over, with the bytes already read. */
     const pass = (seen: Buffer, to: (socket: net.Socket) => void): void => {
       leave();
       socket.removeListener("close", leave);
-      // Not before: bytes that go back make the socket readable again.
+      // Only after removing our listener: `unshift` makes the socket readable again.
       if (seen.length > 0) socket.unshift(seen);
       to(socket);
     };
@@ -143,20 +144,20 @@ export class PortGuard {
   }
 }
 
-/** Whether the bytes, as far as they are there, are the beginning. */
+/** Whether the bytes received so far match the prefix. */
 function begins(bytes: Uint8Array, beginning: Uint8Array): boolean {
   return beginning.every((byte, at) => at >= bytes.length || bytes[at] === byte);
 }
 
-/** Of the connections that a port takes, those that clients never get: peers that come back must find a place. */
+/** The share of a port's connections that is reserved, so that peers can always reconnect. */
 const peersShare = 1 / 8;
 
-/** As many clients as a port may let in, whatever it is configured for. */
+/** The hard limit on a port's clients, regardless of configuration. */
 export function clientsMax(): number {
   return Math.floor(connectionsMax() * (1 - peersShare));
 }
 
-/** As many connections as the process has descriptors for, less what the log needs. */
+/** The file descriptor limit, less what the log needs. */
 function connectionsMax(): number {
   return Math.max(64, Math.min(connectionsMaxDefault, descriptorsMax() - descriptorsReserved));
 }

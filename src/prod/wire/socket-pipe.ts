@@ -3,33 +3,33 @@ import type { BytePipe, PipeEvents } from "../../core/wire/wire-stream.ts";
 import type { Turns } from "../base/turn.ts";
 import { lossOf } from "./dialled.ts";
 
-/** A probe of the host's own for the other end whose machine is gone without a word. */
+/** TCP keepalive detects a remote machine that died without closing the connection. */
 const keepAliveMs = 30_000;
-/** How long a connection that this side closed may stand still, and how long it may last in all. */
+/** After we close a connection: how long it may stall, and how long closing may take in total. */
 const standstillMsMax = 5_000;
 const closingMsMax = 60_000;
-/** Bytes that a socket holds for the host: few large writes cost less than many small ones. */
+/** Bytes buffered per socket. A few large writes are cheaper than many small ones. */
 const socketBytesMax = 256 * 1_024;
-/** Pieces up to here are copied behind each other: one buffer for the host costs less than many small ones. */
+/** Pieces up to this size are coalesced, because one buffer is cheaper to write than many small ones. */
 const copiedBytesMax = 4_096;
 
-/** The bytes of a connection on a socket. */
+/** A byte pipe over a socket. */
 export class SocketPipe implements BytePipe {
-  /** Bytes that came. */
+  /** Total bytes received. */
   received = 0;
   private readonly socket: net.Socket;
   private readonly turns: Turns;
-  /** What was written in this turn: it leaves in one write. */
+  /** The writes of this turn, which are flushed together. */
   private pieces: Uint8Array[] = [];
   private bytes = 0;
 
-  /** @param socket allows that one direction ends before the other. */
+  /** @param socket must allow half-open connections. */
   constructor(socket: net.Socket, turns: Turns) {
     this.socket = socket;
     this.turns = turns;
   }
 
-  /** Tells what happens on the socket. */
+  /** Forwards the socket's events. */
   attach(events: PipeEvents): void {
     const { socket } = this;
     let loss: NodeJS.ErrnoException | undefined;
@@ -54,7 +54,8 @@ export class SocketPipe implements BytePipe {
       this.pieces.push(piece);
       this.bytes += piece.length;
     }
-    // Only a socket that is full by its own measure too says when it has drained: what waits here will fill it.
+    // A socket emits `drain` only if it was full by its own measure, so report full only if it is or our
+    // pending bytes will fill it.
     const held = socket.writableLength + this.bytes;
     return held < socketBytesMax || !(socket.writableNeedDrain || this.bytes >= socketBytesMax);
   }
@@ -79,7 +80,8 @@ export class SocketPipe implements BytePipe {
     const { socket } = this;
     if (socket.destroyed) return;
     this.flush();
-    // Unread bytes would turn the end into a reset, which takes from the other end what it has not read yet.
+    // Discard input: closing with unread bytes sends a reset, which drops data that the remote end has not
+    // read yet.
     socket.removeAllListeners("data").resume();
     socket.end();
     socket.setTimeout(standstillMsMax, () => socket.destroy());
@@ -108,7 +110,7 @@ export class SocketPipe implements BytePipe {
   }
 }
 
-/** Small pieces copied behind each other, large ones as they are. */
+/** Coalesces small pieces, and passes large ones without copying. */
 function gathered(pieces: readonly Uint8Array[]): Uint8Array[] {
   let copied = 0;
   for (const { length } of pieces) if (length <= copiedBytesMax) copied += length;
@@ -129,7 +131,7 @@ function gathered(pieces: readonly Uint8Array[]): Uint8Array[] {
   return parts;
 }
 
-/** Whether the two ends do not believe or understand each other: the host's own codes look otherwise. */
+/** Whether the error comes from TLS. System error codes have a different format. */
 function isTlsFault(error: NodeJS.ErrnoException | undefined): boolean {
   const code = error?.code ?? "EPIPE";
   return code === "EPROTO" || !/^(E[A-Z0-9]+|EAI_[A-Z]+)$/.test(code);

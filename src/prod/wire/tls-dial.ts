@@ -5,28 +5,30 @@ import { refusalFrame } from "../tls/gatekeeper.ts";
 import { describe, identityOf } from "../tls/tls-identity.ts";
 import type { Refused } from "./greeting.ts";
 
-/** What the dialling side of TLS knows. */
+/** The TLS settings for outbound connections. */
 export interface TlsDial {
   readonly context: tls.SecureContext;
-  /** The node that listens at an address; undefined when the configuration does not say. */
+  /** The node that listens at an address; undefined if the configuration does not name it. */
   nodeAt(address: Address): string | undefined;
-  /** Is told whose certificate was shown where the configuration does not say. */
+  /** Receives the node id from the certificate, if the configuration does not name the node. */
   found?(address: Address, node: string): void;
 }
 
-/** How one address is dialled: the certificate there must be of a node, of the right one, and for that host. */
+/**
+ * The TLS options for one address. Its certificate must have the node role, the expected id, and that host.
+ */
 export function tlsOptions({ context, nodeAt, found }: TlsDial, address: Address): tls.ConnectionOptions {
   const { host } = splitAddress(address);
   const expected = nodeAt(address);
   return {
     secureContext: context,
-    // Server names are no addresses (RFC 6066), so a node is asked for by its id.
+    // SNI does not allow IP addresses (RFC 6066), so send the node's id.
     servername: expected ?? "node",
     checkServerIdentity: (_name, certificate) => {
       const identity = identityOf(certificate.subject);
       const wanted = expected ?? identity.name;
       if (!identity.roles.includes("node") || identity.name !== wanted)
-        return new Error(`its certificate is of ${describe(identity)}, not of node ${wanted}`);
+        return new Error(`its certificate belongs to ${describe(identity)}, not to node ${wanted}`);
       const fault = tls.checkServerIdentity(host, certificate);
       if (fault === undefined && expected === undefined) found?.(address, identity.name);
       return fault;
@@ -38,27 +40,26 @@ const untrusted = /self[- ]signed certificate|unable to (get|verify)|unknown ca/
 const dated = /certificate (has expired|is not yet valid)/i;
 const plain = /alert protocol version|wrong version number|packet length too long/i;
 const named =
-  /certificate is of .*|certificate's altnames.*|\w+ certificate purpose|alert (bad certificate|certificate \w+)/i;
+  /certificate belongs to .*|certificate's altnames.*|\w+ certificate purpose|alert (bad certificate|certificate \w+)/i;
 /**
- * Why a handshake failed for who the two ends are; undefined when that was not the reason, and dialling again may
- * help.
+ * Explains a handshake that failed authentication. Undefined for other failures, where reconnecting may help.
  */
 export function whyDistrusted({ message: details }: Error, address: Address): string | undefined {
   if (plain.test(details))
-    return `${address} does not speak TLS: leave tlsCa out (--tls-ca), or start the node with tlsCert`;
+    return `${address} does not use TLS: omit tlsCa (--tls-ca), or start the node with tlsCert`;
   if (untrusted.test(details))
-    return `the certificate of ${address} is not signed by an authority in tlsCa (--tls-ca)`;
+    return `the certificate of ${address} is not signed by a CA in tlsCa (--tls-ca)`;
   const date = dated.exec(details)?.[0];
   if (date !== undefined)
-    return `${address}: its ${date}; make a new one (quorumlog certs --renew), or set this machine's clock`;
+    return `${address}: its ${date}; renew it (quorumlog certs --renew), or correct this machine's clock`;
   const name = named.exec(details)?.[0];
-  return name === undefined ? undefined : `${address} is not who it should be: ${name}`;
+  return name === undefined ? undefined : `${address} failed the identity check: ${name}`;
 }
 
 /**
- * A dialled client connection that, where it is refused, stays up just long enough to say so: its first frame is
- * answered with the fault. Callers are then told `not-authorised`, and do not dial until their time is over; where the node
- * was only full, they dial again later.
+ * An outbound client connection that reports a rejection as the response to its first frame, and then closes.
+ * Callers get `not-authorised` instead of reconnecting until they time out. If the node was only full, they
+ * reconnect later.
  */
 export class RefusableConnection implements Connection {
   private readonly events: ConnectionEvents;
@@ -74,7 +75,7 @@ export class RefusableConnection implements Connection {
     this.inner = inner;
   }
 
-  /** In place of `closed`. */
+  /** Called instead of `closed`. */
   refuse(refusal: Refused): void {
     this.refusal = refusal;
     this.events.opened();

@@ -10,19 +10,22 @@ import { bufferLimits } from "./frame-stream.ts";
 import { clientsMax } from "./port-guard.ts";
 import { SocketPipe } from "./socket-pipe.ts";
 
-/** For frames that are still coming in, of all connections of a listener together; two of the largest fit always. */
+/**
+ * The budget for partly received frames, across a listener's connections. Two frames of maximum size always
+ * fit.
+ */
 const incomingBytesMax = 128 * 1_024 * 1_024;
-/** How often it is looked whether a client that owes a frame goes on. */
+/** How often to check that a client with an incomplete frame is making progress. */
 const standstillMsMax = 30_000;
 
 interface Guest {
   readonly pipe: SocketPipe;
   readonly stream: WireStream;
-  /** What had come when it was last looked; -1 before that. */
+  /** Bytes received at the last check; -1 before the first. */
   received: number;
 }
 
-/** Who comes in at one listener of a foreign protocol. */
+/** Accepts the connections of one listener for a third-party protocol. */
 export class WireDoor {
   readonly connectionsMax: number;
   private readonly options: WireListenOptions;
@@ -48,9 +51,9 @@ export class WireDoor {
     this.sweeps = setInterval(() => this.sweep(), standstillMsMax).unref();
   }
 
-  /** @param refusal what the client's certificate does not allow. */
+  /** @param refusal checks a permission against the client's certificate. */
   meet(socket: net.Socket, refusal?: WireConnection["refusal"]): void {
-    // It is gone already.
+    // The socket has already closed.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     const pipe = new SocketPipe(socket, this.turns);
     const { protocol } = this.options;
@@ -76,31 +79,34 @@ export class WireDoor {
     else stream.accept(events);
   }
 
-  /** A connection was closed, for there are too many. */
+  /** Reports a connection that was dropped by the connection limit. */
   full(from = ""): void {
     this.options.turnedAway?.(remoteOf(from, 0).host, `${this.connectionsMax} connections are open`);
   }
 
-  /** Ends every connection in order. */
+  /** Closes every connection gracefully. */
   close(): void {
     clearInterval(this.sweeps);
     for (const { stream } of this.guests) stream.close();
   }
 
-  /** Ends connections that owe a first frame, or the rest of one, and have sent nothing since the last call. */
+  /**
+   * Closes the connections whose first or current frame is incomplete, and that have sent nothing since the
+   * last call.
+   */
   sweep(): void {
     for (const guest of this.guests) {
       const { pipe, stream, received } = guest;
       guest.received = pipe.received;
       if (received !== pipe.received || !stream.isWaiting) continue;
-      stream.lost("timeout", "it owes a frame, and sends nothing");
+      stream.lost("timeout", "the client stalled before completing a frame");
       pipe.reset();
     }
   }
 }
 
 function remoteOf(address: string, port: number): RemoteEnd {
-  // IPv4 on a socket that takes IPv6 too.
+  // Unwrap an IPv4-mapped address from a dual-stack socket.
   const host = address.replace(/^::ffff:(?=\d+\.)/i, "");
   return { host, port, isLoopback: isLoopback(host) };
 }

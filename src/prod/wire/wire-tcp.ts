@@ -25,25 +25,25 @@ import { listenError } from "./listen-error.ts";
 import { SocketPipe } from "./socket-pipe.ts";
 import { WireDoor } from "./wire-door.ts";
 
-/** A dialled connection that is not up after this long ends with `timeout`. */
+/** An outbound connection fails with `timeout` if it is not established within this time. */
 const connectMsMax = 5_000;
 const handshakeMsMax = 5_000;
 
 export interface WireTls {
   readonly material: TlsMaterial;
-  /** Whether a client must show a certificate that an authority in `ca` has signed. */
+  /** Whether clients must present a certificate signed by a CA in `ca`. */
   readonly clientAuth: boolean;
 }
 
 export interface WireTcpOptions {
   readonly turns: Turns;
-  /** Without it everything is plain text. */
+  /** Without it, connections are plaintext. */
   readonly tls?: WireTls | undefined;
   /** Receives exceptions that a client's request caused. Default: standard error. */
   readonly contained?: Contained | undefined;
 }
 
-/** Foreign protocols over TCP, and over TLS where it is configured. */
+/** Third-party protocols over TCP, or over TLS if configured. */
 export class WireTcp implements WireNetwork {
   private readonly options: WireTcpOptions;
 
@@ -107,7 +107,7 @@ export class WireTcp implements WireNetwork {
   }
 }
 
-/** An address that cannot be read is reported as every other one that cannot be had. */
+/** Reports a malformed address like any other listen error. */
 function listenAt(server: net.Server, address: Address, done: () => void): void {
   try {
     server.listen({ ...splitAddress(address), backlog: 1_024 }, done);
@@ -132,9 +132,9 @@ function tlsServer(
       cert,
       key,
       minVersion: "TLSv1.2",
-      // Also where clients need none: nodes and administrators show theirs, to get their roles.
+      // Even if clients need no certificate: nodes and administrators present theirs to get their roles.
       requestCert: true,
-      // Refused below, where the reason can be told.
+      // We reject invalid certificates below, where we can report the reason.
       rejectUnauthorized: false,
       handshakeTimeout: handshakeMsMax,
       noDelay: true,
@@ -147,7 +147,7 @@ function tlsServer(
       const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
       const why = clientAuth && !socket.authorized ? String(socket.authorizationError) : refusal("read");
       if (why === undefined) return door.meet(socket, refusal);
-      options.turnedAway?.(socket.remoteAddress ?? "", `its certificate is refused: ${why}`);
+      options.turnedAway?.(socket.remoteAddress ?? "", `its certificate was rejected: ${why}`);
       socket.destroy();
     },
   );
@@ -159,7 +159,7 @@ function tlsServer(
 }
 
 function dialTls({ material: { ca, cert, key } }: WireTls, host: string): tls.ConnectionOptions {
-  // Server names are no addresses (RFC 6066).
+  // SNI does not allow IP addresses (RFC 6066).
   const name = net.isIP(host) === 0 ? { servername: host } : {};
   return { ca, cert, key, minVersion: "TLSv1.2", ...name };
 }

@@ -87,7 +87,7 @@ describe("dlog-daemon", function () {
   it("leaves a service running that waits for others, and says for what", async () => {
     const started = await daemon("start bookie waiting");
     expect(started.code, started.stderr).to.equal(0);
-    const text = "bookie runs, but does not serve yet: too few others run\n";
+    const text = "bookie is running, but not serving yet: too few others run\n";
     expect(started.stdout.toString()).to.contain(text);
     expect(lives(pidIn("dlog-bookie-0.pid"))).to.equal(true);
   });
@@ -98,7 +98,7 @@ describe("dlog-daemon", function () {
     expect(started.map(({ code }) => code)).to.deep.equal([0, 0]);
     expect(pidFiles()).to.deep.equal(["dlog-writeproxy-4181.pid", "dlog-writeproxy-4182.pid"]);
     expect((await daemon("stop writeproxy", { WP_SERVICE_PORT: "4183" })).stdout.toString()).to.contain(
-      "no writeproxy to stop; others run: WP_SERVICE_PORT=4181, WP_SERVICE_PORT=4182\n",
+      "no writeproxy to stop; others are running: WP_SERVICE_PORT=4181, WP_SERVICE_PORT=4182\n",
     );
     expect((await daemon("stop writeproxy", first)).code).to.equal(0);
     expect(pidFiles()).to.deep.equal(["dlog-writeproxy-4182.pid"]);
@@ -107,16 +107,16 @@ describe("dlog-daemon", function () {
 
   it("ends with 1 and the reason when the service does not answer, and leaves nothing behind", async () => {
     const broken = await daemon("start bookie broken journal directory");
-    const reason = "bookie did not start: it ended with exit code 78\nbookie finds no journal directory\n";
+    const reason = "bookie did not start: it exited with exit code 78\nbookie finds no journal directory\n";
     expect([broken.code, broken.stderr]).to.deep.equal([1, reason]);
     const silent = await daemon("start bookie silent", { DLOG_START_TIMEOUT: "1" });
     expect([silent.code, silent.stderr]).to.deep.equal([
       1,
-      "bookie did not answer within 1 s\nbookie runs with \n".trimEnd().concat("\n"),
+      "bookie did not respond within 1 s\nbookie runs with \n".trimEnd().concat("\n"),
     ]);
     expect(pidFiles()).to.deep.equal([]);
     expect((await daemon("start nothing")).stderr).to.match(
-      /no service "nothing"; there is: bookie, writeproxy/,
+      /no service "nothing"; available: bookie, writeproxy/,
     );
     expect((await daemon("restart bookie")).code).to.equal(64);
   });

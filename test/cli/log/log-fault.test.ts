@@ -18,7 +18,7 @@ describe("what `quorumlog log` says of a fault", () => {
     const common = { peers: "n0-a:1", group: "g", timeoutMs: 1, tls: undefined, json: false };
     const request: LogRequest = { ...common, command: "remove", node: nodeId("n1") };
     const told = faultText(request, new LogError("cancelled", "cancelled"));
-    expect(told).to.contain("may be under way").and.contain("`quorumlog log members`");
+    expect(told).to.contain("may be in progress").and.contain("`quorumlog log members`");
   });
 
   it("sends no control characters of a server to a terminal, as text or as JSON", () => {

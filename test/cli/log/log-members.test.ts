@@ -34,16 +34,16 @@ describe("quorumlog log remove", () => {
   it("says of a node that is not there who the members are, and fails", async () => {
     const { code, told } = await removal("n7", [member("n0"), member("n1")]);
     expect(code).to.equal(1);
-    expect(told).to.contain("n7 is no member of the group").and.contain("There are: n0, n1.");
+    expect(told).to.contain("n7 is not a member of the group").and.contain("Available: n0, n1.");
   });
 
   it("says what can be done instead when a node has to stay", async () => {
     const alone = await removal("n0", [member("n0")]);
-    expect(alone.told).to.contain("why not").and.contain("add another node first");
+    expect(alone.told).to.contain("why not").and.contain("first add another node");
     const joining = await removal("n0", [member("n0"), member("n1", "")]);
-    expect(joining.told).to.contain("Wait until another member has a vote");
+    expect(joining.told).to.contain("Wait until another member is a voter");
     const down = await removal("n0", [member("n0"), member("n1"), member("n2")]);
-    expect(down.told).to.contain("Start the nodes that do not answer");
+    expect(down.told).to.contain("Start the nodes that do not respond");
     for (const { code, told } of [alone, joining, down]) {
       expect(code).to.equal(1);
       expect(told).to.contain("Nothing was changed.");

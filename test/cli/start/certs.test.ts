@@ -19,7 +19,7 @@ describe("quorumlog certs", () => {
     const role = await certs("--client", "writer=read");
     expect([role.code, role.stdout.toString()]).to.deep.equal([78, ""]);
     expect(role.stderr).to.match(
-      /bad-configuration\n.*is of "writer" \(append\), not of "writer" \(read\).*--renew/,
+      /bad-configuration\n.*belongs to "writer" \(append\), not to "writer" \(read\).*--renew/,
     );
     const json = await certs("--client", "writer=read", "--json");
     expect(json.stderr).to.match(
@@ -35,7 +35,7 @@ describe("quorumlog certs", () => {
   it("refuses names given twice, names of others' files, and what is no host", async () => {
     const wrong: readonly [args: readonly string[], told: RegExp][] = [
       [["--client", "a=read", "--client", "a=admin"], /a is given twice/],
-      [["--client", "x=read", "--client", "x-key=admin"], /no client is called x-key/],
+      [["--client", "x=read", "--client", "x-key=admin"], /a client cannot be called x-key/],
       [["--peers", "n0-a:1;n0-b:2"], /n0 is given twice/],
       [["--host", "::zz"], /::zz is neither a host name nor an address/],
       [["--host", ":"], /neither a host name nor an address/],

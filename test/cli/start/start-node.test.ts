@@ -39,7 +39,7 @@ describe("the nodes of `quorumlog start`", () => {
   it("a node that is gone before it says anything counts with its exit code", async () => {
     const { node, started } = start("process.stderr.write('no such flag'); process.exit(78)");
     const outcome = [await started];
-    expect(outcome).to.deep.equal([{ failed: "ended with exit code 78" }]);
+    expect(outcome).to.deep.equal([{ failed: "exited with code 78" }]);
     expect(node.said).to.equal("no such flag");
     expect(await codeOfFailure([node], outcome)).to.equal(78);
   });

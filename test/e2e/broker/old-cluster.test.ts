@@ -40,10 +40,10 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
   it("names the node whose copy is missing, and begins nothing without it", async () => {
     await type(`rm -r ${store(2)}/*; { nohup sh bin/mqnamesrv > names.log 2>&1 & }`);
     await startBrokers(0, 1);
-    await until("cat n0.log", /has not reached peer n2 for 3 s/);
+    await until("cat n0.log", /peer n2 has been unreachable for 3 s/);
     await startBrokers(2);
-    await until("cat n0.log", /n2 has no copy of the old commit log/);
-    await until("cat n2.log", /n0 took over an old commit log that this node does not have/);
+    await until("cat n0.log", /n2 has no copy, or a different copy, of the old commit log/);
+    await until("cat n2.log", /n0 imported an old commit log that this node does not have/);
     expect(await type("sh bin/mqadmin clusterList")).not.to.match(/ 0 +127/);
     await type("sh bin/mqshutdown broker");
     await type(`rm -r ${store(2)}/quorumlog; cp -r ../old/* ${store(2)}`);

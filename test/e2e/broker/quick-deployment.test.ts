@@ -60,7 +60,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     });
     await type("sh bin/mqadmin sendMessage -t TopicTest -i 0 -p 'message 4'");
     expect(await type("sh bin/dledger/fast-try.sh start")).to.match(
-      /^mqnamesrv 9876 runs already, as process \d+$/m,
+      /^mqnamesrv 9876 is already running as process \d+$/m,
     );
     const consumed = await type("sh bin/mqadmin consumeMessage -t TopicTest");
     expect(

@@ -74,13 +74,13 @@ describe("e2e: bookies that lose their disks", function () {
     await type("rm -r /tmp/data/bk-1 /tmp/data/bk-2");
     const [first, second] = [await start(1), await start(2)];
     for (const said of [first, second]) {
-      expect(said).to.contain(`does not serve yet: the disk is empty`);
+      expect(said).to.contain(`not serving yet: the disk is empty`);
       expect(said).to.contain(
         `lost their disks too, delete the ledger with \`bkshell deleteledger -l ${ledger}\``,
       );
     }
     expect(await type("curl -s localhost:9001/readyz")).to.contain(`ledger ${ledger}`);
-    expect(await type(`grep -c 'of ledger ${ledger} answer' $DLOG_LOG_DIR/dlog-bookie-3181.log`)).to.equal(
+    expect(await type(`grep -c 'of ledger ${ledger} respond' $DLOG_LOG_DIR/dlog-bookie-3181.log`)).to.equal(
       "1\n",
     );
     await bkshell(`deleteledger -l ${ledger} -f`);
@@ -98,8 +98,8 @@ describe("e2e: bookies that lose their disks", function () {
     await stop(2);
     const logs = "cat $DLOG_LOG_DIR/dlog-bookie-318[13].log";
     await type(
-      `timeout 40 bash -c 'until ${logs} | grep -q "ledgers that lack copies.*1 bookies are needed\\|ledgers that lack copies.* is lost"; do sleep 0.5; done'`,
+      `timeout 40 bash -c 'until ${logs} | grep -q "under-replicated ledgers.*1 bookies are needed\\|under-replicated ledgers.* is lost"; do sleep 0.5; done'`,
     );
-    expect(await type(`${logs} | grep -c "bookie 127.0.0.1:3182 counts as lost"`)).to.equal("1\n");
+    expect(await type(`${logs} | grep -c "bookie 127.0.0.1:3182 is considered lost"`)).to.equal("1\n");
   });
 });

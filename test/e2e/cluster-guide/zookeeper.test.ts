@@ -85,7 +85,7 @@ Shutdown completed.
 
   it("lets no script wait for ever for a server that is gone", async () => {
     const said = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
-    expect(said?.output).to.match(/\nno server answers at localhost:2181\n$/);
+    expect(said?.output).to.match(/\nno server responds at localhost:2181\n$/);
     expect(said?.code).to.equal(69);
   });
 });

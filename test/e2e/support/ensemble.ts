@@ -63,7 +63,7 @@ export class Ensemble {
       async () => {
         const said = fs.readFileSync(server.log, "utf8").slice(from);
         if (server.child?.exitCode !== null) throw new Error(`server ${server.id} ended: ${said}`);
-        return said.includes("serves ZooKeeper's clients") || undefined;
+        return said.includes("serving ZooKeeper clients") || undefined;
       },
       30_000,
     );

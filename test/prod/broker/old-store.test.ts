@@ -77,7 +77,7 @@ describe("the store of an old RocketMQ master", () => {
     expect([digests[0] === digests[1], digests[0] === digests[2]]).to.deep.equal([true, false]);
     const warn = (): undefined => undefined;
     expect(await compareCommitLogs([a, b], warn)).to.deep.equal({ same: 93, to: 23_400, config: [] });
-    expect((await compareCommitLogs([a, c], warn)).config).to.deep.equal(["positions of consumers"]);
+    expect((await compareCommitLogs([a, c], warn)).config).to.deep.equal(["consumer offsets"]);
     fs.truncateSync(path.join(b, firstFile), 22_000);
     const { same, next } = await compareCommitLogs([a, b], warn);
     expect([same, next?.[0]?.topic, next?.[1]]).to.deep.equal([87, "Batch", undefined]);
@@ -88,10 +88,10 @@ describe("the store of an old RocketMQ master", () => {
     const { digest } = (await open(root)).opened;
     fs.writeFileSync(path.join(copy("b"), "config/topics.json"), '{"topicConfigTable":{');
     expect((await open(store("b"))).opened.digest, "its .bak is the same").to.equal(digest);
-    expect(said.join()).to.contain("Its .bak stands in for it");
+    expect(said.join()).to.contain("Using its .bak instead");
     fs.rmSync(path.join(copy("c"), "config"), { recursive: true });
     const { state } = await open(store("c"));
-    expect(said.join()).to.contain("every consumer group begins with the oldest message again");
+    expect(said.join()).to.contain("every consumer group restarts from the oldest message");
     expect([...state.topics.keys()]).to.include.members(["Orders", "Gone"]);
   });
 
@@ -101,12 +101,12 @@ describe("the store of an old RocketMQ master", () => {
     bytes.fill(0, 23_300, 23_400);
     fs.writeFileSync(file, bytes);
     const { state } = await open(store("a"));
-    expect(said.join()).to.contain("ends at byte 23131: what follows there is no whole message");
+    expect(said.join()).to.contain("ends at byte 23131: ignoring the incomplete message that follows");
     expect(state.queue("Later", 1).end).to.equal(0);
     bytes.fill(0, 9_000, 9_100);
     fs.writeFileSync(path.join(copy("b"), firstFile), bytes);
     expect(await fault(() => open(store("b")))).to.match(
-      /^damaged: the commit log cannot be read at byte 8767, and goes on at byte 9240/,
+      /^damaged: the commit log is corrupt at byte 8767 and resumes at byte 9240/,
     );
   });
 
@@ -132,7 +132,7 @@ describe("the store of an old RocketMQ master", () => {
     fs.ftruncateSync(handle, 64 * 1_024 * 1_024);
     fs.writeSync(handle, message, 0, message.length, at);
     fs.closeSync(handle);
-    expect(await fault(() => open(store("a")))).to.contain(`at byte 23400, and goes on at byte ${at}`);
+    expect(await fault(() => open(store("a")))).to.contain(`at byte 23400 and resumes at byte ${at}`);
   });
 
   it("goes on with what the broker wrote in DLedger mode", async () => {
@@ -183,13 +183,13 @@ describe("the store of an old RocketMQ master", () => {
     expect(opened.keptFrom(Date.now())).to.equal(opened.end);
     fs.renameSync(path.join(root, firstFile), store("moved"));
     const missing =
-      "wrong-directory: /a/commitlog/00000000000000000000 belongs to this group, and is missing";
+      "wrong-directory: /a/commitlog/00000000000000000000 belongs to this group, but is missing";
     expect(await fault(() => open(root, { hasBegun: true }))).to.contain(missing);
     fs.renameSync(store("moved"), path.join(root, firstFile));
     opened.forget(opened.end);
     while (fs.existsSync(path.join(root, firstFile))) await new Promise((resolve) => setTimeout(resolve, 5));
     expect(await fault(() => open(root, { hasBegun: true }))).to.equal("none");
     const late = await fault(() => open(copy("b"), { hasBegun: true }));
-    expect(late).to.contain("has messages of an old broker, and this group began without them");
+    expect(late).to.contain("has messages of an old broker, but this group was created without them");
   });
 });

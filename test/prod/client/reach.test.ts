@@ -49,7 +49,7 @@ describe("which nodes answer a client", () => {
     const error = reach.explain(late, 50);
     expect([error.code, error.retry, causeOf(error)]).to.deep.equal(["timeout", "later", "no-quorum"]);
     expect(error.message).to.contain(
-      "a majority of the 3 nodes does not answer (n0 answered, n1, n2 did not)",
+      "a majority of the 3 nodes is not responding (n0 responded, n1, n2 did not)",
     );
     expect(reach.anyHeard).to.equal(true);
   });

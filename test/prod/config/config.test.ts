@@ -94,7 +94,7 @@ describe("configuration", () => {
   it("a comment behind a path is no part of its name", () => {
     const told = problems({ file: file("dLegerSelfId=n0\nstorePathRootDir=data/n0 # the first\n") });
     expect(told).to.have.length(1);
-    expect(told[0]).to.contain("a comment stands on a line of its own");
+    expect(told[0]).to.contain("a comment must be on its own line");
   });
 
   it("reads a file as its editor wrote it: UTF-8 with or without a mark, Latin-1 line by line; UTF-16 is refused by name", () => {
@@ -109,7 +109,7 @@ describe("configuration", () => {
     const little = Buffer.from(`\ufeff${text}`, "utf16le");
     for (const bytes of [little, little.subarray(2), Buffer.from(little).swap16()])
       expect(problems({ file: file(bytes) })[0]).to.match(/it is UTF-16 text; save it as UTF-8$/);
-    expect(problems({ file: file(Buffer.alloc(64)) })[0]).to.match(/it is no text$/);
+    expect(problems({ file: file(Buffer.alloc(64)) })[0]).to.match(/it is not a text file$/);
   });
 
   it("takes no setting from an empty variable, nor from what a container is told of services", () => {
@@ -189,7 +189,9 @@ describe("configuration", () => {
     const { node, warnings } = load({ flags: good, environment });
     expect(node.groups[0]?.peers).to.have.length(3);
     expect(warnings).to.have.length(1);
-    expect(warnings[0]).to.contain("QUORUMLOG_PEERS is of clients").and.to.contain("QUORUMLOG_VOTERS");
+    expect(warnings[0])
+      .to.contain("ignoring QUORUMLOG_PEERS, which is for clients")
+      .and.to.contain("QUORUMLOG_VOTERS");
     const named = { ...good, dLegerPeers: "n1-127.0.0.1:50001;n2-127.0.0.1:50002;n3-127.0.0.1:50003" };
     expect(load({ flags: named, environment }).warnings).to.deep.equal([]);
   });
@@ -202,9 +204,9 @@ describe("configuration", () => {
     expect(logLevel).to.equal("info");
     const all = warnings.join("\n");
     expect(warnings).to.have.length(5);
-    expect(all).to.match(/:2 sets nothing and is left out: 185 codahaleStatsHttpPort=9001/);
-    expect(all).to.match(/:3 sets nothing and is left out: lonely/);
-    expect(all).to.match(/brokerName \(.*:4\) belongs to a broker/);
+    expect(all).to.match(/:2 sets nothing and is ignored: 185 codahaleStatsHttpPort=9001/);
+    expect(all).to.match(/:3 sets nothing and is ignored: lonely/);
+    expect(all).to.match(/brokerName \(.*:4\) is a broker setting/);
     expect(all).to.match(/logLevel is set twice, at .*:5 and .*:6/);
     expect(all).to.contain("unknown variable QUORUMLOG_HTTP_PROT; did you mean QUORUMLOG_HTTP_PORT?");
   });
@@ -247,7 +249,7 @@ describe("configuration", () => {
     expect(one({ reserveBytes: "50000000" })).to.contain("at most half of segmentBytes");
     expect(one({ segmentBytes: "67108865" })).to.contain("allowed: a multiple of 4096 from 65536");
     expect(one({ uncommittedBytesMax: "9000000" })).to.contain("at most half of reserveBytes");
-    expect(one({ httpPort: "40912" })).to.contain("another port than the node's own");
+    expect(one({ httpPort: "40912" })).to.contain("a port other than the node's own");
     expect(problems({})[0]).to.contain("dLegerSelfId is not set");
   });
 
@@ -255,7 +257,7 @@ describe("configuration", () => {
     const peers = "n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911";
     const flags = { ...good, dLegerPeers: peers };
     expect(problems({ flags }).join()).to.contain(
-      "an address of this machine only, or any with TLS (tlsCert, tlsKey, tlsCa) or allowInsecure=true",
+      "a loopback address, or any address with TLS (tlsCert, tlsKey, tlsCa) or allowInsecure=true",
     );
     expect(problems({ flags: { ...good, httpHost: "0.0.0.0" } }).join()).to.contain("httpHost");
     expect(load({ flags: { ...flags, allowInsecure: "true" } }).warnings.join()).to.contain(
@@ -270,7 +272,7 @@ describe("configuration", () => {
     expect([listening("0.0.0.0"), listening("::")]).to.deep.equal(["0.0.0.0:40911", "[::]:40911"]);
     expect(load({ flags: { ...flags, listenHost: "127.0.0.1" } }).warnings).to.deep.equal([]);
     expect(problems({ flags: { ...good, listenHost: "0.0.0.0" } }).join()).to.match(
-      /^listenHost is "0\.0\.0\.0" \(flag --listen-host\); allowed: an address of this machine only/,
+      /^listenHost is "0\.0\.0\.0" \(flag --listen-host\); allowed: a loopback address/,
     );
   });
 
@@ -283,7 +285,7 @@ describe("configuration", () => {
   it("names the lines that set nothing when something else is missing", () => {
     const told = problems({ file: file("d\u0007LegerSelfId n0\n") });
     expect(told[0]).to.contain("dLegerSelfId is not set");
-    expect(told[1]).to.match(/node\.conf:1 sets nothing and is left out: d\\u0007Leger/);
+    expect(told[1]).to.match(/node\.conf:1 sets nothing and is ignored: d\\u0007Leger/);
     const many = problems({ file: file("garbage\n".repeat(500)) });
     expect(many).to.have.length(12);
     expect(many.at(-1)).to.match(/node\.conf: 490 more lines set nothing/);
@@ -291,14 +293,12 @@ describe("configuration", () => {
 
   it("reads regular files of a few bytes and nothing without end", () => {
     for (const endless of ["/dev/zero", "/dev/stdin"])
-      expect(problems({ file: endless, flags: good })[0]).to.match(/cannot read .*it is no regular file/);
+      expect(problems({ file: endless, flags: good })[0]).to.match(/cannot read .*it is not a regular file/);
     const large = file("#".repeat(70_000));
-    expect(problems({ file: large, flags: good })[0]).to.match(
-      /it has 70000 bytes, and at most 65536 are read/,
-    );
+    expect(problems({ file: large, flags: good })[0]).to.match(/it has 70000 bytes, and the limit is 65536/);
     const flags = { ...good, tlsCa: "/dev/zero", tlsCert: "/dev/zero", tlsKey: "/dev/zero" };
     expect(problems({ flags }).join()).to.match(
-      /tlsCa is "\/dev\/zero" \(flag --tls-ca\): it is no regular file/,
+      /tlsCa is "\/dev\/zero" \(flag --tls-ca\): it is not a regular file/,
     );
   });
 

@@ -82,7 +82,9 @@ describe("the codec of frame batches", () => {
     for (let cut = 1; cut < whole.length; cut++) {
       expect(() => decodeFrames(whole.subarray(0, cut)), `cut at ${cut}`).to.throw(LogError);
     }
-    expect(() => decodeFrames(Buffer.from([0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]))).to.throw("no length");
-    expect(() => decodeFrames(Buffer.from([0x0a, 0xff, 0xff, 0xff, 0x7f]))).to.throw("at most");
+    expect(() => decodeFrames(Buffer.from([0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]))).to.throw(
+      "invalid frame length",
+    );
+    expect(() => decodeFrames(Buffer.from([0x0a, 0xff, 0xff, 0xff, 0x7f]))).to.throw("exceeds the limit");
   });
 });

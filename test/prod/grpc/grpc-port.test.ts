@@ -130,7 +130,7 @@ describe("gRPC on a node's port", function () {
     await call.write(framed(new Uint8Array(1_000), 4 * mebibyte));
     await call.closed;
     expect([call.status, call.headers["quorumlog-code"]]).to.deep.equal([permissionDenied, "not-authorised"]);
-    expect(call.headers["grpc-message"]).to.match(/a%20client%20shows%20its%20certificate%20here/);
+    expect(call.headers["grpc-message"]).to.match(/a%20client%20certificate%20is%20required/);
     await gone;
     expect(port.told).to.have.length(1);
     port.close();
@@ -205,7 +205,7 @@ describe("gRPC on a node's port", function () {
     expect(faults).to.deep.equal([
       ["batch-too-large", "1025%20entries,%20where%201024%20are%20allowed"],
       ["batch-too-large", "more%20than%2065536%20entries%20in%20one%20message"],
-      ["malformed-frame", "the%20message%20is%20not%20what%20the%20.proto%20file%20says"],
+      ["malformed-frame", "the%20message%20does%20not%20match%20the%20.proto%20definition"],
     ]);
     session.destroy();
   });
@@ -292,7 +292,7 @@ describe("gRPC on a node's port", function () {
     expect([status, headers["quorumlog-code"], headers["grpc-message"]]).to.deep.equal([
       "8",
       "pending-full",
-      "this%20node%20has%20as%20many%20clients%20as%20it%20may%20have",
+      "this%20node%20has%20reached%20its%20client%20connection%20limit",
     ]);
     await left;
     expect(await node.metric('quorumlog_connections_refused_total{reason="too-many"}')).to.equal("1");

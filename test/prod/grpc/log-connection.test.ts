@@ -69,7 +69,7 @@ describe("a connection of gRPC", () => {
         () => 0,
       );
     const reads = Array.from({ length: 4 * streamsMax }, read);
-    expect(read).to.throw("wait for their answer");
+    expect(read).to.throw("pending reads");
     reads[0]?.(undefined, undefined);
     expect(read).not.to.throw();
   });

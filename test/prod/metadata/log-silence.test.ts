@@ -27,8 +27,8 @@ describe("the log of a service without metadata servers", () => {
     say("expired");
     say("connected");
     expect(lines).to.have.length(2);
-    expect(lines[0]).to.contain("no metadata server has answered at zk1:2181");
-    expect(lines[1]).to.contain("answers again");
+    expect(lines[0]).to.contain("no metadata server has responded at zk1:2181");
+    expect(lines[1]).to.contain("is responding again");
     say("suspended");
     end();
     await pause(60);

@@ -12,7 +12,7 @@ describe("waiting for a metadata server", () => {
       "host:1",
       1,
     ).catch((fault: unknown) => fault);
-    expect(error).to.include({ code: "unavailable", message: "no metadata server answers at host:1" });
+    expect(error).to.include({ code: "unavailable", message: "no metadata server responds at host:1" });
   });
 
   it("is told once it takes long, and not before", async () => {
@@ -23,7 +23,7 @@ describe("waiting for a metadata server", () => {
     expect(lines).to.deep.equal([]);
     const slow = asked((_path, done) => setTimeout(done, 60, undefined));
     await whenAnswered(slow, "host:1", 60_000, tell, 5);
-    expect(lines).to.deep.equal(["waits for a metadata server at host:1"]);
+    expect(lines).to.deep.equal(["waiting for a metadata server at host:1"]);
   });
 
   it("asks again until one answers", async () => {

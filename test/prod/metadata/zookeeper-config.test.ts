@@ -59,13 +59,13 @@ describe("ZooKeeper's configuration", () => {
 
   for (const [what, lines, myid, problem] of [
     ["a port that is none", ["clientPort=70000"], undefined, "clientPort is"],
-    ["an ensemble without myid", threeServers(), undefined, "N of its line server.N"],
+    ["an ensemble without myid", threeServers(), undefined, "N of its server.N line"],
     ["a number that no server has", threeServers(), "7", "there is no line server.7"],
     ["a myid that is no number", [], "zk-1", "allowed: a number from 1 to 255"],
     ["an address that others reach", ["clientPortAddress=0.0.0.0"], undefined, "allowInsecure=true"],
     ["servers that others reach", threeServers("zk.example"), "1", "allowInsecure=true"],
     ["a secure port without certificates", ["secureClientPort=2281"], undefined, "tlsCert"],
-    ["two servers", threeServers().slice(1), "2", "there are 2 lines server.N"],
+    ["two servers", threeServers().slice(1), "2", "there are 2 server.N lines"],
   ] as const)
     it(`refuses ${what}, and says what is allowed`, () => {
       expect(() => load(lines, myid)).to.throw(problem);

@@ -49,9 +49,9 @@ describe("a directory of the user's choosing", () => {
     const fault = directoryFault(setting, error("ENOENT"));
     expect(fault?.code).to.equal("bad-configuration");
     expect(fault?.message).to.match(
-      /^storePathRootDir is "\/proc\/nope" \(flag --data\).*nothing can be made in \/proc; name a directory that/,
+      /^storePathRootDir is "\/proc\/nope" \(flag --data\).*nothing can be created in \/proc; specify a directory that/,
     );
-    expect(directoryFault(setting, error("EACCES"))?.message).to.contain("this user may not write");
+    expect(directoryFault(setting, error("EACCES"))?.message).to.contain("no permission to write");
     expect(directoryFault(setting, error("EROFS"))?.message).to.contain("read-only");
     for (const code of ["ENOSPC", "EDQUOT", "EIO"])
       expect(directoryFault(setting, error(code)), code).to.equal(undefined);

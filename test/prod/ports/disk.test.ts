@@ -254,7 +254,7 @@ describe("the file disk", () => {
       const file = await settle<DiskFile>((done) => disk.open(`g0/${replace}`, "new", done));
       fs.renameSync(root, `${root}.old`);
       if (replace) fs.cpSync(`${root}.old`, root, { recursive: true });
-      expect((await lost).message).to.contain(replace ? "is another file now" : "is gone");
+      expect((await lost).message).to.contain(replace ? "has been replaced" : "has been deleted");
       await settle<void>((done) => file.close(done));
       fs.rmSync(root, { recursive: true, force: true });
       fs.renameSync(`${root}.old`, root);
@@ -287,7 +287,7 @@ describe("the file disk", () => {
 
   it("keeps every path below the node's directory", () => {
     for (const name of ["../x", "/etc/passwd", "g0/../../x", "g0//x", "g0/./x", "a\0b", "a\\b"]) {
-      expect(() => disk.open(name, "new", () => undefined), name).to.throw("below the node's directory");
+      expect(() => disk.open(name, "new", () => undefined), name).to.throw("inside the node's directory");
     }
   });
 });

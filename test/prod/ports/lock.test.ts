@@ -72,7 +72,7 @@ describe("the lock of a directory", () => {
   it("is refused while a process holds it that has been stopped and cannot answer", async () => {
     const { child } = await hold();
     child.kill("SIGSTOP");
-    expect((await refusal()).message).to.contain("a process that does not answer");
+    expect((await refusal()).message).to.contain("a process that does not respond");
   });
 
   it("is refused in another container, where the holder's pid and network are not to be seen", async function () {

@@ -197,7 +197,7 @@ describe("health and metrics over HTTP", () => {
     const second = new HttpServer({ notReady: () => [], metrics: async () => "" });
     const error = await second.listen({ host: "127.0.0.1", port }).catch((thrown: unknown) => thrown);
     expect(error).to.be.instanceOf(LogError);
-    expect(String(error)).to.contain(`127.0.0.1:${port}: another process listens there`);
+    expect(String(error)).to.contain(`127.0.0.1:${port}: another process is listening there`);
   });
 
   it("is HTTPS with a certificate, for whoever trusts its authority", async () => {

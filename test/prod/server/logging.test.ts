@@ -43,8 +43,8 @@ describe("the log made from the trace", () => {
       commit(4, 9),
     ]);
     expect(lines.filter(({ kind }) => kind === "commit").map(({ msg }) => msg)).to.deep.equal([
-      "leads with everything up to 5 committed in term 2",
-      "leads with everything up to 9 committed in term 4",
+      "leading in term 2, with everything up to 5 committed",
+      "leading in term 4, with everything up to 9 committed",
     ]);
   });
 
@@ -84,18 +84,18 @@ describe("the log made from the trace", () => {
     expect(lines.map(({ level, msg }) => `${level} ${msg}`)).to.deep.equal([
       "30 candidate in term 2: timeout",
       "30 follower of n1 in term 2: higher-term",
-      "30 votes for n0 in term 2",
+      "30 voted for n0 in term 2",
       "50 disk: sync failed with io",
       "50 records 1 to 2: found",
-      "40 is now wiped: an empty directory",
-      "30 joined a new group, and takes part once all its nodes have",
+      "40 node state is now wiped: an empty directory",
+      "30 joined a new group; waiting for its other nodes before voting",
       "40 refused a client: disk-full",
-      "40 transfer of leadership to n1: failed",
-      "40 is read-only: it takes no appends, and leads only while no writable node can",
-      "40 takes no appends: its disk is full but for the reserve",
-      "30 takes appends again",
-      "30 the log begins at entry 7 now",
-      "30 took the leader's snapshot of everything up to 9",
+      "40 leadership transfer to n1: failed",
+      "40 read-only: rejecting appends, and leading only if no writable node can",
+      "40 rejecting appends: the disk is full except for the reserve",
+      "30 accepting appends again",
+      "30 the log now begins at entry 7",
+      "30 installed the leader's snapshot up to 9",
     ]);
     for (const line of lines)
       expect([line["node"], line["group"], line["pid"]]).to.deep.equal(["n0", "g", process.pid]);

@@ -175,8 +175,8 @@ describe("the network", () => {
   });
 
   it("says what it does not understand of a greeting", async () => {
-    expect(await raw(greeting(9, 3))).to.contain("version 9, and this node speaks 1");
-    expect(await raw(greeting(1, 9))).to.contain("does not know the service");
+    expect(await raw(greeting(9, 3))).to.contain("version 9, but this node speaks version 1");
+    expect(await raw(greeting(1, 9))).to.contain("a service that this node does not know");
   });
 
   it("breaks a connection with a frame above the largest size before it takes any of it", async () => {

@@ -6,7 +6,7 @@ import { openingText, tellOpening } from "#prod/server/opening";
 describe("what a node says while it starts", () => {
   it("is how much of its log it has read, in a unit that fits the whole", () => {
     const mib = 2 ** 20;
-    expect(openingText({ readBytes: 0, bytes: 0 })).to.equal("it opens its log");
+    expect(openingText({ readBytes: 0, bytes: 0 })).to.equal("it is opening its log");
     expect(openingText({ readBytes: 32 * mib, bytes: 128 * mib })).to.equal(
       "it has read 32.0 of 128.0 MiB of its log",
     );

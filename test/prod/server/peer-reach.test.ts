@@ -53,11 +53,11 @@ describe("which peers a node reaches", () => {
   it("tells once of a peer that stays away, and once of its return", () => {
     refuse(10);
     expect(connected()).to.deep.equal([false]);
-    expect(lines).to.deep.equal(["warn has not reached peer n1 for 3 s: refused"]);
+    expect(lines).to.deep.equal(["warn peer n1 has been unreachable for 3 s: refused"]);
     network.connect(address, "peer-control", ignored);
     events.opened();
     expect(connected()).to.deep.equal([true]);
-    expect(lines.at(-1)).to.equal("info reaches peer n1 again");
+    expect(lines.at(-1)).to.equal("info peer n1 is reachable again");
   });
 
   it("leaves no line of one that restarts", () => {

@@ -30,9 +30,7 @@ describe("the configuration of a write proxy", () => {
   });
 
   it("lets others than this machine in only with TLS, or where somebody allows it", () => {
-    expect(() => load("listenHost=0.0.0.0")).to.throw(
-      "listenHost is 0.0.0.0; allowed: an address of this machine",
-    );
+    expect(() => load("listenHost=0.0.0.0")).to.throw("listenHost is 0.0.0.0; allowed: a loopback address");
     expect(load("listenHost=0.0.0.0\nallowInsecure=true").warnings.join()).to.contain("without encryption");
     expect(() => load("tlsCert=a.pem")).to.throw("tlsKey and tlsCa missing");
     expect(() => load("tlsCert=a.pem\ntlsKey=b.pem\ntlsCa=c.pem")).to.throw('tlsCa is "c.pem"');

@@ -16,7 +16,7 @@ describe("the readiness of a write proxy", () => {
     cluster.bookies[0].kill();
     expect(later()).to.deep.equal([]);
     session.cut = true;
-    expect(later()).to.deep.equal(["no metadata server answers"]);
+    expect(later()).to.deep.equal(["no metadata server responds"]);
     session.cut = false;
     expect(later()).to.deep.equal([]);
     cluster.bookies[1].kill();

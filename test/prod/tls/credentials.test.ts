@@ -100,9 +100,7 @@ describe("the credentials of a cluster", () => {
 
   it("an authority whose key cannot sign them is refused by name", () => {
     givenAuthority(modernAuthority);
-    expect(faultOf()).to.match(
-      /^bad-configuration: .*ca-key\.pem is of type ed25519, .* signed by ec or rsa/,
-    );
+    expect(faultOf()).to.match(/^bad-configuration: .*ca-key\.pem is of type ed25519, .* must be ec or rsa/);
     expect(fs.readdirSync(directory)).to.have.length(2);
   });
 
@@ -128,16 +126,14 @@ describe("the credentials of a cluster", () => {
     for (const bad of ["garbage", fs.readFileSync(path.join(directory, "n0.pem"))]) {
       fs.writeFileSync(ca, bad);
       expect(faultOf()).to.match(
-        /^bad-configuration: .*ca\.pem.*: bring back .*ca\.pem and .*ca-key\.pem, or name/,
+        /^bad-configuration: .*ca\.pem.*: restore .*ca\.pem and .*ca-key\.pem, or use/,
       );
     }
     fs.writeFileSync(ca, good);
     fs.writeFileSync(path.join(directory, "ca-key.pem"), "garbage");
-    expect(faultOf()).to.match(
-      /^bad-configuration: .*ca-key\.pem holds no private key that can be read: bring/,
-    );
+    expect(faultOf()).to.match(/^bad-configuration: .*ca-key\.pem contains no readable private key: restore/);
     fs.rmSync(path.join(directory, "ca-key.pem"));
-    expect(faultOf()).to.match(/^bad-configuration: .*ca\.pem is there without its other half/);
+    expect(faultOf()).to.match(/^bad-configuration: .*ca\.pem exists, but the CA's other file is missing/);
   });
 
   it("what is kept says what was asked for, or nothing is made", () => {
@@ -146,7 +142,7 @@ describe("the credentials of a cluster", () => {
     const cases: readonly [Partial<CredentialsPlan>, RegExp][] = [
       [
         { clients: [{ name: "alice", role: "read" }] },
-        /client-alice\.pem is of "alice" \(append\), not of "alice" \(read\): .*--renew.*remove .*client-alice-key\.pem/,
+        /client-alice\.pem belongs to "alice" \(append\), not to "alice" \(read\): .*--renew.*remove .*client-alice-key\.pem/,
       ],
       [
         { peers: checkedPeers("n0-10.0.0.1:40911") },
@@ -171,14 +167,14 @@ describe("the credentials of a cluster", () => {
     fs.copyFileSync(file("n0-key.pem"), file("client-alice-key.pem"));
     expect(faultOf()).to.match(/client-alice-key\.pem is not the key of .*client-alice\.pem/);
     fs.writeFileSync(file("client-alice-key.pem"), "");
-    expect(faultOf()).to.match(/client-alice-key\.pem holds no private key that can be read/);
+    expect(faultOf()).to.match(/client-alice-key\.pem contains no readable private key/);
     fs.writeFileSync(file("client-alice.pem"), "");
-    expect(faultOf()).to.match(/client-alice\.pem holds no certificate that can be read/);
+    expect(faultOf()).to.match(/client-alice\.pem contains no readable certificate/);
     make({ renew: true });
     for (const name of ["ca.pem", "ca-key.pem"]) fs.rmSync(file(name));
-    expect(faultOf()).to.match(/n0\.pem is there without its authority: bring back .*ca\.pem.*--renew/);
+    expect(faultOf()).to.match(/n0\.pem exists without its CA: restore .*ca\.pem.*--renew/);
     make({ peers: [], clients: [] });
-    expect(faultOf()).to.match(/n0\.pem is not signed by the authority of this directory/);
+    expect(faultOf()).to.match(/n0\.pem is not signed by this directory's CA/);
     make({ renew: true, days: -1 });
     expect(faultOf()).to.match(/n0\.pem expired at/);
   });
@@ -188,7 +184,7 @@ describe("the credentials of a cluster", () => {
     const before = snapshot();
     for (const name of ["alice-key", "key", "a-KEY"])
       expect(faultOf({ clients: [{ name, role: "admin" }] })).to.match(
-        /bad-configuration: no client is called/,
+        /bad-configuration: a client cannot be called/,
       );
     const twice = { name: "bob", role: "read" } as const;
     expect(faultOf({ clients: [twice, { ...twice, role: "admin" }] })).to.match(/bob is given twice/);

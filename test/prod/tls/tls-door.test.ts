@@ -49,7 +49,7 @@ describe("the door of a port that speaks TLS", () => {
     expect(shown).to.have.deep.members([{ identity: { name: "alice", roles: ["read"] } }, {}]);
     for (const socket of sockets) socket.destroy();
     await until("both forgotten", () => door.size === 0);
-    expect(door.of("127.0.0.1:1")).to.deep.equal({ fault: "this connection is gone" });
+    expect(door.of("127.0.0.1:1")).to.deep.equal({ fault: "this connection is closed" });
   });
 
   it("forgets failed handshakes, and ends those under way when it closes", async () => {

@@ -45,7 +45,7 @@ describe("the files of TLS", () => {
     const wide = files("wide", authority.node("n1", { hosts: ["0.0.0.0"] }));
     const open = { dLegerPeers: peers.replace("n1-127.0.0.1", "n1-0.0.0.0"), httpHost: "0.0.0.0" };
     expect(load({ ...wide, ...open }).warnings).to.deep.equal([]);
-    expect(problems(open)).to.match(/httpHost is "0\.0\.0\.0".*any with TLS.*allowInsecure=true/);
+    expect(problems(open)).to.match(/httpHost is "0\.0\.0\.0".*any address with TLS.*allowInsecure=true/);
   });
 
   it("a certificate for servers only, or for clients only, is refused by the missing purpose", () => {
@@ -55,9 +55,13 @@ describe("the files of TLS", () => {
     raw[raw.indexOf(Buffer.from("2b06010505070302", "hex")) + 7] = 4;
     const certificate = `-----BEGIN CERTIFICATE-----\n${raw.toString("base64")}\n-----END CERTIFICATE-----\n`;
     const server = files("server", { certificate, key: whole.key });
-    expect(problems(server)).to.match(/extendedKeyUsage\) do not include clientAuth; name one for a node/);
+    expect(problems(server)).to.match(
+      /extendedKeyUsage\) do not include clientAuth; use a certificate for a node/,
+    );
     const client = files("clients", authority.node("n1", { usage: "client" }));
-    expect(problems(client)).to.match(/extendedKeyUsage\) do not include serverAuth; name one for a node/);
+    expect(problems(client)).to.match(
+      /extendedKeyUsage\) do not include serverAuth; use a certificate for a node/,
+    );
     // A lone node dials nobody.
     expect(problems({ ...server, dLegerPeers: "n1-127.0.0.1:40912" })).to.not.match(/extendedKeyUsage/);
   });
@@ -84,7 +88,7 @@ describe("the files of TLS", () => {
     const company = new Authority("company");
     const department = new Authority("department", {}, company);
     const own = files("department", department.node("n1"));
-    const told = /^tlsCa is given .*CN=department is itself signed by .*CN=company, which is not there; add/;
+    const told = /^tlsCa is given .*CN=department is itself signed by .*CN=company, which is missing; add/;
     expect(problems({ ...own, tlsCa: department.certificate })).to.match(told);
     expect(problems({ ...own, tlsCa: department.certificate + company.certificate })).to.equal("");
   });
@@ -94,9 +98,7 @@ describe("the files of TLS", () => {
     const own = files("orphan", gone.node("n1"));
     fs.writeFileSync(path.join(directory, "gone.pem"), gone.certificate);
     const flags = { ...own, tlsCa: path.join(directory, "gone.pem") };
-    expect(problems(flags)).to.match(
-      /^tlsCa is ".*gone\.pem".*: the authority expired at .*; make a new authority/,
-    );
+    expect(problems(flags)).to.match(/^tlsCa is ".*gone\.pem".*: the CA expired at .*; create a new CA/);
   });
 
   it("a certificate and a key may be given themselves, and no message shows a key", () => {
@@ -145,30 +147,30 @@ describe("the files of TLS", () => {
       [
         "no such file",
         { ...good, tlsCert: "/none.pem" },
-        /tlsCert is "\/none\.pem" \(flag --tls-cert\): there is no such file; name/,
+        /tlsCert is "\/none\.pem" \(flag --tls-cert\): there is no such file; specify/,
       ],
       [
         "unreadable key",
         unreadable,
-        /tlsKey is ".*" \(flag --tls-key\): it is a directory; name a file that this user can read/,
+        /tlsKey is ".*" \(flag --tls-key\): it is a directory; specify a file that this user can read/,
       ],
       [
         "garbage",
         { ...good, tlsCert: garbage },
-        /tlsCert is .*: it holds a certificate that cannot be read; name/,
+        /tlsCert is .*: it contains an unreadable certificate; specify/,
       ],
-      ["no certificate", { ...good, tlsCa: good.tlsKey }, /tlsCa is .*: it holds no certificate; name/],
-      ["no key", { ...good, tlsKey: good.tlsCert }, /tlsKey is .*: it holds no private key; name/],
-      ["a passphrase", { ...good, tlsKey: locked }, /tlsKey is .*: the key has a passphrase; name/],
+      ["no certificate", { ...good, tlsCa: good.tlsKey }, /tlsCa is .*: it contains no certificate; specify/],
+      ["no key", { ...good, tlsKey: good.tlsCert }, /tlsKey is .*: it contains no private key; specify/],
+      ["a passphrase", { ...good, tlsKey: locked }, /tlsKey is .*: the key has a passphrase; specify/],
       [
         "another's key",
         { ...good, tlsKey: other.tlsKey },
-        /tlsKey is .*: it is not the key of .*n1\.pem; name/,
+        /tlsKey is .*: it is not the key of .*n1\.pem; use a matching/,
       ],
       [
         "expired",
         files("old", authority.node("n1", { notBefore: past, notAfter: yesterday })),
-        /it expired at .*; make a new one/,
+        /it expired at .*; renew it/,
       ],
       [
         "not yet valid",
@@ -178,32 +180,32 @@ describe("the files of TLS", () => {
       [
         "another authority",
         files("foreign", new Authority("strangers").node("n1")),
-        /it is signed by O=quorumlog, CN=strangers, not by an authority in tlsCa=/,
+        /it is signed by O=quorumlog, CN=strangers, not by a CA in tlsCa=/,
       ],
       [
         "self-signed",
         files("self", selfSigned({ name: "n1", hosts: ["127.0.0.1"] })),
-        /it is self-signed, not by an authority/,
+        /it is self-signed, not by a CA/,
       ],
       [
         "another node's",
         files("n2", authority.node("n2")),
-        /it is of "n2" \(node\), and this is node n1; name the one of n1/,
+        /it belongs to "n2" \(node\), but this is node n1; use the certificate of n1/,
       ],
       [
         "a client's",
         files("client", authority.client("admin", { name: "n1" })),
-        /it is of "n1" \(admin\), and this is node n1/,
+        /it belongs to "n1" \(admin\), but this is node n1/,
       ],
       [
         "another host's",
         files("host", authority.node("n1", { hosts: ["10.0.0.1"] })),
-        /it is not for 127\.0\.0\.1, where others dial/,
+        /it is not for 127\.0\.0\.1, where others connect/,
       ],
       [
         "too weak a key",
         files("weak", authority.sign(node, generateKeyPairSync("rsa", { modulusLength: 512 }))),
-        /tlsCert is .*: it cannot be used \(.*key too small\); make a new one/,
+        /tlsCert is .*: it cannot be used \(.*key too small\); create a new one/,
       ],
       [
         "no truth",
@@ -236,13 +238,13 @@ describe("the files of TLS", () => {
     expect(refused({ tls: { ca, cert, key } })).to.equal("");
     expect(refused({ tls: { ca: Buffer.from(authority.certificate) } })).to.equal("");
     expect(refused({ tls: { ca, cert } })).to.match(
-      /bad-configuration: tls\.key is not given, and tls\.cert is/,
+      /bad-configuration: tls\.key is not set, but tls\.cert is/,
     );
     expect(refused({ tls: { ca: "/none" } })).to.match(
       /tls\.ca is "\/none" \(options\): there is no such file/,
     );
     expect(refused({ tls: { ca: Buffer.from("x") } })).to.match(
-      /tls\.ca is given \(options\): it holds no certificate/,
+      /tls\.ca is given \(options\): it contains no certificate/,
     );
   });
 });

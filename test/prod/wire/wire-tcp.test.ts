@@ -75,21 +75,19 @@ describe("foreign protocols over TCP", () => {
   it("says which address it cannot listen on, and what to do", async () => {
     const address = await listen("127.0.0.1:0");
     expect(await refusalOf(address)).to.equal(
-      `cannot listen on ${address}: another process listens there; stop it, or choose another port`,
+      `cannot listen on ${address}: another process is listening there; stop it, or choose another port`,
     );
     expect(await refusalOf("192.0.2.1:2181")).to.equal(
-      "cannot listen on 192.0.2.1:2181: this machine has no such address; give one of its own, or 0.0.0.0 for all of them",
+      "cannot listen on 192.0.2.1:2181: this machine has no such address; use one of its addresses, or 0.0.0.0 for all of them",
     );
     expect(await refusalOf("2181")).to.contain("not an address: 2181 (allowed: host:port)");
     const denied = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
-    expect(listenError("0.0.0.0:80", denied).message).to.contain("choose a port from 1024 on");
+    expect(listenError("0.0.0.0:80", denied).message).to.contain("choose a port of 1024 or higher");
   });
 
   it("listens beyond this machine only with TLS, or when somebody allows it", () => {
     const open = { key: "listenHost", host: "0.0.0.0", hasTls: false, allowInsecure: false };
-    expect(() => checkExposure(open)).to.throw(
-      "listenHost is 0.0.0.0; allowed: an address of this machine only",
-    );
+    expect(() => checkExposure(open)).to.throw("listenHost is 0.0.0.0; allowed: a loopback address");
     expect(checkExposure({ ...open, allowInsecure: true })).to.contain("without encryption");
     expect(checkExposure({ ...open, hasTls: true })).to.equal(undefined);
     expect(checkExposure({ ...open, host: "::1" })).to.equal(undefined);
@@ -110,7 +108,7 @@ describe("foreign protocols over TCP", () => {
     const { cert, key } = strangers.material(strangers.client("append"));
     const stranger = secured({ ...client.material, cert, key });
     expect(await ask(address, stranger)).to.match(/^(closed|reset): /);
-    expect(away[away.length - 1]).to.contain("its certificate is refused: ");
+    expect(away[away.length - 1]).to.contain("its certificate was rejected: ");
   });
 
   it("still answers a client that has ended its side of TLS", async () => {
@@ -149,7 +147,7 @@ describe("foreign protocols over TCP", () => {
     door.sweep();
     expect(accepted.map(({ log }) => log)).to.deep.equal([[], [], []]);
     door.sweep();
-    const why = ["closed timeout", "it owes a frame, and sends nothing"];
+    const why = ["closed timeout", "the client stalled before completing a frame"];
     expect(accepted.map(({ log }) => log)).to.deep.equal([why, why, []]);
     server.close();
     door.close();
