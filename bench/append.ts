@@ -16,7 +16,7 @@ import { otherBuild } from "./support/other-build.ts";
 
 const exitFailed = 1;
 const exitUsage = 64;
-/** Each system is warmed up alike, before anything is counted. */
+/** Every system gets the same warm-up before measurement starts. */
 const warmUp = { bytes: 1_024, inFlight: 64 };
 const warmUpSecondsMax = 3;
 
@@ -50,7 +50,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   }
   const root = fs.mkdtempSync(path.join(options.directory, "quorumlog-bench-"));
   const clean = (): void => fs.rmSync(root, { recursive: true, force: true });
-  // Ctrl-C ends the process without unwinding.
+  // Ctrl-C exits the process without running finally blocks.
   process.once("exit", clean);
   try {
     const report = await new AppendBench(options, root, await variantsOf(options, root)).run();
@@ -61,7 +61,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Other forms of quorumlog that were asked for. */
+/** The additional quorumlog variants that the options request. */
 async function variantsOf({ build, retention, tls }: AppendOptions, root: string): Promise<Peer[]> {
   return [
     ...(tls ? [quorumlogSecured] : []),
@@ -76,7 +76,7 @@ class AppendBench {
   private readonly peers: Peer[] = [];
   private readonly leftOut: string[] = [];
   private readonly probes: DiskProbe[] = [];
-  /** What each load of each system came to, round by round. */
+  /** Results by system and load, one per round. */
   private readonly taken = new Map<Peer, { readonly load: Load; readonly timed: Timed[] }[]>();
 
   constructor(options: AppendOptions, root: string, variants: readonly Peer[]) {
@@ -102,7 +102,7 @@ class AppendBench {
   private leaveOut(what: string): void {
     if (this.leftOut.includes(what)) return;
     this.leftOut.push(what);
-    process.stderr.write(`!! LEFT OUT: ${what}\n`);
+    process.stderr.write(`!! SKIPPED: ${what}\n`);
   }
 
   async run(): Promise<AppendReport> {
@@ -128,14 +128,14 @@ class AppendBench {
     };
   }
 
-  /** Each round begins with empty directories and new processes, as the other systems' do. */
+  /** Every system starts each round with empty directories and new processes. */
   private async measure(peer: Peer, round: number): Promise<void> {
     const directory = path.join(this.root, `${this.peers.indexOf(peer)}-${round}`);
     fs.mkdirSync(directory);
     try {
       const run = await peer.start(directory);
       try {
-        // One request at a time is too slow a load for compilers and caches to settle under.
+        // A single request in flight is too light a load to warm up JIT compilers and caches.
         await run.drive({ ...warmUp, seconds: Math.min(this.options.seconds, warmUpSecondsMax) });
         for (const { load, timed } of this.taken.get(peer) ?? []) {
           this.say(`round ${round}: ${peer.name}, ${load.bytes} bytes, ${load.inFlight} in flight`);
@@ -146,7 +146,7 @@ class AppendBench {
       }
     } catch (error) {
       if (peer === quorumlog) throw error;
-      this.leaveOut(`${peer.name}, part of its loads: ${(error as Error).message}`);
+      this.leaveOut(`${peer.name}, some of its loads: ${(error as Error).message}`);
     } finally {
       fs.rmSync(directory, { recursive: true, force: true });
     }

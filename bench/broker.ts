@@ -11,13 +11,13 @@ import { table } from "./support/table.ts";
 const exitUnavailable = 69;
 const usage = `Usage: npm run bench -- broker [options]
 
-Sends messages of 1 KiB to three brokers of this machine with Apache's Java producer, and then the same to Apache RocketMQ in DLedger
-mode. Ours acknowledge what a majority has synced, Apache's before they sync.
+Sends 1 KiB messages with Apache's Java producer to three local brokers, then to Apache RocketMQ in DLedger mode.
+quorumlog acknowledges after a majority has synced; Apache RocketMQ acknowledges before syncing.
 
-  --in-flight N,N  messages under way (256)
-  --seconds N      for each load (12)
+  --in-flight N,N  messages in flight (256)
+  --seconds N      duration of each load (12)
   --alone          without Apache's brokers
-  --apache DIR     the scripts that run Apache's (../shared/peers/apache)`;
+  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)`;
 
 /** `npm run bench -- broker`. @returns the exit code. */
 export function benchmark(args: readonly string[]): Promise<number> {
@@ -45,7 +45,7 @@ async function measure(args: readonly string[]): Promise<number> {
     const apache = new ApacheScripts(apacheFolder(values.apache), directory);
     const missing = apache.missing();
     if (missing !== undefined) {
-      process.stderr.write(`bench broker: its producer is Apache's: ${missing}\n`);
+      process.stderr.write(`bench broker: cannot run Apache's producer: ${missing}\n`);
       return exitUnavailable;
     }
     const starts = [() => startOwn(directory), ...(values.alone ? [] : [() => apache.start()])];

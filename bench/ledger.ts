@@ -16,11 +16,11 @@ Writes entries to a ledger on three bookies of this machine and reads them back,
 Each entry goes to all three and is acknowledged once two have synced it.
 
   --bytes N        size of an entry (1024)
-  --in-flight N,N  appends under way at a time (1,256)
-  --seconds N      for each of them, after five seconds that do not count (10)
-  --alone          without Apache's
-  --apache DIR     the scripts that run Apache's (../shared/peers/apache)
-  --fill GIB       instead: writes so much, reads it back and tells the most memory that each of our bookies took`;
+  --in-flight N,N  appends in flight (1,256)
+  --seconds N      duration of each load, after a five-second warm-up (10)
+  --alone          skip Apache BookKeeper
+  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)
+  --fill GIB       instead, write this much, read it back, and report each bookie's peak memory`;
 
 /** `npm run bench -- ledger`. @returns the exit code. */
 export function benchmark(args: readonly string[]): Promise<number> {
@@ -51,7 +51,7 @@ async function measure(args: readonly string[]): Promise<number> {
 }
 
 async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void> {
-  const rows = [["system", "in flight", "acknowledged/s", "p50 ms", "p99 ms", "read/s", "read at random/s"]];
+  const rows = [["system", "in flight", "acknowledged/s", "p50 ms", "p99 ms", "read/s", "random reads/s"]];
   const measure = async (system: RunningLedgers): Promise<void> => {
     try {
       for (const load of loads) {
@@ -65,7 +65,7 @@ async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void>
   };
   await measure(await OwnLedgers.start());
   const missing = apache === undefined ? "--alone" : ApacheCluster.missing(apache);
-  if (missing !== undefined) process.stderr.write(`!! LEFT OUT: Apache BookKeeper: ${missing}\n`);
+  if (missing !== undefined) process.stderr.write(`!! SKIPPED: Apache BookKeeper: ${missing}\n`);
   else {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bench-"));
     try {

@@ -1,11 +1,13 @@
 import * as fs from "node:fs";
 
-/** What a benchmark's module exports under the name `benchmark`: runs it and tells the exit code. */
+/**
+ * A benchmark module exports this function as `benchmark`. It runs the benchmark and returns the exit code.
+ */
 export type Benchmark = (args: readonly string[]) => Promise<number>;
 
 const exitUsage = 64;
 
-/** Modules in this folder that are benchmarks, by name; their helpers lie in folders of their own. */
+/** Names of the benchmark modules in this folder. Their helpers are in subfolders. */
 function names(): string[] {
   return fs
     .readdirSync(new URL(".", import.meta.url))
@@ -17,7 +19,7 @@ function names(): string[] {
 async function main([name = "", ...args]: readonly string[]): Promise<number> {
   if (name === "--help" || name === "-h") {
     const usage =
-      "Usage: npm run bench -- NAME [options]; npm run bench -- NAME --help tells a benchmark's own";
+      "Usage: npm run bench -- NAME [options]; npm run bench -- NAME --help lists a benchmark's options";
     process.stdout.write(
       `${usage}\n\n${names()
         .map((one) => `  ${one}\n`)
@@ -26,9 +28,9 @@ async function main([name = "", ...args]: readonly string[]): Promise<number> {
     return 0;
   }
   if (!names().includes(name)) {
-    const what = name === "" ? "which one?" : `no benchmark ${JSON.stringify(name)};`;
+    const what = name === "" ? "missing benchmark name." : `unknown benchmark ${JSON.stringify(name)}.`;
     process.stderr.write(
-      `bench: ${what} There are: ${names().join(", ")}. Usage: npm run bench -- NAME [options]\n`,
+      `bench: ${what} Available: ${names().join(", ")}. Usage: npm run bench -- NAME [options]\n`,
     );
     return exitUsage;
   }
@@ -36,7 +38,8 @@ async function main([name = "", ...args]: readonly string[]): Promise<number> {
   return benchmark(args);
 }
 
-// What is started here is ended at this process's exit; a signal alone would leave it running.
+// Exit handlers kill the child processes. The default signal action would skip the handlers and leave the
+// children running.
 for (const [signal, code] of [
   ["SIGINT", 130],
   ["SIGTERM", 143],

@@ -15,7 +15,7 @@ import { round } from "./support/figures.ts";
 import { persist } from "./support/processes.ts";
 
 const exitUsage = 64;
-/** Each operation of each system, before anything is counted: compilers settle. */
+/** JIT warm-up for each operation on each system, before measurement starts. */
 const warmUp = { inFlight: 100, secondsMax: 2 };
 
 /** `npm run bench -- metadata`. @returns the exit code. */
@@ -33,7 +33,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   }
   const root = fs.mkdtempSync(path.join(options.directory, "quorumlog-bench-"));
   const clean = (): void => fs.rmSync(root, { recursive: true, force: true });
-  // Ctrl-C ends the process without unwinding.
+  // Ctrl-C exits the process without running finally blocks.
   process.once("exit", clean);
   try {
     const report = await run(options, root);
@@ -51,7 +51,7 @@ async function run(options: MetadataBenchOptions, root: string): Promise<Metadat
   const leftOut: string[] = [];
   const leaveOut = (what: string): void => {
     leftOut.push(what);
-    process.stderr.write(`!! LEFT OUT: ${what}\n`);
+    process.stderr.write(`!! SKIPPED: ${what}\n`);
   };
   if (missing !== undefined) leaveOut(`${apacheZookeeper.name}: ${missing}`);
   const systems = missing === undefined ? [quorumlog, apacheZookeeper] : [quorumlog];
@@ -72,7 +72,7 @@ async function run(options: MetadataBenchOptions, root: string): Promise<Metadat
   return { bytes, disk, processors: os.cpus().length, loadBefore, rows, leftOut };
 }
 
-/** The systems take turns load by load, so that what else the machine does falls on both. */
+/** The systems alternate for each load, so that other activity on the machine affects both equally. */
 async function measure(
   { bytes, inFlight, seconds }: MetadataBenchOptions,
   servers: number,
@@ -82,7 +82,7 @@ async function measure(
   const rows: MetadataRow[] = [];
   const data = new Uint8Array(bytes).fill(65);
   const askers = await Promise.all(running.map(({ port }) => Asker.open(port, data)));
-  /** @returns undefined when the connection broke, as on a busy machine whose servers elect another leader. */
+  /** @returns undefined if the connection failed, for example after a leader election on a busy machine. */
   const load = async (at: number, operation: BenchOperation, count: number, time: number) => {
     const { name, port, pids } = running[at] as RunningSystem;
     const append = (payload: Uint8Array): Promise<void> => (askers[at] as Asker).run(operation, payload);

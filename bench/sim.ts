@@ -10,7 +10,7 @@ import { workOf } from "./sim/work.ts";
 
 const exitFailed = 1;
 const exitUsage = 64;
-/** They take longer each than those of the usual load. */
+/** Few seeds, because each takes longer than under the normal load. */
 const heavySeeds = "2";
 
 /** `npm run bench -- sim`. @returns the exit code. */
@@ -33,7 +33,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   const leftOut: string[] = [];
   const leaveOut = (what: string): void => {
     leftOut.push(what);
-    process.stderr.write(`!! LEFT OUT: ${what}\n`);
+    process.stderr.write(`!! SKIPPED: ${what}\n`);
   };
   try {
     const rows = options.memory ? [] : await measure(args, options, leaveOut);
@@ -48,7 +48,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Every measurement of ours has a process of its own. */
+/** Each quorumlog measurement runs in its own process. */
 async function measure(
   args: readonly string[],
   options: SimBenchOptions,
@@ -75,7 +75,7 @@ async function measure(
   }
 }
 
-/** In turns, so that what else the machine does falls on all. */
+/** Interleaves the measurements, so that other activity on the machine affects all of them equally. */
 async function inTurns(all: readonly Turns[], rounds: number): Promise<void> {
   const clear = "\r\u001b[2K";
   for (let round = 1; round <= rounds; round++) {

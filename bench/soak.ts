@@ -3,7 +3,7 @@ import { Interrupt } from "#cli/interrupt";
 import { exitOk, exitUsage, runSoak } from "./soak/support/runner.ts";
 import type { Soak } from "./soak/support/soak.ts";
 
-/** Modules in the folder `soak` are soaks, by name; their helpers lie in folders of their own. */
+/** Names of the soak test modules in the folder `soak`. Their helpers are in subfolders. */
 function names(): string[] {
   return fs
     .readdirSync(new URL("./soak/", import.meta.url))
@@ -17,7 +17,8 @@ async function load(name: string): Promise<Soak> {
   return soak;
 }
 
-const usage = "Usage: npm run soak -- NAME [options]; npm run soak -- NAME --help tells a soak's own";
+const usage =
+  "Usage: npm run soak -- NAME [options]; npm run soak -- NAME --help lists a soak test's options";
 
 async function help(): Promise<number> {
   const lines = [usage, ""];
@@ -29,8 +30,8 @@ async function help(): Promise<number> {
 async function main([name = "", ...args]: readonly string[]): Promise<number> {
   if (name === "--help" || name === "-h") return help();
   if (!names().includes(name)) {
-    const what = name === "" ? "which one?" : `no soak ${JSON.stringify(name)};`;
-    process.stderr.write(`soak: ${what} There are: ${names().join(", ")}. ${usage}\n`);
+    const what = name === "" ? "missing soak test name." : `unknown soak test ${JSON.stringify(name)}.`;
+    process.stderr.write(`soak: ${what} Available: ${names().join(", ")}. ${usage}\n`);
     return exitUsage;
   }
   const stop = new Interrupt();

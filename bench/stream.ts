@@ -14,15 +14,15 @@ const quietRecords = 100;
 const systems = ["quorumlog", "distributedlog", "jetstream"];
 const usage = `Usage: npm run bench -- stream [options]
 
-Writes records of 1 KiB to streams on three bookies of this machine. Then the same with Apache DistributedLog on Apache's servers, and with NATS
-JetStream, where they are installed. A system that fails or takes too long is left out, and the others are shown.
+Writes 1 KiB records to streams on three local bookies, then to Apache DistributedLog on Apache's servers and to NATS
+JetStream, if they are installed. A system that fails or times out is skipped.
 
-  --streams N,N    streams that are written side by side (1,100)
-  --in-flight N    records under way over all of them (500)
-  --seconds N      for each load (15); Java needs most of them to get up to speed
-  --only NAME,...  of quorumlog, distributedlog and jetstream
+  --streams N,N    streams written concurrently (1,100)
+  --in-flight N    records in flight over all streams (500)
+  --seconds N      duration of each load (15); the JVM needs most of it to warm up
+  --only NAME,...  any of quorumlog, distributedlog and jetstream
   --alone          without the others
-  --apache DIR     the scripts that run Apache's (../shared/peers/apache)`;
+  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)`;
 
 /** `npm run bench -- stream`. @returns the exit code. */
 export function benchmark(args: readonly string[]): Promise<number> {
@@ -61,7 +61,7 @@ async function run(loads: readonly StreamLoad[], only: readonly string[], apache
     start: (directory: string) => Promise<RunningStreams>,
   ): Promise<void> => {
     if (!only.includes(name)) return;
-    if (missing !== undefined) return void process.stderr.write(`!! LEFT OUT: ${name}: ${missing}\n`);
+    if (missing !== undefined) return void process.stderr.write(`!! SKIPPED: ${name}: ${missing}\n`);
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bench-"));
     try {
       const system = await start(directory);
@@ -72,7 +72,7 @@ async function run(loads: readonly StreamLoad[], only: readonly string[], apache
         await system.stop();
       }
     } catch (error) {
-      process.stderr.write(`!! LEFT OUT: ${name}: ${(error as Error).message}\n`);
+      process.stderr.write(`!! SKIPPED: ${name}: ${(error as Error).message}\n`);
     } finally {
       fs.rmSync(directory, { recursive: true, force: true });
     }

@@ -2,16 +2,16 @@ import type { Load, Timed } from "../peers/peer.ts";
 import { quantile, round } from "../support/figures.ts";
 import { cpuSecondsOf } from "../support/process-stats.ts";
 
-/** Loads before anything is counted, unless it counts for less: connections and queues settle. */
+/** Warm-up time for connections and queues. A shorter measurement gets an equally short warm-up. */
 const settleMsMax = 1_000;
 
-/** A system that this process loads itself. */
+/** A system for which this process generates the load. */
 export interface Driven {
   /** Its processes, the leader first. */
   readonly pids: readonly number[];
-  /** @param worker which of those that append side by side, from 0. */
+  /** @param worker zero-based index of the concurrent appender. */
   append(payload: Uint8Array, worker: number): Promise<unknown>;
-  /** How often the leader has made entries durable. */
+  /** Number of syncs that the leader has performed. */
   syncs?(): Promise<number>;
 }
 
@@ -29,7 +29,7 @@ async function sample({ pids, syncs }: Driven): Promise<Sample> {
   return { at: performance.now(), cpu, own: (user + system) / 1_000_000, syncs: synced };
 }
 
-/** Keeps `inFlight` appends under way, first for a second that does not count. */
+/** Keeps `inFlight` appends in flight and measures them, after a warm-up of up to one second. */
 export async function drive(driven: Driven, { bytes, inFlight, seconds }: Load): Promise<Timed> {
   const payload = new Uint8Array(bytes).fill(65);
   const latencies: number[] = [];
@@ -45,7 +45,7 @@ export async function drive(driven: Driven, { bytes, inFlight, seconds }: Load):
     }
   };
   const workers = Promise.all(Array.from({ length: inFlight }, (_, worker) => work(worker)));
-  // A worker that fails must end the wait, too.
+  // Stop waiting if a worker fails.
   await Promise.race([workers, pause(Math.min(settleMsMax, seconds * 1_000))]);
   const before = await sample(driven);
   counting = true;

@@ -5,21 +5,21 @@ import { parseArgs } from "node:util";
 
 export const usage = `Usage: npm run bench -- append [options]
 
-Appends to three processes on this machine, and in turns to the same of NATS JetStream (as it comes, and synced), etcd and
-DLedger where they are installed. Figures of one run may be compared with each other only.
+Measures appends to three local nodes, alternating with NATS JetStream (default and synced), etcd and DLedger if they
+are installed. Compare results only within one run.
 
-  --bytes N,N        sizes of an entry (128,1024,16384)
-  --in-flight N,N    appends under way at a time (1,16,256,1024)
-  --seconds N        for each of them, after a second that does not count (3)
-  --rounds N         each system in turn, so often; the median is told (3)
-  --only NAME,NAME   of quorumlog, nats, nats-always, etcd, dledger
+  --bytes N,N        entry sizes (128,1024,16384)
+  --in-flight N,N    appends in flight (1,16,256,1024)
+  --seconds N        duration of each load, after a one-second warm-up (3)
+  --rounds N         rounds per system; the median is reported (3)
+  --only NAME,NAME   any of quorumlog, nats, nats-always, etcd, dledger
   --alone            the same as --only quorumlog
-  --tls              quorumlog a second time, with certificates for nodes and clients
-  --build COMMIT|DIR quorumlog a second time, of another build: a commit, or a folder with one
-  --retention BYTES  quorumlog a second time, with this retentionBytes
-  --nats-server FILE the server of NATS (nats-server)
+  --tls              also measure quorumlog with TLS for nodes and clients
+  --build COMMIT|DIR also measure another build: a commit, or a folder with a build
+  --retention BYTES  also measure quorumlog with this retentionBytes
+  --nats-server FILE the NATS server (nats-server)
   --dledger DIR      DLedger's programs (../shared/peers/apache/dledger)
-  --dir DIR          where the data goes (the system's temporary directory)
+  --dir DIR          data directory (the system's temporary directory)
   --json             one JSON object instead of the table`;
 
 const systemNames = ["quorumlog", "nats", "nats-always", "etcd", "dledger"] as const;
@@ -31,11 +31,11 @@ export interface AppendOptions {
   readonly bytes: readonly number[];
   readonly inFlight: readonly number[];
   readonly only: readonly SystemName[];
-  /** quorumlog is measured with TLS too. */
+  /** Also measure quorumlog with TLS. */
   readonly tls: boolean;
-  /** Another build to measure beside this one. */
+  /** Another build to compare with this one. */
   readonly build: string | undefined;
-  /** quorumlog is measured with this retention too. */
+  /** Also measure quorumlog with this retention limit. */
   readonly retention: string | undefined;
   readonly natsServer: string;
   readonly dledger: string;
@@ -45,7 +45,7 @@ export interface AppendOptions {
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** @throws Error that says what is wrong. */
+/** @throws Error if an option is invalid. */
 export function parseOptions(args: readonly string[]): AppendOptions {
   const { values } = parseArgs({
     args: [...args],
@@ -67,7 +67,7 @@ export function parseOptions(args: readonly string[]): AppendOptions {
   });
   const seconds = Number(values.seconds);
   if (!(seconds >= 0.1 && seconds <= 3_600))
-    throw new Error(`--seconds is ${values.seconds}; allowed are 0.1 to 3600`);
+    throw new Error(`--seconds is ${values.seconds}; expected 0.1 to 3600`);
   return {
     seconds,
     rounds: numbers("rounds", values.rounds)[0] ?? 1,
@@ -87,13 +87,14 @@ export function parseOptions(args: readonly string[]): AppendOptions {
 export function numbers(name: string, text: string): number[] {
   const all = text.split(",").map(Number);
   if (all.some((value) => !Number.isSafeInteger(value) || value < 1))
-    throw new Error(`--${name} is ${text}; allowed are whole numbers from 1`);
+    throw new Error(`--${name} is ${text}; expected integers of at least 1`);
   return all;
 }
 
 function systems(text: string): SystemName[] {
   const wanted = text.split(",");
   const unknown = wanted.find((name) => !systemNames.includes(name as SystemName));
-  if (unknown !== undefined) throw new Error(`no system ${unknown}; there are ${systemNames.join(", ")}`);
+  if (unknown !== undefined)
+    throw new Error(`unknown system ${unknown}; expected one of ${systemNames.join(", ")}`);
   return systemNames.filter((name) => wanted.includes(name));
 }

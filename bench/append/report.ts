@@ -3,13 +3,16 @@ import type { DiskProbe } from "../support/disk-probe.ts";
 import { median } from "../support/figures.ts";
 import { table } from "../support/table.ts";
 
-/** One system under one load: the median of its rounds, figure by figure. */
+/** One system under one load. Each value is the median over all rounds. */
 export interface Cell extends Load, Timed {
   readonly name: string;
   readonly note: string;
 }
 
-/** How quorumlog compares under the same load: above 1 it does more, and waits longer. */
+/**
+ * quorumlog's results divided by a peer's under the same load. Above 1 means higher throughput, or higher
+ * latency.
+ */
 export interface Ratio {
   readonly peer: string;
   readonly bytes: number;
@@ -21,11 +24,11 @@ export interface Ratio {
 }
 
 export interface AppendReport {
-  /** One before each round, one at the end. */
+  /** One probe before each round, and one at the end. */
   readonly disks: readonly DiskProbe[];
   readonly cells: readonly Cell[];
   readonly ratios: readonly Ratio[];
-  /** Loads under which an append took less time than the disk's own sync. */
+  /** Loads under which an append took less time than a raw disk sync. */
   readonly tooFast: readonly string[];
   readonly leftOut: readonly string[];
   readonly rounds: number;
@@ -72,8 +75,8 @@ export function ratiosOf(own: readonly Cell[], cells: readonly Cell[]): Ratio[] 
 }
 
 /**
- * An append waits for the syncs of two disks, so one that is faster than the disk was not synced. The fastest of the
- * probes counts: what else the machine does can only make one slower.
+ * An append waits for two disks to sync, so an append that is faster than a raw sync cannot have been synced.
+ * Compares with the fastest probe, because other activity on the machine can only slow a probe down.
  */
 export function tooFast(own: readonly Cell[], disks: readonly DiskProbe[]): string[] {
   const least = Math.min(...disks.map(({ syncP50Ms }) => syncP50Ms));
@@ -99,7 +102,7 @@ const columns = [
   "CPU us: nodes",
   "load",
   "syncs/s",
-  "a sync",
+  "appends/sync",
 ];
 
 export function textOf(report: AppendReport): string {
@@ -107,17 +110,17 @@ export function textOf(report: AppendReport): string {
   const disk = (figure: (probe: DiskProbe) => number): number => median(disks.map(figure));
   const notes = new Map(cells.map(({ name, note }) => [name, note]));
   const lines = [
-    `${processors} processors; ${disks[0]?.fileSystem}: 1 KiB and fdatasync takes p50 ${disk((probe) => probe.syncP50Ms)} ms, p99 ${disk((probe) => probe.syncP99Ms)} ms`,
-    `Median of ${rounds} round${rounds === 1 ? "" : "s"}, the systems in turns, each client connected to the leader.`,
-    "CPU: microseconds an append, of each process (the leader first; of DLedger in any order) and of the load program.",
-    "syncs/s and appends a sync are the leader's.",
+    `${processors} CPUs; ${disks[0]?.fileSystem}: a 1 KiB write and fdatasync take p50 ${disk((probe) => probe.syncP50Ms)} ms, p99 ${disk((probe) => probe.syncP99Ms)} ms`,
+    `Median of ${rounds} round${rounds === 1 ? "" : "s"}. The systems alternate, and each client connects to the leader.`,
+    "CPU: microseconds per append, for each server (leader first; unordered for DLedger) and for the load generator.",
+    "syncs/s and appends/sync are measured on the leader.",
     "",
     ...table([columns, ...cells.map(cellRow)]),
     "",
     "Acknowledged when:",
     ...[...notes].map(([name, note]) => `  ${name}: ${note}`),
-    ...(ratios.length > 0 ? ["", "quorumlog to:", ...ratioLines(ratios)] : []),
-    ...leftOut.map((what) => `!! LEFT OUT: ${what}`),
+    ...(ratios.length > 0 ? ["", "quorumlog relative to:", ...ratioLines(ratios)] : []),
+    ...leftOut.map((what) => `!! SKIPPED: ${what}`),
     ...failed.map((what) => `FAILED ${what}`),
   ];
   return `${lines.join("\n")}\n`;

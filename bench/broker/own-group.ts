@@ -8,10 +8,10 @@ import { Children, freePorts, persist, stopOwned } from "../support/processes.ts
 
 const program = fileURLToPath(new URL("../../cli/mq.js", import.meta.url));
 const members = 3;
-/** Each broker writes its first segments, which takes a slow disk a while. */
+/** Each broker preallocates its first segments, which takes a while on a slow disk. */
 const startMsMax = 60_000;
 
-/** A name service and a group of three brokers, as processes of this machine. */
+/** A name server and a group of three brokers, as local processes. */
 export class OwnGroup {
   readonly nameService: string;
   private readonly directory: string;
@@ -28,10 +28,10 @@ export class OwnGroup {
     for (let n = 0; n < members; n++) this.startBroker(n);
   }
 
-  /** @param directory for their data. */
+  /** @param directory where the brokers store their data. */
   static async start(directory: string): Promise<OwnGroup> {
     const group = new OwnGroup(directory, await freePorts(1 + 2 * members));
-    await persist("the brokers elect a leader", () => group.leader(), startMsMax);
+    await persist("waiting for the brokers to elect a leader", () => group.leader(), startMsMax);
     return group;
   }
 
@@ -57,7 +57,7 @@ export class OwnGroup {
     this.brokers.set(this.address(n), child);
   }
 
-  /** Starts the endpoint of gRPC clients. @returns its address. */
+  /** Starts the gRPC proxy. @returns its address. */
   async startEndpoint(): Promise<string> {
     const [port] = await freePorts(1);
     this.children.start(
@@ -68,17 +68,17 @@ export class OwnGroup {
     return `127.0.0.1:${port}`;
   }
 
-  /** By BID, as the name service has them. */
+  /** Broker addresses by broker id, as registered with the name server. */
   private async shown(): Promise<ReadonlyMap<number, string>> {
     const { body } = await this.client.ask(this.nameService, requests.getClusterInfo);
     const found = new TextDecoder().decode(body).matchAll(/(\d+):"([^"]+)"/g);
     return new Map([...found].map(([, id, address = ""]) => [Number(id), address]));
   }
 
-  /** @throws Error while the name service shows none. */
+  /** @throws Error if no leader is registered with the name server. */
   async leader(): Promise<string> {
     const leader = (await this.shown()).get(0);
-    if (leader === undefined) throw new Error("no broker leads");
+    if (leader === undefined) throw new Error("no broker is the leader");
     return leader;
   }
 
@@ -91,13 +91,13 @@ export class OwnGroup {
     if (child !== undefined) await stopOwned(child);
   }
 
-  /** Starts a broker that was killed, and waits until the name service shows all of them. */
+  /** Restarts a killed broker, and waits until all brokers are registered with the name server. */
   async restart(broker: string): Promise<void> {
     this.startBroker([...this.brokers.keys()].indexOf(broker));
     const whole = async (): Promise<void> => {
       if ((await this.shown()).size < members) throw new Error("a broker is missing");
     };
-    await persist("all brokers are there again", whole, startMsMax);
+    await persist("waiting for all brokers to register", whole, startMsMax);
   }
 
   async stop(): Promise<void> {

@@ -13,7 +13,7 @@ export interface BrokerLoad {
   readonly seconds: number;
 }
 
-/** As Apache's client tells them. */
+/** Results as Apache's client reports them. */
 export interface BrokerFigures {
   readonly acked_per_s: number;
   readonly p50_ms: number;
@@ -27,25 +27,25 @@ export interface RunningBrokers {
   stop(): Promise<void>;
 }
 
-/** Apache's scripts: its Java producer loads both systems. */
+/** The scripts that run Apache RocketMQ. Its Java producer generates the load for both systems. */
 export class ApacheScripts {
   private readonly script: string;
   private readonly work: string;
 
-  /** @param work for its class path, its data and its process numbers. */
+  /** @param work directory for the class path, data and process ids. */
   constructor(scripts: string, work: string) {
     this.script = path.join(scripts, "rocketmq/cluster.sh");
     this.work = work;
   }
 
-  /** @returns why they cannot run here. */
+  /** @returns why the scripts cannot run here, or undefined if they can. */
   missing(): string | undefined {
     if (!["java", "mvn"].every(isInstalled)) return "java or mvn is not installed";
-    return fs.existsSync(this.script) ? undefined : `there is no ${this.script}`;
+    return fs.existsSync(this.script) ? undefined : `${this.script} does not exist`;
   }
 
   private async run(nameService: string, ...args: readonly string[]): Promise<string> {
-    // Servers that it leaves running would keep a pipe open.
+    // Write to a file: servers that the script leaves running would keep a pipe open.
     const output = path.join(this.work, "output");
     const env = { ...process.env, WORK: this.work, NAMESRV: nameService, OUTPUT: output };
     await run("sh", ["-c", '"$@" > "$OUTPUT" 2>&1', "sh", "bash", this.script, ...args], { env });
@@ -68,7 +68,10 @@ export class ApacheScripts {
   }
 }
 
-/** Ours, with the topic that Apache's producer writes to. @param directory for their data. */
+/**
+ * Starts quorumlog's brokers and creates the topic that Apache's producer writes to. @param directory where
+ * they store their data.
+ */
 export async function startOwn(directory: string): Promise<RunningBrokers> {
   const group = await OwnGroup.start(directory);
   await group.createTopic("BenchTopic");

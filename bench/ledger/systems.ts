@@ -8,7 +8,7 @@ import { startDlogLocal } from "../support/dlog-local.ts";
 import { memoryOf } from "../support/process-stats.ts";
 
 export interface LedgerLoad {
-  /** Appends under way. */
+  /** Appends in flight. */
   readonly inFlight: number;
   readonly bytes: number;
   readonly seconds: number;
@@ -18,13 +18,13 @@ export interface LedgerFigures {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Entries of the closed ledger, read from the first one on. */
+  /** Sequential reads of the closed ledger, from its first entry. */
   readonly readsPerSecond: number;
-  /** Entries anywhere in it, each read once the one before has come. */
+  /** Reads of random entries, one at a time. */
   readonly randomReadsPerSecond: number;
 }
 
-/** Three bookies of this machine, and a client in a process of its own. */
+/** Three local bookies, and a client in a separate process. */
 export interface RunningLedgers {
   readonly name: string;
   load(load: LedgerLoad): Promise<LedgerFigures>;
@@ -33,7 +33,7 @@ export interface RunningLedgers {
 
 /** Each entry is on all three bookies, and acknowledged once two have synced it. */
 const quorums = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, digestType: "CRC32C" } as const;
-/** As Apache's load: before anything is counted compilers settle. */
+/** JIT warm-up before measurement starts, as in the load generator for Apache BookKeeper. */
 const warmUpSeconds = 5;
 const readsMax = 200_000;
 const randomReads = 3_000;
@@ -73,7 +73,7 @@ export class OwnLedgers implements RunningLedgers {
     };
   }
 
-  /** Writes so many bytes to one ledger and reads them back. @returns the most memory that each bookie took, in MiB. */
+  /** Writes `bytes` bytes to one ledger and reads them back. @returns each bookie's peak memory in MiB. */
   async fill(bytes: number, entryBytes: number): Promise<readonly number[]> {
     const ledger = await this.client.create(quorums);
     const entry = new Uint8Array(entryBytes).fill(65);
@@ -102,7 +102,7 @@ async function secondsOf(run: () => Promise<void>): Promise<number> {
 async function readAll(entries: AsyncIterable<LedgerEntry>): Promise<void> {
   let next = 0;
   for await (const { entryId } of entries)
-    if (entryId !== next++) throw new Error(`entry ${entryId} came in the place of ${next - 1}`);
+    if (entryId !== next++) throw new Error(`expected entry ${next - 1}, got ${entryId}`);
 }
 
 async function readAnywhere(reader: ReadLedger, count: number): Promise<void> {

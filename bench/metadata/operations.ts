@@ -12,29 +12,29 @@ import {
 import { PlainClient } from "./plain-client.ts";
 
 const root = "/bench";
-/** Reads and writes go round these. */
+/** Reads and writes cycle through this many znodes. */
 const nodes = 1_000;
 const timeOut = 40_000;
 
 export const operationNames = ["get", "set", "create", "multi"] as const;
 export type BenchOperation = (typeof operationNames)[number];
 
-/** One connection that asks for one thing again and again. */
+/** A connection that sends the same kind of request repeatedly. */
 export class Asker {
   private readonly client: PlainClient;
   private count = 0;
-  /** Of its nodes: no two connections make the same. */
+  /** Prefix of the znodes that this connection creates, unique among connections. */
   private readonly name = Math.trunc(performance.now());
 
   private constructor(client: PlainClient) {
     this.client = client;
   }
 
-  /** Makes the znodes, too, where an earlier connection has not. */
+  /** Connects, and creates the znodes if they do not exist yet. */
   static async open(port: number, data: Uint8Array): Promise<Asker> {
     const { client } = await PlainClient.connect({ port, timeOut });
     const asker = new Asker(client);
-    // It must outlive the loads of the other system.
+    // Keep the session alive while the other system is being measured.
     const alive = setInterval(
       () =>
         client.ask(
@@ -60,7 +60,7 @@ export class Asker {
     return new Promise((resolve, reject) => {
       this.client.ask(type, put, (reply) => {
         if (reply?.err === errors.ok || reply?.err === alsoFine) resolve();
-        else reject(new Error(reply === undefined ? "the connection ended" : `error ${reply.err}`));
+        else reject(new Error(reply === undefined ? "the connection closed" : `error ${reply.err}`));
       });
     });
   }

@@ -9,22 +9,22 @@ export interface Reply extends ReplyHeader {
   readonly body: ByteReader;
 }
 
-/** Told of the answer; undefined when the connection ended before it. */
+/** Receives the reply, or undefined if the connection closed first. */
 export type Answered = (reply: Reply | undefined) => void;
 
 export interface PlainClientOptions {
   readonly port: number;
   readonly timeOut: number;
-  /** The session to go on with; a new one is opened without it. */
+  /** The session to resume. By default a new session is opened. */
   readonly session?: Pick<ConnectResponse, "sessionId" | "passwd"> | undefined;
   readonly onEvent?: (event: WatcherEvent) => void;
 }
 
 const newSession = { sessionId: 0n, passwd: new Uint8Array(16) };
 
-/** A client of ZooKeeper's protocol that adds nothing: what is asked is sent, and answers come back in their order. */
+/** A minimal ZooKeeper protocol client. It sends requests as given and delivers the replies in order. */
 export class PlainClient {
-  /** Settles when the connection has ended, whoever ended it. */
+  /** Resolves when either side has closed the connection. */
   readonly ended: Promise<void>;
   private readonly socket: net.Socket;
   private readonly options: PlainClientOptions;
@@ -49,7 +49,7 @@ export class PlainClient {
     });
   }
 
-  /** @returns the client and its session, whose id is 0 when there is no such session any more. */
+  /** @returns the client and its session. The session id is 0 if the session no longer exists. */
   static async connect(options: PlainClientOptions): Promise<{
     readonly client: PlainClient;
     readonly session: ConnectResponse;
@@ -63,7 +63,8 @@ export class PlainClient {
     connectRequest.put(client.w, { protocolVersion: 0, lastZxidSeen: 0n, timeOut, sessionId, passwd });
     client.send();
     const frame = await answer;
-    if (frame === undefined) throw new Error(`port ${options.port}: the connection ended without a session`);
+    if (frame === undefined)
+      throw new Error(`port ${options.port}: the connection closed before a session was established`);
     return { client, session: connectResponse.get(frame) };
   }
 
@@ -76,7 +77,7 @@ export class PlainClient {
     this.send();
   }
 
-  /** Frames of one turn leave in one write. */
+  /** Coalesces the frames of one event loop turn into one write. */
   private send(): void {
     if (!this.corked) {
       this.corked = true;
@@ -114,13 +115,13 @@ export class PlainClient {
     else this.waiting.shift()?.({ ...header, body });
   }
 
-  /** Whether it takes what the server sends. */
+  /** Whether the client reads from its socket. */
   set reads(reads: boolean) {
     if (reads) this.socket.resume();
     else this.socket.pause();
   }
 
-  /** Ends the connection as a broken one ends, and waits until the server has closed its end. */
+  /** Closes the connection without closing the session, and waits until the server has closed its side. */
   async leave(): Promise<void> {
     this.socket.end();
     await this.ended;

@@ -15,7 +15,7 @@ export interface MetadataReport {
   readonly bytes: number;
   readonly disk: DiskProbe;
   readonly processors: number;
-  /** Processes that wanted a processor, on average over the last minute, before the run. */
+  /** The one-minute load average before the run. */
   readonly loadBefore: number;
   readonly rows: readonly MetadataRow[];
   readonly leftOut: readonly string[];
@@ -37,11 +37,11 @@ export function textOf({ bytes, disk, processors, loadBefore, rows, leftOut }: M
     ].map(String),
   );
   const lines = [
-    `${processors} processors, load average ${loadBefore} before; ${disk.fileSystem}: 1 KiB and fdatasync takes p50 ${disk.syncP50Ms} ms, p99 ${disk.syncP99Ms} ms`,
-    `Znodes of ${bytes} bytes. A multi checks one and sets two. CPU: microseconds an operation, of all servers together.`,
+    `${processors} CPUs, load average ${loadBefore} before; ${disk.fileSystem}: a 1 KiB write and fdatasync take p50 ${disk.syncP50Ms} ms, p99 ${disk.syncP99Ms} ms`,
+    `Znodes of ${bytes} bytes. A multi checks one and sets two. CPU: microseconds per operation, summed over all servers.`,
     "",
     ...table([columns, ...cells], (_, column) => column !== 1 && column !== 3),
-    ...leftOut.map((what) => `!! LEFT OUT: ${what}`),
+    ...leftOut.map((what) => `!! SKIPPED: ${what}`),
   ];
   return `${lines.join("\n")}\n`;
 }

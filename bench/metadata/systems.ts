@@ -9,11 +9,11 @@ const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
 /** Where Debian's package puts the classes. */
 const classes = "/usr/share/java";
 
-/** A program that serves ZooKeeper's clients from a configuration file of ZooKeeper. */
+/** A ZooKeeper-compatible server that reads a ZooKeeper configuration file. */
 export interface MetadataSystem {
   readonly name: string;
   readonly program: string;
-  /** Its arguments before the file. */
+  /** Arguments that precede the configuration file. */
   readonly args: readonly string[];
   /** Why it cannot run here; undefined when it can. */
   missing(): string | undefined;
@@ -29,7 +29,7 @@ export const quorumlog: MetadataSystem = {
 export const apacheZookeeper: MetadataSystem = {
   name: "Apache ZooKeeper",
   program: "java",
-  // The heap that its own start script gives it.
+  // The heap size that ZooKeeper's start script sets.
   args: ["-Xmx1000m", "-cp", `${classes}/*`, "org.apache.zookeeper.server.quorum.QuorumPeerMain"],
   missing: () =>
     spawnSync("java", ["-version"]).status === 0 && fs.existsSync(path.join(classes, "zookeeper.jar"))
@@ -39,7 +39,7 @@ export const apacheZookeeper: MetadataSystem = {
 
 export interface RunningSystem {
   readonly name: string;
-  /** The leader's port for clients. */
+  /** The leader's client port. */
   readonly port: number;
   /** Its processes, the leader first. */
   readonly pids: readonly number[];
@@ -85,15 +85,15 @@ export async function startSystem(
 async function leaderOf(ports: readonly number[]): Promise<number> {
   for (const [at, port] of ports.entries())
     if (/^Mode: (leader|standalone)$/m.test(await summaryOf(port))) return at;
-  throw new Error("no server says that it leads");
+  throw new Error("no server reports that it is the leader");
 }
 
-/** What a server answers `srvr`; empty when there is none. */
+/** The server's response to `srvr`, or an empty string if it does not respond. */
 function summaryOf(port: number): Promise<string> {
   return new Promise((resolve) => {
     let answer = "";
     const socket = net.connect(port, "127.0.0.1", () => socket.write("srvr"));
-    // One that is just starting may accept a connection and never answer.
+    // A server that is still starting may accept a connection and never respond.
     socket.setTimeout(2_000, () => socket.destroy());
     socket.on("data", (bytes) => {
       answer += bytes.toString();

@@ -3,10 +3,10 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { freePorts, isInstalled } from "../support/processes.ts";
 
-/** Of a script; a load and its Java take much less. */
+/** Timeout for a script. A load, including JVM startup, takes much less. */
 const scriptMsMax = 100_000;
 
-/** Apache ZooKeeper and three bookies of Apache BookKeeper on this machine, run by the scripts of a folder. */
+/** A local Apache ZooKeeper server and three Apache BookKeeper bookies, managed by external scripts. */
 export class ApacheCluster {
   /** The metadata server. */
   readonly servers: string;
@@ -26,10 +26,14 @@ export class ApacheCluster {
     this.environment = { ...process.env, ...own };
   }
 
-  /** @param scripts the folder. @returns why they cannot run here. */
+  /**
+   * @param scripts the folder of the scripts. @returns why they cannot run here, or undefined if they can.
+   */
   static missing(scripts: string): string | undefined {
     if (!["java", "mvn"].every(isInstalled)) return "java or mvn is not installed";
-    return fs.existsSync(path.join(scripts, "cluster.sh")) ? undefined : `there is no ${scripts}/cluster.sh`;
+    return fs.existsSync(path.join(scripts, "cluster.sh"))
+      ? undefined
+      : `${scripts}/cluster.sh does not exist`;
   }
 
   static async start(scripts: string, directory: string): Promise<ApacheCluster> {
@@ -43,9 +47,9 @@ export class ApacheCluster {
     return cluster;
   }
 
-  /** @returns what the script says. */
+  /** @returns the script's standard output. */
   run(script: string, ...args: readonly string[]): Promise<string> {
-    // Servers that it leaves running would keep a pipe open.
+    // Write to files: servers that the script leaves running would keep a pipe open.
     const output = path.join(this.environment["WORK"] ?? "", "output");
     const files = [output, `${output}-errors`].map((name) => fs.openSync(name, "w"));
     const child = spawn(path.join(this.scripts, script), [...args], {
@@ -61,7 +65,7 @@ export class ApacheCluster {
         const said = fs.readFileSync(output, "utf8");
         if (code === 0) return resolve(said);
         const errors = fs.readFileSync(`${output}-errors`, "utf8").slice(-500);
-        reject(new Error(`${script} ${args.join(" ")} ended with ${code ?? signal}: ${said}${errors}`));
+        reject(new Error(`${script} ${args.join(" ")} exited with ${code ?? signal}: ${said}${errors}`));
       });
     });
   }

@@ -58,7 +58,7 @@ async function start(sources: string, classPath: string, directory: string): Pro
     return run(["-Xmx1g", ...java, program, group, peers, ...what], of.seconds, children.pids);
   };
   try {
-    // Its client gives up when it finds no leader; the first election takes a while.
+    // DLedger's client fails if there is no leader, and the first election takes a while.
     await persist("DLedger", () => load({ bytes: 128, inFlight: 1, seconds: 1 }), 40_000);
   } catch (error) {
     await children.stop();
@@ -67,7 +67,7 @@ async function start(sources: string, classPath: string, directory: string): Pro
   return { drive: load, stop: () => children.stop() };
 }
 
-/** What the client prints, and the processors' time of the last `seconds` before it did. */
+/** Runs the client. Returns its results, with the CPU time used during its last `seconds` seconds. */
 async function run(args: readonly string[], seconds: number, pids: readonly number[]): Promise<Timed> {
   const child = spawn("java", [...args], { stdio: ["ignore", "pipe", "ignore"] });
   const all = [...pids, child.pid ?? 0];

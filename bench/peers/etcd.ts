@@ -4,7 +4,7 @@ import { drive } from "../append/drive.ts";
 import { Children, freePorts, isInstalled, persist } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
-/** Three members of etcd; an append is a put of a key of its own. */
+/** A three-member etcd cluster. Each append is a put of a new key. */
 export const etcd: Peer = {
   name: "etcd, 3 members",
   note: "a majority has synced it",
@@ -63,12 +63,12 @@ function call(client: Client, method: string, request: Buffer): Promise<Buffer> 
   return new Promise((resolve, reject) => {
     const deadline = { deadline: Date.now() + callTimeoutMs };
     client.makeUnaryRequest(method, same, same, request, deadline, (error, answer) =>
-      error === null && answer !== undefined ? resolve(answer) : reject(error ?? new Error("no answer")),
+      error === null && answer !== undefined ? resolve(answer) : reject(error ?? new Error("no response")),
     );
   });
 }
 
-/** The member that says of itself that it leads. */
+/** The index of the member that reports itself as the leader. */
 async function leaderOf(clients: readonly Client[]): Promise<number> {
   for (const [at, client] of clients.entries()) {
     const answer = await call(client, "/etcdserverpb.Maintenance/Status", Buffer.alloc(0));
@@ -77,10 +77,10 @@ async function leaderOf(clients: readonly Client[]): Promise<number> {
     const own = fieldsOf(status.get(1) as Buffer).get(2);
     if (own !== undefined && own === status.get(4)) return at;
   }
-  throw new Error("no member leads");
+  throw new Error("no member is the leader");
 }
 
-/** Fields of a message by number: numbers of any size as bigint, everything else as its bytes. */
+/** Decodes a protobuf message into its fields by number: varints as bigint, everything else as bytes. */
 function fieldsOf(message: Buffer): Map<number, bigint | Buffer> {
   const fields = new Map<number, bigint | Buffer>();
   let at = 0;

@@ -8,9 +8,9 @@ import { Children, freePorts, isInstalled, persist } from "../support/processes.
 import type { Peer, PeerRun } from "./peer.ts";
 
 /**
- * A stream of NATS JetStream on three servers, replicated three times, in files.
- * @param program the server; a name or a path.
- * @param always whether every write is synced before it is acknowledged, which is not how the server comes.
+ * A file-backed NATS JetStream stream, replicated on three servers.
+ * @param program name or path of the server.
+ * @param always whether the server syncs every write before acknowledging it, which is not its default.
  */
 export function nats(program: string, always: boolean): Peer {
   return {
@@ -25,10 +25,10 @@ export function nats(program: string, always: boolean): Peer {
 }
 
 const replyTimeoutMs = 10_000;
-/** For all streams. */
+/** Time limit for creating all streams. */
 const makeMsMax = 60_000;
 
-/** Servers before 2.10 do not know the setting. */
+/** Servers before 2.10 do not support the setting. */
 function refusesAlways(program: string): string | undefined {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-nats-"));
   try {
@@ -37,7 +37,7 @@ function refusesAlways(program: string): string | undefined {
     const tried = spawnSync(program, ["-t", "-c", file], { encoding: "utf8" });
     if (tried.status === 0) return undefined;
     const version = spawnSync(program, ["--version"], { encoding: "utf8" }).stdout.trim();
-    return `${version} does not take sync_interval: always (2.10 does; --nats-server PATH names another one)`;
+    return `${version} does not support sync_interval: always (use --nats-server PATH to select 2.10 or newer)`;
   } finally {
     fs.rmSync(directory, { recursive: true, force: true });
   }
@@ -62,7 +62,7 @@ export interface NatsOptions {
   readonly program: string;
   readonly always: boolean;
   readonly directory: string;
-  /** Their names. Appends go to them by turns. */
+  /** Stream names. Appends are distributed over them round-robin. */
   readonly streams: readonly string[];
 }
 
@@ -88,14 +88,16 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
     client = first;
     const leaders: number[] = [];
     const until = performance.now() + makeMsMax;
-    // Three servers on one machine do not elect the leaders of a hundred streams at once in time.
+    // Create streams in small batches: three servers on one machine time out if they elect a hundred leaders
+    // at once.
     for (let at = 0; at < streams.length; at += 5) {
-      if (performance.now() > until) throw new Error(`it made ${at} streams in ${makeMsMax / 1_000} s`);
+      if (performance.now() > until)
+        throw new Error(`only ${at} streams were created in ${makeMsMax / 1_000} s`);
       leaders.push(...(await Promise.all(streams.slice(at, at + 5).map((name) => makeStream(first, name)))));
     }
     const [leader = 0] = leaders;
     first.close();
-    // The stream's leader, not the server that happens to be first: whoever is asked hands on to it.
+    // Connect to the stream's leader. Any other server would have to forward the requests.
     const own = await NatsClient.connect(ports[leader] ?? 0);
     client = own;
     const append = async (payload: Uint8Array, worker: number): Promise<void> =>
@@ -110,7 +112,7 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
   }
 }
 
-/** @returns which server leads the stream. */
+/** @returns the index of the stream's leader. */
 async function makeStream(client: NatsClient, name: string): Promise<number> {
   const stream = {
     name,
@@ -135,7 +137,7 @@ function refuseFault(answer: string): void {
   if (/"error"/.test(answer)) throw new Error(answer);
 }
 
-/** As much of the NATS client protocol as request and reply take. */
+/** The subset of the NATS client protocol that request and reply need. */
 class NatsClient {
   private readonly socket: net.Socket;
   private readonly waiting = new Map<string, (answer: string) => void>();
@@ -170,7 +172,7 @@ class NatsClient {
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => {
         this.waiting.delete(inbox);
-        reject(new Error("no answer"));
+        reject(new Error("no response"));
       }, replyTimeoutMs);
       this.waiting.set(inbox, (answer) => {
         clearTimeout(late);

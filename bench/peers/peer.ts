@@ -1,30 +1,30 @@
-/** One load: so many requests of one size under way for so long. */
+/** A load: request size, number of requests in flight, and duration. */
 export interface Load {
   readonly bytes: number;
   readonly inFlight: number;
   readonly seconds: number;
 }
 
-/** What a load came to. */
+/** The measurements for one load. */
 export interface Timed {
   readonly perSecond: number;
   readonly p50Ms: number;
-  /** Left out where the load program does not tell it. */
+  /** Absent if the load generator does not report it. */
   readonly p90Ms?: number;
   readonly p99Ms: number;
-  /** Processor microseconds an append, of each process of the system; the leader's first where it is known. */
+  /** CPU microseconds per append for each server process. The leader comes first if it is known. */
   readonly nodeCpuMicros: readonly number[];
-  /** The same of the program that makes the load. */
+  /** CPU microseconds per append for the load generator. */
   readonly loadCpuMicros: number;
-  /** Times that the leader made entries durable, where the system tells. */
+  /** Syncs on the leader, if the system reports them. */
   readonly syncsPerSecond?: number;
   readonly appendsPerSync?: number;
 }
 
-/** Another system under the same load: three servers on this machine, one client, which talks to the leader. */
+/** A system to compare with: three local servers, and one client that connects to the leader. */
 export interface Peer {
   readonly name: string;
-  /** What an acknowledgement of it means. */
+  /** What an acknowledgement guarantees in this system. */
   readonly note: string;
   /** Why it cannot run here; undefined when it can. */
   missing(): string | undefined;

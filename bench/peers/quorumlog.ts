@@ -15,7 +15,7 @@ export const quorumlog: Peer = {
   start: (directory) => start({ directory }),
 };
 
-/** The same with TLS between all of them. */
+/** quorumlog with TLS on all connections. */
 export const quorumlogSecured: Peer = {
   ...quorumlog,
   name: "quorumlog, TLS",
@@ -27,12 +27,12 @@ export function quorumlogOf(build: OtherBuild, name: string): Peer {
   return { ...quorumlog, name: `quorumlog, ${name}`, start: (directory) => start({ directory, build }) };
 }
 
-/** The same with a log that lets its oldest entries go, so that their files are used again. */
+/** quorumlog with size-based retention, so that segment files are recycled. */
 export function quorumlogKeeping(bytes: string): Peer {
   const flags = ["--retention-bytes", bytes];
   return {
     ...quorumlog,
-    name: `quorumlog, keeps ${bytes}`,
+    name: `quorumlog, retains ${bytes}`,
     start: (directory) => start({ directory, flags }),
   };
 }

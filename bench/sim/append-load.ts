@@ -7,10 +7,12 @@ import type { WorkloadPort, WorkloadWorld } from "#sim/scenario";
 
 const inFlightMax = 16;
 const callTimeout = 60 * second;
-/** A refused call is made again after this long. */
+/** Delay before a rejected call is retried. */
 const retryAfter = 20_000;
 
-/** One client that appends as fast as it is answered, until `target` entries are acknowledged. It keeps no history. */
+/**
+ * A client that appends as fast as possible until `target` entries are acknowledged. It records no history.
+ */
 export class AppendLoad implements WorkloadPort {
   readonly histories: WorkloadPort["histories"] = [];
   acked = 0;
@@ -26,7 +28,7 @@ export class AppendLoad implements WorkloadPort {
     this.entryBytes = entryBytes;
     const { clock, network, random, name } = world.client();
     const [group] = world.groups;
-    if (group === undefined) throw new Error("there is a group");
+    if (group === undefined) throw new Error("the simulation has no group");
     const config = clientConfig({
       group,
       peers: world.nodes,
@@ -37,7 +39,7 @@ export class AppendLoad implements WorkloadPort {
     this.client = new Client(config, { clock, network, random });
   }
 
-  /** Appends until so many entries in all are acknowledged. */
+  /** Appends until a total of `target` entries is acknowledged. */
   goOn(target: number): void {
     this.target = target;
     this.fill();
@@ -72,7 +74,7 @@ export class AppendLoad implements WorkloadPort {
   }
 }
 
-/** A body in which nothing comes again, nor in that of another number: disks that keep equal bytes once find none in it. */
+/** A pseudorandom body, different for each number, so that the simulated disks cannot deduplicate it. */
 function noise(number: number, bytes: number): Uint8Array {
   const body = new Uint8Array(bytes);
   let state = (Math.imul(number + 1, 0x9e3779b1) ^ 0x2545f491) | 1;

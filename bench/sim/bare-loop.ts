@@ -9,7 +9,7 @@ import type { Measurement, Row } from "./measurement.ts";
 import { Shortest, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
-/** As many events wait at a time as in the ping-pong of five nodes with eight in flight for each pair. */
+/** As many pending events as in the ping-pong: five nodes, with eight messages in flight per pair. */
 const waiting = 160;
 
 const recordsRounds = 3;
@@ -18,10 +18,13 @@ interface Tick {
   readonly node: NodeId;
 }
 
-/** Sends one message both ways through its codec. */
+/** Encodes and decodes one message. */
 type Codec = (n: number) => Uint8Array;
 
-/** What no simulator of this kind can do without: the heap, a message's codec both ways, the hash. Nothing else. */
+/**
+ * The minimum work of any such simulator: the event heap, encoding and decoding a message, and the trace
+ * hash.
+ */
 function bareLoop(events: number, codec: Codec): string {
   const heap = new EventHeap<Tick>();
   const hash = new TraceHash();
@@ -40,12 +43,12 @@ function smallCodec(): Codec {
   const writer = new ByteWriter();
   return (n) => {
     const frame = encodeSmall(writer, n % 8, n);
-    if (decodeSmall(frame).prevIndex !== n) throw new Error("not the same message");
+    if (decodeSmall(frame).prevIndex !== n) throw new Error("the decoded message differs");
     return frame;
   };
 }
 
-/** A message of the size that scenarios send most often with records: three small entries, checksums and all. */
+/** The most common message with records in the scenarios: three small entries, including checksums. */
 function recordsCodec(): Codec {
   const contents = [80, 100, 120].map(
     (bytes) => ({ kind: "data", body: new Uint8Array(bytes).fill(7), session: 3, sequence: 9 }) as const,
@@ -65,12 +68,12 @@ function recordsCodec(): Codec {
     encodeMessage(writer, message);
     const frame = writer.finish();
     if (decodeMessage(new ByteReader(frame)).type !== "append-entries")
-      throw new Error("not the same message");
+      throw new Error("the decoded message differs");
     return frame;
   };
 }
 
-/** (a) The ceiling for everything else. */
+/** (a) The upper bound for all other measurements. */
 export class BareLoop implements Measurement {
   readonly letter = "a";
   private readonly events: number;
@@ -90,13 +93,13 @@ export class BareLoop implements Measurement {
 
   rows(): Row[] {
     const unit = "events/s";
-    // Behind all rounds of the other: code that has seen both kinds of messages is slower.
+    // Run this after all rounds with small messages: JIT-compiled code that has seen both kinds is slower.
     const records = new Shortest();
     for (let n = 0; n < recordsRounds; n++) timed(records, () => bareLoop(this.events, recordsCodec()));
     const value = records.perSecond(this.events);
     return [
       { letter: "a", what: "bare loop: heap, codec, hash; 64-byte messages", value: this.perSecond, unit },
-      { letter: "a", what: "  the same, three small entries a message", value, unit },
+      { letter: "a", what: "  the same, three small entries per message", value, unit },
     ];
   }
 }

@@ -6,10 +6,10 @@ import { Seeds } from "./seeds.ts";
 const eventsPerAckMax = 25;
 const ackedPerSecondMin = 10_000;
 
-/** So many times the scenario's own appends a simulated second. */
+/** Multiplier for the scenario's append rate. */
 const heavyTimes = 10;
 
-/** Beside (c), in a process of its own: the same with more appends, so that fewer of the events are the cluster's idle ones. */
+/** Variant of (c), in its own process, with a higher append rate so that fewer events are idle traffic. */
 export class Heavy implements Measurement {
   readonly letter = "c";
   private readonly name: string;
@@ -29,11 +29,11 @@ export class Heavy implements Measurement {
   rows(): Row[] {
     const { acked, seconds, ms } = this.seeds;
     const what = `${this.name} at ${heavyTimes} times its load, ${ms.length} seeds: acknowledged appends`;
-    return [{ letter: "c", what, value: acked / seconds, unit: "a wall second" }];
+    return [{ letter: "c", what, value: acked / seconds, unit: "per wall second" }];
   }
 }
 
-/** (c) A scenario as it is rehearsed: hash, codecs and all checkers. */
+/** (c) A scenario as it is normally simulated, with the trace hash, codecs and all checkers. */
 export class Checked implements Measurement {
   readonly letter = "c";
   private readonly name: string;
@@ -53,13 +53,13 @@ export class Checked implements Measurement {
     const perSecond = events / seconds;
     const perAck = events / Math.max(1, acked);
     const ackedPerSecond = acked / seconds;
-    const share = bare === undefined ? {} : atLeast(perSecond, bare / 5, "a fifth of (a); aim 300,000");
+    const share = bare === undefined ? {} : atLeast(perSecond, bare / 5, "a fifth of (a); target 300,000");
     const what = `${this.name}: ${ms.length} seeds, all checkers`;
     return [
       { letter: "c", what, value: perSecond, unit: "events/s", ...shareOf(perSecond, bare), ...share },
       {
         letter: "c",
-        what: "events for an acknowledged append",
+        what: "events per acknowledged append",
         value: perAck,
         unit: "events",
         goal: { text: `at most ${eventsPerAckMax}`, met: perAck <= eventsPerAckMax },
@@ -68,7 +68,7 @@ export class Checked implements Measurement {
         letter: "c",
         what: "acknowledged appends",
         value: ackedPerSecond,
-        unit: "a wall second",
+        unit: "per wall second",
         ...atLeast(ackedPerSecond, ackedPerSecondMin, "10,000"),
       },
     ];

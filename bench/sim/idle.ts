@@ -7,7 +7,7 @@ import { Seeds } from "./seeds.ts";
 
 const simulatedPerWallMin = 3_000;
 
-/** Nobody asks anything. */
+/** A workload that sends no requests. */
 const noLoad: WorkloadPort = {
   acked: 0,
   histories: [],
@@ -23,7 +23,7 @@ function idleScenario(seconds: number): Scenario {
     summary: "three nodes elect a leader, then nothing happens",
     nodes: [3],
     duration: seconds * second,
-    // Nothing is asked for, so no progress can be waited for.
+    // There are no requests, so no progress can be expected.
     budget: "unrestricted",
     workload: nothingAsked,
     faults: {},
@@ -31,7 +31,7 @@ function idleScenario(seconds: number): Scenario {
   };
 }
 
-/** (d) A group of three that only keeps its leader. */
+/** (d) A three-node group that only maintains its leadership. */
 export class Idle implements Measurement {
   readonly letter = "d";
   private readonly seeds: Seeds;
@@ -48,7 +48,7 @@ export class Idle implements Measurement {
     const { events, simulatedSeconds, seconds } = this.seeds;
     const value = simulatedSeconds / seconds;
     const share = bare === undefined ? {} : { ofBare: events / seconds / bare };
-    const what = `idle group of three: ${Math.round(events / simulatedSeconds)} events a simulated second`;
+    const what = `idle group of three: ${Math.round(events / simulatedSeconds)} events per simulated second`;
     return [
       {
         letter: "d",

@@ -5,7 +5,7 @@
 export const letters = ["a", "b", "c", "d", "e", "f"] as const;
 export type Letter = (typeof letters)[number];
 
-/** What a figure should reach, in words, and whether it does. */
+/** A description of the target for a result, and whether it is met. */
 export interface Goal {
   readonly text: string;
   readonly met: boolean;
@@ -16,20 +16,20 @@ export interface Row {
   readonly what: string;
   readonly value: number;
   readonly unit: string;
-  /** The figure as a share of the bare loop's events. */
+  /** The result as a fraction of the bare loop's event rate. */
   readonly ofBare?: number;
   readonly goal?: Goal;
 }
 
-/** One piece of work, done once a round; the shortest round counts. */
+/** A unit of work that runs once per round. The fastest round is reported. */
 export interface Measurement {
   readonly letter: Letter;
   round(): void;
-  /** @param bare events a second of the bare loop; undefined when it was left out. */
+  /** @param bare the bare loop's events per second, or undefined if it was skipped. */
   rows(bare: number | undefined): Row[];
 }
 
-/** What takes its turn in every round: a measurement in another process, or a program of others. */
+/** A measurement that runs in another process: a quorumlog worker or a third-party program. */
 export interface Turns {
   readonly letter: Letter;
   round(): Promise<void>;
@@ -37,7 +37,7 @@ export interface Turns {
   stop(): void;
 }
 
-/** The shortest of several times that the same work took. */
+/** The shortest of several timings of the same work. */
 export class Shortest {
   ms: number = Number.POSITIVE_INFINITY;
 
@@ -52,7 +52,7 @@ export class Shortest {
 
 let byProcessorTime = false;
 
-/** From here on figures are by the processor time of the process, which others' load on the machine hardly touches. */
+/** Switches all later measurements to process CPU time, which other load on the machine barely affects. */
 export function countProcessorTime(): void {
   byProcessorTime = true;
 }
@@ -68,7 +68,7 @@ export function clockMs(): number {
   return (user + system) / 1_000;
 }
 
-/** Runs `work` and notes how long it took. */
+/** Runs `work` and records how long it took. */
 export function timed<T>(shortest: Shortest, work: () => T): T {
   const begun = clockMs();
   const result = work();
@@ -76,7 +76,7 @@ export function timed<T>(shortest: Shortest, work: () => T): T {
   return result;
 }
 
-/** The share of the bare loop as a row has it: left out when there is nothing to compare with. */
+/** The `ofBare` field of a row, omitted if the bare loop was not measured. */
 export function shareOf(value: number, bare: number | undefined): { readonly ofBare?: number } {
   return bare === undefined ? {} : { ofBare: value / bare };
 }

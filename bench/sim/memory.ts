@@ -12,9 +12,9 @@ import { collectGarbage } from "../support/garbage.ts";
 import { AppendLoad } from "./append-load.ts";
 
 const growthAllowed: number = 64 * mebibyte;
-/** Events between two looks at how far the run is. */
+/** Events to simulate between progress checks. */
 const sliceEvents = 2_000;
-/** Samples in each half of the run; at the first one code is compiled and windows are full. */
+/** Samples in each half of the run. By the first one, code is compiled and windows are full. */
 const samplesPerHalf = 4;
 const hour = 3_600 * second;
 const seed = 1;
@@ -24,7 +24,7 @@ export interface MemorySample {
   /** Bytes of acknowledged entries. */
   readonly appended: number;
   readonly heap: number;
-  /** Bytes of buffers outside the heap, those of the simulated disks apart. */
+  /** Bytes of buffers outside the heap, excluding the simulated disks. */
   readonly buffers: number;
   readonly disks: number;
 }
@@ -33,21 +33,21 @@ export interface MemoryReport {
   readonly entryBytes: number;
   readonly segmentBytes: number;
   readonly samples: readonly MemorySample[];
-  /** Heap and buffers beyond the first sample, at the most. */
+  /** Peak growth of heap and buffers since the first sample. */
   readonly growth: number;
   readonly growthAllowed: number;
-  /** Bytes that the disks hold for each byte appended. */
+  /** Bytes stored on the disks per byte appended. */
   readonly disksPerByte: number;
 }
 
 export interface MemoryWork {
-  /** What is appended in all. */
+  /** Total bytes to append. */
   readonly bytes: number;
   readonly entryBytes: number;
   readonly segmentBytes: number;
 }
 
-/** As the simulator runs a node, but for the size of a segment. */
+/** Creates a node as the simulator does, except for the segment size. */
 function nodeOf(spec: NodeSpec, ports: NodePorts, segmentBytes: number): SimNode {
   const { node: self, address: listen, peers, readOnly } = spec;
   const groups = spec.groups.map((group) => ({ group, peers, directory: group, forceBootstrap: false }));
@@ -69,7 +69,7 @@ class MemoryRun {
       name: "memory",
       summary: "appends and nothing else",
       nodes: [3],
-      // The run is left before its end.
+      // The benchmark abandons the run long before this.
       duration: 1_000 * hour,
       budget: "recoverable",
       workload: nothingAsked,
@@ -94,7 +94,7 @@ class MemoryRun {
     const { nemesis } = this;
     const leader = nemesis?.leader();
     const follower = nemesis?.nodes.find((node) => node !== leader);
-    if (nemesis === undefined || follower === undefined) throw new Error("there is a follower");
+    if (nemesis === undefined || follower === undefined) throw new Error("no follower found");
     nemesis.crash(follower, { how: "kill" });
     this.append(half, entries, "a follower is down");
     nemesis.restart(follower);
@@ -132,7 +132,7 @@ class MemoryRun {
         const { verdict, violation } = this.run.result();
         throw new Error(`the run ended: ${verdict} ${violation?.checker} ${violation?.message}`);
       }
-      if (performance.now() > wallMax) throw new Error("an hour without getting there");
+      if (performance.now() > wallMax) throw new Error("the target was not reached within an hour");
     }
   }
 

@@ -8,21 +8,21 @@ import { letters } from "./measurement.ts";
 
 export const usage = `Usage: npm run bench -- sim [options]
 
-How fast the simulator is, on one core. Each figure is the best of all rounds; figures of one run may be compared only.
+Measures the simulator's speed on one core. Each result is the best of all rounds. Compare results only within one run.
 
-  --only LETTERS   of a bare loop, b ping-pong, c a scenario with all checkers, d an idle group, e the Raft core alone,
+  --only LETTERS   any of: a bare loop, b ping-pong, c a scenario with all checkers, d an idle group, e the Raft core alone,
                    f seeds of swarm (abcdef)
-  --rounds N       every measurement in turn, so often (5)
+  --rounds N       rounds per measurement (5)
   --seeds N        seeds of c and of f (8 and 20)
   --scenario NAME  for c (failover)
-  --cpu            by processor time instead of wall time, for a machine that others use too
+  --cpu            use CPU time instead of wall time, for a shared machine
   --peers          measures madsim, turmoil and raft-rs in the same rounds; builds them with cargo, which takes minutes
   --peers-dir DIR  their programs (../shared/peers/simulators)
-  --memory         measures instead how much a simulated group holds beside its disks, over many appends
-  --gib N          for --memory: what is appended, half of it while a follower is down (0.125)
-  --bytes N        for --memory: of one entry (16384)
-  --segment-kib N  for --memory: of one segment (64)
-  --short          as little of everything as runs at all; measures nothing
+  --memory         instead, measure a simulated group's memory, excluding its disks, over many appends
+  --gib N          for --memory: total to append, half of it while a follower is down (0.125)
+  --bytes N        for --memory: entry size (16384)
+  --segment-kib N  for --memory: segment size (64)
+  --short          a minimal smoke test; its results are meaningless
   --json           one JSON object instead of the table`;
 
 export interface SimBenchOptions {
@@ -38,7 +38,7 @@ export interface SimBenchOptions {
   readonly appendBytes: number;
   readonly entryBytes: number;
   readonly segmentBytes: number;
-  /** Of (c) only what is measured beside it, at a heavier load. */
+  /** Measure only the heavy-load variant of (c). */
   readonly heavy: boolean;
   readonly short: boolean;
   readonly json: boolean;
@@ -50,7 +50,7 @@ const gibibyte: number = kibibyte ** 3;
 const gibMax = 16;
 const shortAppendBytes = 4 * kibibyte * kibibyte;
 
-/** @throws Error that says what is wrong. */
+/** @throws Error if an option is invalid. */
 export function parseOptions(args: readonly string[]): SimBenchOptions {
   const { values } = parseArgs({
     args: [...args],
@@ -75,7 +75,8 @@ export function parseOptions(args: readonly string[]): SimBenchOptions {
   const count = (name: "rounds" | "seeds", usual: number, least: number): number =>
     values[name] === undefined ? (short ? least : usual) : whole(name, values[name]);
   const gib = Number(values.gib);
-  if (!(gib > 0 && gib <= gibMax)) throw new Error(`--gib is ${values.gib}; allowed is up to ${gibMax}`);
+  if (!(gib > 0 && gib <= gibMax))
+    throw new Error(`--gib is ${values.gib}; expected more than 0 and at most ${gibMax}`);
   return {
     only: lettersOf(values.only),
     rounds: count("rounds", 5, 1),
@@ -98,13 +99,13 @@ export function parseOptions(args: readonly string[]): SimBenchOptions {
 function whole(name: string, text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1)
-    throw new Error(`--${name} is ${text}; allowed are whole numbers from 1`);
+    throw new Error(`--${name} is ${text}; expected an integer of at least 1`);
   return value;
 }
 
 function inRange(name: string, text: string, low: number, high: number): number {
   const value = whole(name, text);
-  if (value < low || value > high) throw new Error(`--${name} is ${text}; allowed are ${low} to ${high}`);
+  if (value < low || value > high) throw new Error(`--${name} is ${text}; expected ${low} to ${high}`);
   return value;
 }
 
@@ -112,13 +113,15 @@ function lettersOf(text: string): Letter[] {
   const wanted = [...text.replaceAll(",", "")];
   const unknown = wanted.find((letter) => !letters.includes(letter as Letter));
   if (unknown !== undefined || wanted.length === 0)
-    throw new Error(`--only is ${JSON.stringify(text)}; allowed are letters of ${letters.join("")}`);
+    throw new Error(`--only is ${JSON.stringify(text)}; expected letters from ${letters.join("")}`);
   return letters.filter((letter) => wanted.includes(letter));
 }
 
 function scenarioOf(wanted: string): Scenario {
   const scenario = scenarios.find(({ name }) => name === wanted);
   if (scenario === undefined)
-    throw new Error(`no scenario ${wanted}; there are ${scenarios.map(({ name }) => name).join(", ")}`);
+    throw new Error(
+      `unknown scenario ${wanted}; expected one of ${scenarios.map(({ name }) => name).join(", ")}`,
+    );
   return scenario;
 }

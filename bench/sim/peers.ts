@@ -29,7 +29,7 @@ const ofRaft = [
   { count: / proposals=(\d+)/, unit: "proposals/s" },
 ];
 const wallSeconds = / wall=([\d.]+)/;
-/** What `times` of a shell says of its children. */
+/** Matches the CPU time of child processes in the output of the shell's `times`. */
 const childTimes = /\n(\d+)m([\d.]+)s (\d+)m([\d.]+)s\n*$/;
 
 function programs(messages: number, proposals: number): Program[] {
@@ -55,7 +55,7 @@ function programs(messages: number, proposals: number): Program[] {
       letter: "e",
       modes: [
         {
-          what: "raft-rs with its codec, proposals each by itself",
+          what: "raft-rs with its codec, proposals unbatched",
           args: [...raftLoad, "codec"],
           figures: ofRaft,
         },
@@ -69,13 +69,15 @@ function programs(messages: number, proposals: number): Program[] {
   ];
 }
 
-/** Outside the repository, so that what was built once is found again. */
+/** Outside the repository, so that builds are reused. */
 function cacheDirectory(): string {
   const cache = process.env["XDG_CACHE_HOME"] ?? path.join(os.homedir(), ".cache");
   return path.join(cache, "quorumlog-bench", "simulators");
 }
 
-/** A program of others. By wall time its own clock counts; its processor time includes its start of some milliseconds. */
+/**
+ * A third-party program. It reports its own wall time. Its CPU time includes a few milliseconds of startup.
+ */
 class PeerProgram implements Turns {
   readonly letter: Letter;
   private readonly binary: string;
@@ -98,7 +100,7 @@ class PeerProgram implements Turns {
       1_000 * (countsProcessorTime() ? processorSeconds(stdout) : Number(wallSeconds.exec(stdout)?.[1]));
     this.counts = this.mode.figures.map(({ count }) => Number(count.exec(stdout)?.[1]));
     if (status !== 0 || ![ms, ...this.counts].every((value) => value > 0))
-      throw new Error(`${this.binary} ended with ${status} and ${JSON.stringify(stdout)}`);
+      throw new Error(`${this.binary} exited with ${status} and printed ${JSON.stringify(stdout)}`);
     this.shortest.take(ms);
   }
 
@@ -119,7 +121,7 @@ function processorSeconds(stdout: string): number {
   return (userMinutes + systemMinutes) * 60 + user + system;
 }
 
-/** Copies what changed, and only that: cargo builds anew what looks new. */
+/** Copies only changed files, because cargo rebuilds anything with a newer timestamp. */
 function copySources(from: string, to: string): void {
   for (const name of ["Cargo.toml", path.join("src", "main.rs")]) {
     const text = fs.readFileSync(path.join(from, name));
@@ -130,7 +132,7 @@ function copySources(from: string, to: string): void {
   }
 }
 
-/** @returns the program, or why there is none. */
+/** @returns the path of the binary, or why it is unavailable. */
 function build(
   program: Program,
   sources: string,
@@ -160,7 +162,10 @@ export interface PeerWork {
   readonly only: readonly Letter[];
 }
 
-/** Builds what can be built. @returns what can be measured; `leaveOut` hears of the rest. */
+/**
+ * Builds the available programs. @returns their measurements. Those that cannot be built are reported to
+ * `skip`.
+ */
 export function peers(work: PeerWork, leaveOut: (what: string) => void): Turns[] {
   const wanted = programs(work.messages, work.proposals).filter(({ letter }) => work.only.includes(letter));
   if (!isInstalled("cargo")) {

@@ -10,9 +10,9 @@ import { atLeast, Shortest, shareOf, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
 export const pingPongNodes = 5;
-/** Messages under way from each node to each other one. */
+/** Messages in flight from each node to each other node. */
 export const pingPongInFlight = 8;
-/** A call without an answer is made again: the network loses some. */
+/** Unanswered requests are resent, because the network drops some messages. */
 const resendAfter = 10 * millisecond;
 const seed = 42;
 
@@ -26,7 +26,7 @@ function faults(): FaultSettings {
   };
 }
 
-/** Counts what arrives, at any node, and ends the run at the last message. */
+/** Counts deliveries on all nodes, and stops the run after the last message. */
 class Tally {
   delivered = 0;
   private readonly messages: number;
@@ -43,7 +43,7 @@ class Tally {
   }
 }
 
-/** The side that answers: every call comes back with the next number. */
+/** Replies to every request with the next number. */
 class Answering implements ConnectionEvents {
   private readonly writer = new ByteWriter();
   private readonly connection: Connection;
@@ -65,7 +65,7 @@ class Answering implements ConnectionEvents {
   closed(): void {}
 }
 
-/** The side that calls: an answer it waits for is the next call; what came twice or too late is left. */
+/** Sends the next request when the expected reply arrives. Ignores duplicate and late replies. */
 class Calling implements ConnectionEvents {
   private readonly writer = new ByteWriter();
   private readonly counts = new Float64Array(pingPongInFlight);
@@ -134,7 +134,7 @@ export function pingPong(messages: number): string {
       if (other !== process) new Calling(world, process, address, tally);
   }
   world.scheduler.run(Number.POSITIVE_INFINITY);
-  if (tally.delivered < messages) throw new Error("the ping-pong came to a stop");
+  if (tally.delivered < messages) throw new Error("the ping-pong stalled");
   return world.hash.digest();
 }
 

@@ -29,7 +29,7 @@ function configOf(self: NodeId): RaftConfig {
     hintDelayMax: 50 * millisecond,
     transferTimeout: second,
     retransmitTimeout: 200 * millisecond,
-    // As raft-rs is set up beside it: `max_inflight_msgs`, `max_size_per_msg`.
+    // Matches the raft-rs benchmark's `max_inflight_msgs` and `max_size_per_msg`.
     inFlightMessagesMax: 256,
     inFlightBytesMax: 8 * mebibyte,
     messageBytesMax: mebibyte,
@@ -55,7 +55,7 @@ interface Core {
   readonly raft: Raft;
 }
 
-/** Three machines whose disks are done at once and whose messages wait in one queue. */
+/** Three Raft state machines with instantaneous disks and one shared message queue. */
 class MemoryGroup {
   messages = 0;
   private readonly cores: readonly Core[];
@@ -75,7 +75,7 @@ class MemoryGroup {
     if (this.leader.raft.view.role !== "leader") throw new Error("n0 was not elected");
   }
 
-  /** Hands `count` proposals to the leader before any of its messages leaves. */
+  /** Submits `count` proposals to the leader before any of its messages is sent. */
   propose(content: EntryContent, count: number, grouped: boolean): void {
     const { leader, now } = this;
     const out: Effect[] = [];
@@ -86,7 +86,7 @@ class MemoryGroup {
     this.carryOut(leader, out);
   }
 
-  /** Lets every message arrive, and those that come of it. */
+  /** Delivers messages, including the resulting ones, until the queue is empty. */
   deliver(): void {
     while (this.packets.length > 0) {
       const packets = this.packets;
@@ -132,7 +132,7 @@ class MemoryGroup {
         case "truncate":
         case "propose-failed":
         case "diverged":
-          throw new Error(`${core.id}: ${effect.type} in a group where nothing goes wrong`);
+          throw new Error(`${core.id}: unexpected ${effect.type} in a group without faults`);
         default:
       }
     }
@@ -160,7 +160,7 @@ export function raftCore(proposals: number, grouped: boolean): number {
   return memory.messages - before;
 }
 
-/** (e) The Raft core alone: three nodes in memory, every message through its codec both ways. */
+/** (e) The Raft core alone: three nodes in memory, with every message encoded and decoded. */
 export class RaftCore implements Measurement {
   readonly letter = "e";
   private readonly proposals: number;
@@ -182,7 +182,7 @@ export class RaftCore implements Measurement {
   rows(bare: number | undefined): Row[] {
     return this.modes.flatMap(({ grouped, messages, shortest }): Row[] => {
       const value = shortest.perSecond(messages);
-      const how = grouped ? `grouped by ${raftBatch}` : "each by itself";
+      const how = grouped ? `grouped by ${raftBatch}` : "unbatched";
       return [
         {
           letter: "e",

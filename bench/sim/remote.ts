@@ -8,8 +8,8 @@ export type Question = { readonly ask: "round" } | { readonly ask: "rows"; reado
 export type Answer = { readonly rows: readonly Row[] } | { readonly error: string };
 
 /**
- * A measurement in a process of its own, so that code compiled for one is not slowed by what another one ran. It works only
- * while it is asked to: one processor is in use at a time.
+ * Runs a measurement in its own process, so that one measurement cannot deoptimize another's code. The
+ * process works only on request, so one CPU is in use at a time.
  */
 export class Remote implements Turns {
   readonly letter: Letter;
@@ -20,7 +20,7 @@ export class Remote implements Turns {
     this.letter = letter;
     const worker = fileURLToPath(new URL("worker.js", import.meta.url));
     this.child = fork(worker, [letter, ...args], { stdio: ["ignore", "inherit", "inherit", "ipc"] });
-    this.ended = once(this.child, "exit").then(() => [{ error: "its process ended" }]);
+    this.ended = once(this.child, "exit").then(() => [{ error: "the worker process exited" }]);
     process.once("exit", () => this.stop());
   }
 

@@ -3,10 +3,10 @@ import { table } from "../support/table.ts";
 import type { Row } from "./measurement.ts";
 import type { MemoryReport } from "./memory.ts";
 
-/** Beyond it others kept the processors busy, and the figures are too low. */
+/** Above this load average, other processes compete for the CPUs and the results are too low. */
 export const loadQuietMax = 1.5;
 
-/** What the machine did besides. */
+/** The machine, and its load during the run. */
 export interface Machine {
   readonly processors: number;
   readonly node: string;
@@ -18,7 +18,7 @@ export interface Machine {
 export interface SimBenchReport {
   readonly machine: Machine;
   readonly rounds: number;
-  /** Figures are by processor time, not by wall time. */
+  /** Whether the results use CPU time instead of wall time. */
   readonly cpu: boolean;
   readonly rows: readonly Row[];
   readonly memory?: MemoryReport;
@@ -40,17 +40,17 @@ export function jsonOf(report: SimBenchReport): string {
 export function textOf({ machine, rounds, cpu, rows, memory, leftOut }: SimBenchReport): string {
   const { processors, node, loadBefore, loadAfter } = machine;
   const lines = [
-    `${processors} processors, one of them in use; Node.js ${node}; load average ${loadBefore} before, ${loadAfter} after`,
+    `${processors} CPUs, one of them in use; Node.js ${node}; load average ${loadBefore} before, ${loadAfter} after`,
   ];
   if (loadBefore > loadQuietMax)
-    lines.push("!! LOADED MACHINE: others were using the processors; the figures are too low");
-  if (cpu) lines.push("A second is one of processor time of this process, not of wall time.");
+    lines.push("!! LOADED MACHINE: other processes were using the CPUs; the figures are too low");
+  if (cpu) lines.push("Times are process CPU time, not wall time.");
   if (rows.length > 0) {
-    lines.push(`Best of ${rounds} round${rounds === 1 ? "" : "s"}, all in turns.`, "");
+    lines.push(`Best of ${rounds} round${rounds === 1 ? "" : "s"}, interleaved.`, "");
     lines.push(...table([["", "", "figure", "", "of (a)", "at least"], ...rows.map(rowCells)], isNumber));
   }
   if (memory !== undefined) lines.push("", ...memoryLines(memory));
-  lines.push(...leftOut.map((what) => `!! LEFT OUT: ${what}`));
+  lines.push(...leftOut.map((what) => `!! SKIPPED: ${what}`));
   return `${lines.join("\n")}\n`;
 }
 
@@ -90,7 +90,7 @@ function memoryLines(report: MemoryReport): string[] {
     `Three simulated nodes with all checkers, entries of ${entryBytes} bytes in segments of ${segmentBytes / 1_024} KiB; MiB after a garbage collection:`,
     ...table([["", "appended", "heap", "buffers", "both", "disks"], ...rows], isNumber),
     "",
-    `Beside the disks ${mib(growth)} MiB more at the most than at the first of these; allowed are ${mib(growthAllowed)}: ${growth <= growthAllowed ? "yes" : "NO"}`,
-    `The disks hold ${disksPerByte.toFixed(2)} bytes for each byte appended: once is the aim, three times is a copy a node.`,
+    `Peak growth since the first sample, excluding the disks: ${mib(growth)} MiB; within the limit of ${mib(growthAllowed)}: ${growth <= growthAllowed ? "yes" : "NO"}`,
+    `The disks hold ${disksPerByte.toFixed(2)} bytes per byte appended: the target is 1, and 3 means one copy per node.`,
   ];
 }

@@ -2,7 +2,7 @@ import { runSeed } from "#sim/run-seed";
 import type { RunOptions, Scenario } from "#sim/scenario";
 import { clockMs } from "./measurement.ts";
 
-/** The same seeds round after round; of each the shortest time counts. */
+/** Runs the same seeds in every round, and keeps each seed's shortest time. */
 export class Seeds {
   /** Milliseconds of each seed, in the order of the seeds. */
   readonly ms: number[];

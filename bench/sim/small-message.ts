@@ -9,7 +9,7 @@ export const smallMessageBytes = 64;
 /** A name of this length makes the frame as long as the messages of the other simulators. */
 const group = "pingpon" as GroupId;
 
-/** An AppendEntries without entries in its peer frame: a call of number `count` for token `token`. */
+/** Encodes request number `count` for `token` as an empty AppendEntries in a peer frame. */
 export function encodeSmall(writer: ByteWriter, token: number, count: number): Uint8Array {
   encodeMessage(beginFrame(writer, "raft", group), {
     type: "append-entries",
@@ -24,12 +24,12 @@ export function encodeSmall(writer: ByteWriter, token: number, count: number): U
   return writer.finish();
 }
 
-/** The token is in `prevPos`, the number of its call in `prevIndex`. */
+/** The token is in `prevPos`, and the request number in `prevIndex`. */
 export function decodeSmall(frame: Uint8Array): AppendEntries {
   const reader = new ByteReader(frame);
   const { type } = readFrameHeader(reader);
   const message = decodeMessage(reader);
   reader.done();
-  if (type !== "raft" || message.type !== "append-entries") throw new Error("not a message of the ping-pong");
+  if (type !== "raft" || message.type !== "append-entries") throw new Error("not a ping-pong message");
   return message;
 }

@@ -27,7 +27,7 @@ export class Swarm implements Measurement {
         letter: "f",
         what: `swarm: ${ms.length} seeds, all checkers`,
         value: (ms.length * 3_600) / seconds,
-        unit: "seeds an hour",
+        unit: "seeds per hour",
         ...share,
       },
       { letter: "f", what: "wall time of a seed, P50", value: quantile(sorted, 0.5), unit: "ms" },

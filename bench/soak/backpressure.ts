@@ -10,9 +10,11 @@ import { idle, neverConsumed, neverReading, nothing, press, stoppedFollower } fr
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
 import { wholeNumber } from "./support/soak.ts";
 
-/** What docs/OPERATIONS.md promises of a node with the default limits, with so many clients that misbehave at a time. */
+/**
+ * The memory bound in docs/OPERATIONS.md for a node with default limits and this many misbehaving clients.
+ */
 const residentMiBMax = 640;
-/** Others go on: no pause between two acknowledgements is longer. */
+/** Other clients must make progress: the longest allowed gap between two acknowledgements. */
 const gapMsMax = 2_000;
 const readersMax = 4;
 const callersMax = 8;
@@ -20,12 +22,12 @@ const largeBytes = 4 * 1_024 * 1_024;
 
 export const soak: Soak = {
   summary:
-    "A stopped follower, clients that never read, rude gRPC, tails never consumed, 2,000 idle connections: memory stays bounded, others go on.",
+    "A paused follower, clients that never read, stalled gRPC calls, unconsumed tails, 2,000 idle connections: memory stays bounded and other clients make progress.",
   usage: "[--seconds N] [--connections N] [--in-flight N]",
   explained: [
-    "--seconds N        how long each kind of pressure lasts (60; --short 3), from 1",
-    "--connections N    idle ones (2000; --short 100), from 1",
-    "--in-flight N      appends under way at one time (256), from 1",
+    "--seconds N        duration of each kind of pressure (60; --short 3), at least 1",
+    "--connections N    idle connections (2000; --short 100), at least 1",
+    "--in-flight N      appends in flight (256), at least 1",
   ],
   options: {
     seconds: { type: "string" },
@@ -87,14 +89,14 @@ function resultOf(pressed: readonly Pressed[], circumstances: Circumstances): So
   };
   for (const one of pressed) {
     if (Math.max(...one.residentMiB) > residentMiBMax)
-      fail(`${one.name}: a node took more than ${residentMiBMax} MiB`, one);
+      fail(`${one.name}: a node used more than ${residentMiBMax} MiB`, one);
     if (one.flaw !== undefined) fail(`${one.name}: ${one.flaw}`, one);
     if (one.perSecond === 0 || one.gapMaxMs > gapMsMax)
       fail(`${one.name}: no append was acknowledged for ${one.gapMaxMs} ms`, one);
   }
   const { seconds, inFlight, moved, faults } = circumstances;
   return {
-    title: `Pressure for ${seconds} s each, beside ${inFlight} appends of 1 KiB in flight`,
+    title: `Each kind of pressure for ${seconds} s, with ${inFlight} appends of 1 KiB in flight`,
     columns: ["pressure", "acked/s", "longest gap ms", "n0 MiB", "n1 MiB", "n2 MiB", "clients MiB", "note"],
     rows: pressed.map((one) => [
       one.name,
@@ -105,8 +107,8 @@ function resultOf(pressed: readonly Pressed[], circumstances: Circumstances): So
       one.note,
     ]),
     notes: [
-      `MiB: the most resident memory meanwhile; allowed are ${residentMiBMax} for a node. A gap may last ${gapMsMax} ms.`,
-      `${moved ? "Leadership moved meanwhile." : "One node led all the time."} Appends that ended as a fault: ${JSON.stringify(Object.fromEntries(faults))}.`,
+      `MiB: peak resident memory. Limits: ${residentMiBMax} MiB per node, ${gapMsMax} ms per gap.`,
+      `${moved ? "The leader changed." : "The leader did not change."} Failed appends: ${JSON.stringify(Object.fromEntries(faults))}.`,
     ],
     figures: { ...circumstances, pressed },
     failures,

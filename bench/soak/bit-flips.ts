@@ -10,7 +10,7 @@ export const shortSettings: Exclude<ChangeSettings, string> = { flips: 24, trunc
 
 export const soak: Soak = {
   summary:
-    "Flips every bit of a 64 KiB segment, and cuts it to every length: nothing is taken for good that was not written, and damage mends.",
+    "Flips every bit of a 64 KiB segment and truncates it to every length: corrupt data is never returned, and corruption is repaired.",
   usage: "",
   options: {},
   run,
@@ -74,10 +74,10 @@ function notes(parts: readonly Part[]): string[] {
   );
   const lost = parts.map(({ name, tally }) => `${count(tally.lostProven)} ${name}`);
   return [
-    "harmless: every entry as it was. cleared: so too, and bytes of no entry cut. torn: entries of the unproven end cut.",
-    "damaged: reported and refused, everything else as it was. A truncation stands at the first byte that is gone.",
-    `Mended from a peer's copies, and whole after another crash: ${mended.join("; ")} that did damage.`,
-    `The proof gone with what it proved, so that a torn end is all that can be told: ${lost.join("; ")}.`,
+    "harmless: all entries intact. cleared: all entries intact, trailing bytes truncated. torn: entries not known to be synced were truncated.",
+    "damaged: corruption reported and reads rejected, other entries intact. A truncation is attributed to its first missing byte.",
+    `Corruption repaired from a peer's copies, and intact after another crash: ${mended.join("; ")}.`,
+    `Synced entries lost together with their sync marker, which looks like a torn tail: ${lost.join("; ")}.`,
   ];
 }
 

@@ -8,28 +8,27 @@ import { BrokerSender } from "./nodes/broker-sender.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
 import { wholeNumber } from "./support/soak.ts";
 
-/** Milliseconds from the kill, for the next acknowledged send and for the name service. */
+/** Time limit after the kill, both for the next acknowledged send and for the name server update. */
 const limitMs = 2_000;
 const long = 20;
 const short = 3;
-/** Between a whole group and the next kill. */
+/** Delay between the group's recovery and the next kill. */
 const calmMs = 500;
 const topic = "kills";
 const replay = "npm run soak -- broker-kills";
 
 export const soak: Soak = {
-  summary:
-    "Kills the leader of a broker group: the next send through the endpoint is acknowledged within 2 s.",
+  summary: "Kills the leader of a broker group: the next send through the proxy is acknowledged within 2 s.",
   usage: "[--kills N]",
-  explained: [`--kills N          of the leader (${long}; --short ${short}), from 1`],
+  explained: [`--kills N          times to kill the leader (${long}; --short ${short}), at least 1`],
   options: { kills: { type: "string" } },
   run,
 };
 
 interface Kill {
-  /** Until a send is acknowledged that was begun after the kill. */
+  /** Time until a send that started after the kill is acknowledged. */
   readonly sendMs: number;
-  /** Until the name service shows another leader. */
+  /** Time until the name server reports a new leader. */
   readonly shownMs: number;
 }
 
@@ -43,7 +42,7 @@ async function killLeader(group: OwnGroup, sender: BrokerSender): Promise<Kill> 
     while ((await group.leader().catch(() => leader)) === leader) await pause(10);
     return since();
   };
-  const acknowledged = persist("a message is acknowledged", () => sender.send()).then(since);
+  const acknowledged = persist("waiting for a message to be acknowledged", () => sender.send()).then(since);
   const [sendMs, shownMs] = await Promise.all([acknowledged, shown()]);
   await group.restart(leader);
   await pause(calmMs);
@@ -61,7 +60,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
     await group.createTopic(topic);
     const begun = new BrokerSender(await group.startEndpoint(), topic);
     sender = begun;
-    await persist("the endpoint takes messages", () => begun.send());
+    await persist("waiting for the proxy to accept messages", () => begun.send());
     progress.begin("SIGKILL of the leader", count);
     while (kills.length < count) {
       kills.push(await killLeader(group, begun));
@@ -75,8 +74,8 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
   }
   const slow = kills.filter(({ sendMs, shownMs }) => Math.max(sendMs, shownMs) > limitMs);
   return {
-    title: "From a kill of the leader, in milliseconds",
-    columns: ["kill", "next acknowledged send", "name service shows the new leader"],
+    title: "Milliseconds after the leader was killed",
+    columns: ["kill", "next acknowledged send", "name server reports the new leader"],
     rows: kills.map(({ sendMs, shownMs }, at) => [at + 1, sendMs, shownMs]),
     notes: [`Limit: ${limitMs} for both.`],
     figures: { kills },

@@ -6,7 +6,7 @@ import { count } from "./support/progress.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
 import { oneNamed, wholeNumber } from "./support/soak.ts";
 
-/** The issue asks for as many. */
+/** The minimum number of distinct states that a full run must cover. */
 const statesWanted = 10_000;
 
 const longSettings: Omit<CrashSettings, "seed"> = {
@@ -25,19 +25,19 @@ export const shortSettings: CrashSettings = {
   recoveryEvery: 0,
 };
 
-/** Scripts of the short form: those of small segments, which are quick to open. */
+/** Scripts for `--short`: those with small segments, which open quickly. */
 export const shortScripts: readonly CrashScript[] = crashScripts.filter(
   ({ options }) => options.segmentBytes === 8_192,
 );
 
 export const soak: Soak = {
   summary:
-    "Crashes appends, rolls, truncations and term changes at every disk call, with every legal subset of what was not synced, and opens each state.",
+    "Crashes appends, rolls, truncations and term changes at every disk call, with every legal subset of unsynced writes, and recovers each state.",
   usage: "[--script NAME] [--seed N] [--subsets N]",
   explained: [
-    `--script NAME      this one only (all; --short: some): ${crashScripts.map(({ name }) => name).join(", ")}`,
-    "--seed N           of what is sampled (1), from 0",
-    `--subsets N        states of a crash up to which all are tried (${longSettings.subsetsMax}; --short ${shortSettings.subsetsMax}), from 2`,
+    `--script NAME      run only this script (all; --short: some): ${crashScripts.map(({ name }) => name).join(", ")}`,
+    "--seed N           seed for sampling (1), at least 0",
+    `--subsets N        test a crash exhaustively up to this many states (${longSettings.subsetsMax}; --short ${shortSettings.subsetsMax}), at least 2`,
   ],
   options: { script: { type: "string" }, seed: { type: "string" }, subsets: { type: "string" } },
   run,
@@ -78,17 +78,17 @@ function resultOf(
   const few = all && whole.disks.size < statesWanted;
   if (few) {
     failures.push({
-      what: `only ${whole.disks.size} distinct states, where ${statesWanted} are wanted`,
+      what: `only ${whole.disks.size} distinct states, expected at least ${statesWanted}`,
       replay: "npm run soak -- crash-states",
     });
   }
   return {
-    title: "Crash states: each opens with everything acknowledged, undamaged, and goes on",
+    title: "Crash states: each recovers all acknowledged entries without corruption, and accepts new writes",
     columns: ["what", "scripts", "met", "distinct", "opened", "whole", "sampled", "failed"],
     rows,
     notes: [
-      `${count(whole.disks.size)} distinct disks; ${count(whole.opened)} pairs of a disk and what it must give back were opened.`,
-      `whole: crashes with every legal state tried; sampled: those of more than ${settings.subsetsMax} (${settings.recoverySubsetsMax} while recovering) states.`,
+      `${count(whole.disks.size)} distinct disks; ${count(whole.opened)} combinations of a disk and its expected contents were opened.`,
+      `whole: crashes tested exhaustively; sampled: crashes with more than ${settings.subsetsMax} states (${settings.recoverySubsetsMax} during recovery).`,
     ],
     figures: {
       seed: settings.seed,

@@ -10,16 +10,16 @@ import { wholeNumber } from "./support/soak.ts";
 
 export const soak: Soak = {
   summary:
-    "Fills a node's file system, then a majority's, and frees them: leadership is handed over, appends are refused by name, service resumes by itself.",
+    "Fills one node's file system, then a majority's, and frees them: leadership is transferred, appends fail with disk-full, and service resumes automatically.",
   usage: "[--mebibytes N]",
   explained: [
-    "--mebibytes N      of the smaller disk; the other has twice as many (64; --short 24), from 16",
+    "--mebibytes N      size of the smaller disk; the other is twice as large (64; --short 24), at least 16",
   ],
   options: { mebibytes: { type: "string" } },
   run,
 };
 
-/** Small ones, so that a small file system holds several. */
+/** Small segments, so that a small file system holds several. */
 const flags = ["segment-bytes 4194304", "reserve-bytes 1048576", "uncommitted-bytes-max 524288"].flatMap(
   (flag) => `--${flag}`.split(" "),
 );
@@ -45,9 +45,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
       title: `A node on a file system of ${mebibytes} MiB (tmpfs), another on ${2 * mebibytes} MiB`,
       columns: ["what", "how"],
       rows: test.told,
-      notes: [
-        "A disk is filled by appends and freed by making the file system larger; no process is touched.",
-      ],
+      notes: ["Appends fill a disk, and growing the file system frees it. No process is restarted."],
       figures: { mebibytes, told: Object.fromEntries(test.told) },
       failures: test.failures,
     };

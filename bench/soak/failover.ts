@@ -8,20 +8,20 @@ import type { Failover } from "./nodes/timeline.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
 import { wholeNumber } from "./support/soak.ts";
 
-/** The issue's limits, in milliseconds to the next acknowledged append. */
+/** Limits for the time to the next acknowledged append, in milliseconds. */
 const limits = { kill: { median: 400, max: 1_500 }, stop: { median: 1_000, max: 2_000 } };
 const long = { kills: 50, stops: 20, seconds: 600 };
 const short = { kills: 3, stops: 2, seconds: 5 };
 
 export const soak: Soak = {
   summary:
-    "Kills and stops the leader under load: the next append is acknowledged within the limits; without a fault no election is held.",
+    "Kills and pauses the leader under load: the next append is acknowledged within the limits, and no election occurs without a fault.",
   usage: "[--kills N] [--stops N] [--seconds N] [--in-flight N]",
   explained: [
-    `--kills N          of the leader (${long.kills}; --short ${short.kills}), from 0`,
-    `--stops N          of the leader by SIGSTOP (${long.stops}; --short ${short.stops}), from 0`,
-    `--seconds N        without a fault, in which no election may be held (${long.seconds}; --short ${short.seconds}), from 0`,
-    "--in-flight N      appends under way at one time (64), from 1",
+    `--kills N          times to kill the leader (${long.kills}; --short ${short.kills}), at least 0`,
+    `--stops N          times to pause the leader with SIGSTOP (${long.stops}; --short ${short.stops}), at least 0`,
+    `--seconds N        fault-free period in which no election may occur (${long.seconds}; --short ${short.seconds}), at least 0`,
+    "--in-flight N      appends in flight (64), at least 1",
   ],
   options: {
     kills: { type: "string" },
@@ -46,7 +46,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
     await test.begin();
     const killed = await test.repeat("SIGKILL of the leader", kills, () => test.killLeader());
     const stopped = await test.repeat("SIGSTOP of the leader", stops, () => test.stopLeader());
-    // Last, for it makes the log long, and each restart reads all of it.
+    // Run this last: it makes the log long, which would slow down the restarts.
     const quiet = await test.quiet(seconds);
     const faults = Object.fromEntries(test.load.faults);
     const failures = [
@@ -63,7 +63,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
       notes: [
         "detect, elect, commit, client: medians of the parts. Limits: SIGKILL median 400, max 1,500; SIGSTOP median 1,000, max 2,000.",
         `Without a fault: ${seconds} s at ${inFlight} in flight, ${quiet.perSecond}/s, ${quiet.elections} changes of role, ${Math.round(quiet.gapMaxMs)} ms at most between two acknowledgements.`,
-        `Appends that ended as a fault: ${JSON.stringify(faults)}.`,
+        `Failed appends: ${JSON.stringify(faults)}.`,
       ],
       figures: { inFlight, quiet, killed, stopped, faults },
       failures,
@@ -94,7 +94,7 @@ function exceeded(
   const median = quantile(totals, 0.5);
   const failures: SoakFailure[] = [];
   if (median > limit.median)
-    failures.push(failure(`${name}: median ${median} ms, allowed are ${limit.median}`));
+    failures.push(failure(`${name}: median ${median} ms, the limit is ${limit.median}`));
   const slow = all.filter(({ total }) => total > limit.max);
   if (slow.length > 0) failures.push(failure(`${name}: ${slow.length} above ${limit.max} ms`, { slow }));
   return failures;

@@ -12,15 +12,15 @@ export const inputsShort = 10_000;
 
 export const soak: Soak = {
   summary:
-    "Feeds every decoder random, changed and spliced inputs: each gives a value or a typed error, in bounded time and memory.",
+    "Feeds every decoder random, mutated and spliced inputs: each returns a value or throws a typed error, in bounded time and memory.",
   usage: "[--decoder NAME] [--inputs N] [--seed N] [--from N]",
   explained: [
     `--decoder NAME     this one only (all): ${allDecoders("")
       .map(({ name }) => name)
       .join(", ")}`,
-    `--inputs N         for each decoder (${inputsLong}; --short ${inputsShort}), from 1`,
-    "--seed N           of the inputs (1), from 0",
-    "--from N           the first input (0), from 0",
+    `--inputs N         inputs per decoder (${inputsLong}; --short ${inputsShort}), at least 1`,
+    "--seed N           seed for the inputs (1), at least 0",
+    "--from N           number of the first input (0), at least 0",
   ],
   options: {
     decoder: { type: "string" },
@@ -74,8 +74,8 @@ function resultOf(tallies: readonly FuzzTally[], seed: number): SoakResult {
       tally.failures.length,
     ]),
     notes: [
-      `${count(inputs)} inputs. refused: by a typed error, or as no record of this place.`,
-      "slowest: as the clock of this machine has it, with whatever else it did.",
+      `${count(inputs)} inputs. refused: with a typed error, or as not a valid record at this position.`,
+      "slowest: wall time, which includes other activity on this machine.",
     ],
     figures: {
       seed,
@@ -86,7 +86,7 @@ function resultOf(tallies: readonly FuzzTally[], seed: number): SoakResult {
   };
 }
 
-/** A failure with the command that feeds this one input again. */
+/** Converts a failure, adding the command that replays its input. */
 export function told({ what, decoder, seed, input, ...details }: FuzzFailure): SoakFailure {
   return {
     what: `${decoder}: ${what}`,

@@ -12,13 +12,13 @@ const short = { mebibytes: 16, perSecond: 2_000 };
 
 export const soak: Soak = {
   summary:
-    "Takes a node's disk away, kills others, and makes three nodes five and three again, under load: votes come back, appends go on.",
+    "Wipes one node's disk, kills other nodes, and resizes the group from three nodes to five and back, under load: nodes become voters and appends continue.",
   usage: "[--rate N] [--mebibytes N] [--entry-bytes N] [--dir DIR]",
   explained: [
-    `--rate N           appends a second (${usual.perSecond}; --short ${short.perSecond}), from 1`,
-    `--mebibytes N      of log before anything happens (${usual.mebibytes}; --short ${short.mebibytes}), from 1`,
-    "--entry-bytes N    of each entry (1024), from 8",
-    "--dir DIR          where the nodes' directories are made (the system's place for temporary files)",
+    `--rate N           appends per second (${usual.perSecond}; --short ${short.perSecond}), at least 1`,
+    `--mebibytes N      log size before the first step (${usual.mebibytes}; --short ${short.mebibytes}), at least 1`,
+    "--entry-bytes N    entry size (1024), at least 8",
+    "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
   options: {
     rate: { type: "string" },
@@ -40,7 +40,7 @@ async function run(context: SoakContext): Promise<SoakResult> {
     const test = new MembersRun(cluster, { perSecond, entryBytes, mebibytes, progress });
     try {
       await test.run();
-      return resultOf(test, await test.compare(), `${perSecond} appends a second, ${mebibytes} MiB of log`);
+      return resultOf(test, await test.compare(), `${perSecond} appends per second, ${mebibytes} MiB of log`);
     } finally {
       await test.end();
     }
@@ -51,9 +51,10 @@ function resultOf({ steps, load }: MembersRun, lost: readonly string[], title: s
   const wrong = [...lost];
   for (const { what, planned, gapMs, voteMs = 0, mebibytes } of steps) {
     const most = planned ? stallMsMax.planned : stallMsMax.killed;
-    if (gapMs > most) wrong.push(`${what}: no append was acknowledged for ${gapMs} ms, allowed are ${most}`);
+    if (gapMs > most) wrong.push(`${what}: no append was acknowledged for ${gapMs} ms, the limit is ${most}`);
     const voteMost = Math.round(voteMsMax * Math.max(1, mebibytes / 256));
-    if (voteMs > voteMost) wrong.push(`${what}: its vote came after ${voteMs} ms, allowed are ${voteMost}`);
+    if (voteMs > voteMost)
+      wrong.push(`${what}: promotion to voter took ${voteMs} ms, the limit is ${voteMost}`);
   }
   if (load.faults.size > 0) wrong.push(`appends failed: ${JSON.stringify(Object.fromEntries(load.faults))}`);
   return {
@@ -67,8 +68,8 @@ function resultOf({ steps, load }: MembersRun, lost: readonly string[], title: s
       voteMs ?? "",
     ]),
     notes: [
-      "Stall: no acknowledgement came while appends were under way.",
-      `${load.acknowledged} entries were acknowledged, and looked for in the files of every node.`,
+      "Stall: time without an acknowledgement while appends were in flight.",
+      `${load.acknowledged} entries were acknowledged, and checked against the files of every node.`,
     ],
     figures: { steps, acknowledged: load.acknowledged },
     failures: wrong.map((what) => ({ what, replay: "npm run soak -- members" })),

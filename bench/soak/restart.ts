@@ -5,23 +5,23 @@ import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.
 import { wholeNumber } from "./support/soak.ts";
 
 const mebibyte = 1_024 * 1_024;
-/** However long the log is. */
+/** The limit applies regardless of the log size. */
 const restartMsMax = 1_000;
 const residentMiBMax = 250;
-/** The heap of the second half of the filling may be above that of the first by as much. */
+/** Allowed heap growth from the first half of the fill to the second. */
 const heapGrowthMiBMax = 64;
 const mebibytesLong = 2_048;
 const mebibytesShort = 64;
 
 export const soak: Soak = {
   summary:
-    "Restarts a node with 2 GiB: it is ready in 1 s and below 250 MiB, and finds rot in what it did not read before.",
+    "Restarts a node with 2 GiB of log: it is ready in 1 s, stays below 250 MiB, and detects corruption in the part that recovery skipped.",
   usage: "[--mebibytes N] [--entry-bytes N] [--in-flight N] [--dir DIR]",
   explained: [
-    `--mebibytes N      of the log (${mebibytesLong}; --short ${mebibytesShort}), from 1`,
-    "--entry-bytes N    of each entry (4096), from 16",
-    "--in-flight N      appends under way at one time (128), from 1",
-    "--dir DIR          where the nodes' directories are made (the system's place for temporary files)",
+    `--mebibytes N      log size (${mebibytesLong}; --short ${mebibytesShort}), at least 1`,
+    "--entry-bytes N    entry size (4096), at least 16",
+    "--in-flight N      appends in flight (128), at least 1",
+    "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
   options: {
     mebibytes: { type: "string" },
@@ -63,11 +63,11 @@ function resultOf(
   };
   for (const report of restarted) {
     if (report.readyMs > restartMsMax)
-      fail(`after ${report.signal} a node took ${report.readyMs} ms, allowed are ${restartMsMax}`, {
+      fail(`after ${report.signal} a node took ${report.readyMs} ms, the limit is ${restartMsMax}`, {
         report,
       });
     if (report.residentMaxMiB > residentMiBMax)
-      fail(`a restarted node took ${report.residentMaxMiB} MiB, allowed are ${residentMiBMax}`, { report });
+      fail(`a restarted node used ${report.residentMaxMiB} MiB, the limit is ${residentMiBMax}`, { report });
   }
   for (const node of filled.nodes) {
     if (node.secondHeapMiB - node.firstHeapMiB > heapGrowthMiBMax)
@@ -75,15 +75,15 @@ function resultOf(
   }
   return {
     title: `${size.mebibytes} MiB in entries of ${size.entryBytes} bytes`,
-    columns: ["node", "heap MiB, first half", "second half", "resident MiB, most"],
+    columns: ["node", "heap MiB, first half", "second half", "peak resident MiB"],
     rows: filled.nodes.map((node) => [node.id, node.firstHeapMiB, node.secondHeapMiB, node.residentMaxMiB]),
     notes: [
-      `Filled in ${filled.seconds} s (${filled.perSecond}/s, ${filled.mebibytesPerSecond} MiB/s). Heap: the most of a half, each sample after a second.`,
+      `Filled in ${filled.seconds} s (${filled.perSecond}/s, ${filled.mebibytesPerSecond} MiB/s). Heap: the peak of each half, sampled every second.`,
       ...restarted.map(
         ({ signal, recoveredMs, readyMs, appliedMs, residentMaxMiB }) =>
           `Restart after ${signal}: log open in ${recoveredMs} ms, ready in ${readyMs} ms, all applied in ${appliedMs} ms, ${residentMaxMiB} MiB at most.`,
       ),
-      `Rot in the oldest segment: found after ${rotted.foundMs} ms, ${rotted.mended} of ${rotted.found} records mended after ${rotted.mendedMs} ms.`,
+      `Corruption in the oldest segment: found after ${rotted.foundMs} ms, ${rotted.mended} of ${rotted.found} records repaired after ${rotted.mendedMs} ms.`,
     ],
     figures: { ...size, filled, restarted, rotted },
     failures,

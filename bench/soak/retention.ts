@@ -7,21 +7,24 @@ import { wholeNumber } from "./support/soak.ts";
 
 const mebibyte = 1_024 * 1_024;
 const stallMsMax = 300;
-/** Beside what is kept: segments in parts, the spare, and what comes until the leader looks again. */
+/**
+ * Overhead beyond the retained size: partial segments, the preallocated segment, and appends between
+ * retention checks.
+ */
 const besideMiB = 6 * 64;
 const long = { seconds: 600, mebibytes: 256, perSecond: 5_000 };
 const short = { seconds: 30, mebibytes: 16, perSecond: 5_000 };
 
 export const soak: Soak = {
   summary:
-    "Appends at a steady pace while the oldest entries go: the disk does not fill, a node that was away returns, nothing kept is lost.",
+    "Appends at a steady rate with size-based retention: disk usage stays bounded, a lagging node rejoins, and no retained entry is lost.",
   usage: "[--seconds N] [--rate N] [--mebibytes N] [--entry-bytes N] [--dir DIR]",
   explained: [
-    `--seconds N        of load (${long.seconds}; --short ${short.seconds}), from 1; the node that is away is waited for`,
-    `--rate N           appends a second (${long.perSecond}), from 1`,
-    `--mebibytes N      to keep: retentionBytes (${long.mebibytes}; --short ${short.mebibytes}), from 1`,
-    "--entry-bytes N    of each entry (1024), from 8",
-    "--dir DIR          where the nodes' directories are made (the system's place for temporary files)",
+    `--seconds N        load duration (${long.seconds}; --short ${short.seconds}), at least 1; extended until the stopped node rejoins`,
+    `--rate N           appends per second (${long.perSecond}), at least 1`,
+    `--mebibytes N      retentionBytes, in MiB (${long.mebibytes}; --short ${short.mebibytes}), at least 1`,
+    "--entry-bytes N    entry size (1024), at least 8",
+    "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
   options: {
     seconds: { type: "string" },
@@ -70,12 +73,13 @@ function resultOf(
   const stall = most(({ gapMs }) => gapMs);
   const wrong = [...lost];
   if (disk > mebibytes + besideMiB)
-    wrong.push(`a node took ${disk} MiB of disk, allowed are ${mebibytes + besideMiB}`);
-  if (stall > stallMsMax) wrong.push(`no append was acknowledged for ${stall} ms, allowed are ${stallMsMax}`);
+    wrong.push(`a node used ${disk} MiB of disk, the limit is ${mebibytes + besideMiB}`);
+  if (stall > stallMsMax)
+    wrong.push(`no append was acknowledged for ${stall} ms, the limit is ${stallMsMax}`);
   if (returned?.snapshots === 0) wrong.push(`${returned.node} returned without a snapshot`);
   if (load.faults.size > 0) wrong.push(`appends failed: ${JSON.stringify(Object.fromEntries(load.faults))}`);
   return {
-    title: `${perSecond} appends a second for ${seconds.length} s, ${mebibytes} MiB kept`,
+    title: `${perSecond} appends per second for ${seconds.length} s, ${mebibytes} MiB retained`,
     columns: ["part", "acknowledged/s", "longest stall, ms", "slowest append, ms", "disk MiB", "first entry"],
     rows: partsOf(seconds).map((part) => [
       `${part[0]?.at} to ${part.at(-1)?.at} s`,
@@ -86,7 +90,7 @@ function resultOf(
       part.at(-1)?.firstIndex ?? 0,
     ]),
     notes: [
-      "Stall: no acknowledgement came while appends were under way.",
+      "Stall: time without an acknowledgement while appends were in flight.",
       ...(returned === undefined
         ? []
         : [

@@ -15,16 +15,16 @@ const mebibyte = 1_024 * 1_024;
 const entryBytes = 1_024;
 const perSecondLong = 3_000;
 const perSecondShort = 500;
-/** Of `start`: the configuration or the directory is not for this build. */
+/** The exit code of `start` when this build cannot use the configuration or the directory. */
 const exitRefused = 78;
 
 export const soak: Soak = {
   summary:
-    "Upgrades three nodes of an older build one by one under load: its clients go on, every entry is there once, formats change last.",
+    "Upgrades three nodes of an older build one by one under load: old clients keep working, every entry is stored once, and formats change last.",
   usage: "--from COMMIT|DIR [--rate N]",
   explained: [
     "--from COMMIT|DIR  the older build: a commit of this repository, which is built first, or a folder with a build",
-    `--rate N           appends a second (${perSecondLong}; --short ${perSecondShort}), from 2`,
+    `--rate N           appends per second (${perSecondLong}; --short ${perSecondShort}), at least 2`,
   ],
   options: { from: { type: "string" }, rate: { type: "string" } },
   run,
@@ -57,7 +57,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
 interface Step {
   readonly what: string;
   readonly took: string;
-  /** What should not have been; undefined when all was well. */
+  /** A description of the failure, or undefined if the step succeeded. */
   readonly wrong?: string | undefined;
 }
 
@@ -86,24 +86,26 @@ async function upgrade(test: UpgradeRun, progress: Progress): Promise<Step[]> {
   await add({
     what: "a member is added, one node still old",
     took: refusal,
-    wrong: refusal === "wrong-version" ? undefined : `it was not refused by name: ${refusal}`,
+    wrong: refusal === "wrong-version" ? undefined : `expected wrong-version, got: ${refusal}`,
   });
   const { id } = await test.loseDisk();
-  await add({ what: `${id} loses its disk, one node still old`, took: "it takes entries" });
+  await add({ what: `${id} loses its disk, one node still old`, took: "it replicates entries" });
   const last = await test.next();
   await restart(last, "new", "");
-  await add({ what: `all nodes are new: ${id} gets its vote back`, took: `${await test.allVote()} ms` });
+  await add({ what: `all nodes are new: ${id} becomes a voter again`, took: `${await test.allVote()} ms` });
   await add({ what: "formats change", took: `${await test.switched()} ms` });
   const { code, said } = await test.startOldOn(last);
   const refused = code === exitRefused && /format version 2/.test(said);
   await add({
     what: `${last.id} is started with the old build`,
     took: `exit code ${code}`,
-    wrong: refused ? undefined : `the old build did not refuse the directory by name: ${said.slice(-500)}`,
+    wrong: refused
+      ? undefined
+      : `the old build did not reject the directory's format version: ${said.slice(-500)}`,
   });
   const { first: kept, fault } = await test.trim();
   await add({
-    what: "entries are let go",
+    what: "the log is trimmed",
     took: `the log begins at ${kept}`,
     wrong: fault === "index-out-of-range" ? undefined : `the old client reads below the start: ${fault}`,
   });
@@ -123,11 +125,11 @@ function resultOf(
   const stalls = loads.map((load) => load.stalls());
   return {
     title: `From ${from} to this build, node by node under load`,
-    columns: ["step", "came to"],
+    columns: ["step", "result"],
     rows: steps.map(({ what, took }) => [what, took]),
     notes: [
-      `Acknowledged: ${acknowledged[0]} appends of the old build's client, ${acknowledged[1]} of today's; the old client's tail read ${reading.count}.`,
-      `Appends that ended as a fault: ${JSON.stringify(faults)}. Longest time without an acknowledgement: ${stalls.map(({ gapMs }) => gapMs).join(" and ")} ms.`,
+      `Acknowledged: ${acknowledged[0]} appends from the old client, ${acknowledged[1]} from the current one; the old client's tail read ${reading.count}.`,
+      `Failed appends: ${JSON.stringify(faults)}. Longest time without an acknowledgement: ${stalls.map(({ gapMs }) => gapMs).join(" and ")} ms.`,
     ],
     figures: { from, steps, acknowledged, faults, stalls },
     failures: wrong.map((what): SoakFailure => ({ what, replay })),

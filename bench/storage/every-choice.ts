@@ -1,6 +1,6 @@
 import type { Choose } from "./memory-inode.ts";
 
-/** A sequence of choices that a run made, for telling it again. */
+/** The choices that a run made, for reproducing it. */
 export type Choices = readonly number[];
 
 /**
@@ -29,7 +29,7 @@ export function everyChoiceUpTo(
   return undefined;
 }
 
-/** More are a mistake of the test. */
+/** More runs than this indicate a mistake in the test. */
 const testRunsMax = 100_000;
 
 /** Runs `test` once for every sequence of choices that it can make. @returns how many there were. */

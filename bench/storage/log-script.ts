@@ -31,7 +31,7 @@ export const identity: Identity = {
   stage: "empty",
 };
 
-/** A store on a memory disk, with what it told. */
+/** A store on an in-memory disk, with a record of the events that it reported. */
 export class TestLog {
   readonly disk: MemoryDisk;
   readonly store: LogStore;
@@ -41,7 +41,7 @@ export class TestLog {
   readonly damagedRanges: { first: number; last: number }[] = [];
   saved = 0;
 
-  /** @param restore takes the state of a snapshot or a checkpoint; without it none is looked for. */
+  /** @param restore receives the state of a snapshot or checkpoint. Without it, recovery ignores both. */
   constructor(
     disk: MemoryDisk,
     options: StoreOptions = smallOptions,
@@ -102,7 +102,7 @@ export class TestLog {
     });
     this.disk.run();
     if (fault !== undefined) throw fault;
-    if (result === undefined) throw new Error("a read was not answered");
+    if (result === undefined) throw new Error("a read did not complete");
     return result;
   }
 
@@ -113,7 +113,7 @@ export class TestLog {
       result = mended;
     });
     this.disk.run();
-    if (result === undefined) throw new Error("a mending was not answered");
+    if (result === undefined) throw new Error("a repair did not complete");
     return result;
   }
 
@@ -127,7 +127,7 @@ export class TestLog {
   }
 }
 
-/** Entries behind `end` whose bodies have the given lengths; the salt makes two logs differ. */
+/** Entries that follow `end`, with bodies of the given lengths. The salt makes two logs differ. */
 export function makeEntries(end: LogEnd, term: number, lengths: readonly number[], salt = 0): Entry[] {
   const contents: EntryContent[] = lengths.map((length, n) => {
     const body = new Uint8Array(length);

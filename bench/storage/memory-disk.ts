@@ -22,7 +22,7 @@ export interface DiskOperation {
   readonly bytes: number;
 }
 
-/** A change of names that a directory sync makes durable. */
+/** A directory entry change that becomes durable when the directory is synced. */
 interface NameChange {
   readonly id: number;
   readonly directory: string;
@@ -36,15 +36,16 @@ function applyChange(change: NameChange, names: Map<string, Inode>): void {
 }
 
 /**
- * A disk for unit tests, deterministic and in memory: page cache and platter apart, by sector; names durable only after
- * a directory sync; calls queue up and are carried out one by one by `step`.
+ * A deterministic in-memory disk for unit tests. It models the page cache and durable storage separately, by
+ * sector. Names are durable only after a directory sync. Calls are queued, and `step` executes them one at a
+ * time.
  */
 export class MemoryDisk implements Disk {
-  /** Bytes of all files together that the disk takes. */
+  /** Capacity for all files together. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
-  /** Asked as each call is carried out; what it returns the call fails with. */
+  /** Called as each operation executes. If it returns a fault, the operation fails with it. */
   fault: (operation: DiskOperation) => DiskFault | undefined = () => undefined;
-  /** Calls that were carried out. */
+  /** Calls that have been executed. */
   readonly done: DiskOperation[] = [];
   private names = new Map<string, Inode>();
   private durableNames = new Map<string, Inode>();
@@ -53,9 +54,9 @@ export class MemoryDisk implements Disk {
   private readonly queue: (() => void)[] = [];
   private version = 0;
 
-  // ---- Tests' side
+  // ---- Test controls
 
-  /** Carries out the oldest call. @returns false when there is none. */
+  /** Executes the oldest pending call. @returns false if there is none. */
   step(): boolean {
     const next = this.queue.shift();
     if (next === undefined) return false;
@@ -63,23 +64,25 @@ export class MemoryDisk implements Disk {
     return true;
   }
 
-  /** Carries out any one of the calls that wait, by its place in the queue. Callers have at most one call on a file under way. */
+  /**
+   * Executes the pending call at the given queue position. Callers have at most one call in flight per file.
+   */
   stepAt(place: number): void {
     const [next] = this.queue.splice(place, 1);
     next?.();
   }
 
-  /** Carries out calls until none is left. */
+  /** Executes calls until none is pending. */
   run(): void {
     while (this.step());
   }
 
-  /** Calls that were submitted and not yet carried out. */
+  /** The number of pending calls. */
   get waiting(): number {
     return this.queue.length;
   }
 
-  /** A copy with the page cache as it is: what a process finds that comes after one that was killed. */
+  /** A copy that includes the page cache: the disk as the next process sees it after a kill. */
   killed(): MemoryDisk {
     const copies = new Map<Inode, Inode>();
     const copyOf = (inode: Inode): Inode => {
@@ -130,12 +133,12 @@ export class MemoryDisk implements Disk {
     return inode.cache.slice(0, inode.length);
   }
 
-  /** Other bytes of the same length in the same file, as a disk that misreads gives them. */
+  /** Replaces the cached bytes of a file with others of the same length, to simulate a bad read. */
   overwrite(path: string, bytes: Uint8Array): void {
     this.need(path).cache.set(bytes);
   }
 
-  /** Puts content in place, durable at once: damage, or files of another directory. */
+  /** Creates or replaces a file durably, to inject corruption or files from another directory. */
   plant(path: string, bytes: Uint8Array): void {
     const inode = new Inode();
     this.version += 1;
@@ -255,7 +258,7 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** Nobody but its one process can take a file away. */
+  /** A no-op: no other process can delete files from this disk. */
   watch(): void {}
 
   lock(directory: string, done: Done<DiskLock>): void {
@@ -272,13 +275,13 @@ export class MemoryDisk implements Disk {
       const bytes = parts.reduce((sum, part) => sum + part.length, 0);
       this.submit(at("write", offset, bytes), done, () => {
         if (this.usedBytes + Math.max(0, offset + bytes - inode.length) > this.capacityBytes) {
-          throw new DiskFault("full", "no room");
+          throw new DiskFault("full", "no space left");
         }
         this.version += 1;
         inode.put(offset, joined(parts), this.version);
       });
     };
-    /** Of a whole file with 0 bytes. */
+    /** Syncs the whole file if `bytes` is 0. */
     const syncRange = (submitted: number, offset: number, bytes: number, done: Done<void>): void => {
       const end = bytes === 0 ? Number.POSITIVE_INFINITY : offset + bytes;
       this.submit(
@@ -294,7 +297,7 @@ export class MemoryDisk implements Disk {
           inode.cache.slice(offset, Math.min(offset + length, inode.length)),
         ),
       write,
-      // Two steps, so that a crash comes between them too.
+      // Two steps, so that a crash can also occur between them.
       writeSynced: (offset, parts, done) =>
         write(offset, parts, (error) => {
           if (error !== undefined) return done(error, undefined);

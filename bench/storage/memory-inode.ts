@@ -3,7 +3,7 @@ export const sectorBytes = 512;
 /** @returns an integer in [0, choices). */
 export type Choose = (choices: number) => number;
 
-/** What a failed sync was to cover: the kernel calls it clean, so no later sync brings it to the platter. */
+/** Marks data whose sync failed. The kernel considers it clean, so no later sync makes it durable. */
 const lost = Number.POSITIVE_INFINITY;
 
 interface Version {
@@ -11,7 +11,7 @@ interface Version {
   readonly bytes: Uint8Array;
 }
 
-/** A file's content, in the page cache and on the platter. */
+/** A file's contents, in the page cache and in durable storage. */
 export class Inode {
   cache: Uint8Array = new Uint8Array(0);
   length = 0;
@@ -20,7 +20,7 @@ export class Inode {
   /** Contents of sectors since they were last synced, oldest first. */
   readonly sectors: Map<number, Version[]> = new Map<number, Version[]>();
   lengths: { readonly id: number; readonly length: number }[] = [];
-  /** Other inodes read the same bytes: they are copied before they are changed. */
+  /** Whether the buffers are shared with other inodes and must be copied on write. */
   private cacheShared = false;
   private durableShared = false;
 
@@ -34,7 +34,7 @@ export class Inode {
     this.durableShared = false;
   }
 
-  /** Takes over bytes of another inode, or its own as both cache and platter. */
+  /** Shares another inode's buffers, or uses this inode's cache as its durable contents too. */
   private share(from: Inode, which: { readonly durableFrom: "cache" | "durable" }): void {
     this.cache = from.cache;
     this.durable = from[which.durableFrom];
@@ -44,7 +44,7 @@ export class Inode {
     this.durableShared = true;
   }
 
-  /** Damage: it is in the cache and on the platter. */
+  /** Corrupts a byte both in the cache and in durable storage. */
   damage(offset: number, byte: number): void {
     this.ownCache();
     this.ownDurable();
@@ -107,7 +107,7 @@ export class Inode {
     return true;
   }
 
-  /** Everything that was written up to version `id` reaches the platter, in the sectors of [from, to). */
+  /** Makes all writes up to version `id` durable, in the sectors that overlap [from, to). */
   harden(id: number, from = 0, to: number = Number.POSITIVE_INFINITY): void {
     for (const [sector, versions] of this.sectorsIn(from, to)) {
       const covered = versions.findLastIndex((version) => version.id <= id);
@@ -131,7 +131,7 @@ export class Inode {
     }
   }
 
-  /** Those with anything of [from, to) that was not synced. */
+  /** The unsynced sectors that overlap [from, to). */
   private *sectorsIn(from: number, to: number): Generator<[number, Version[]]> {
     for (const [sector, versions] of this.sectors)
       if ((sector + 1) * sectorBytes > from && sector * sectorBytes < to) yield [sector, versions];

@@ -15,7 +15,7 @@ const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
 
 export interface StreamLoad {
   readonly streams: number;
-  /** Records under way, over all streams. */
+  /** Records in flight, over all streams. */
   readonly inFlight: number;
   readonly bytes: number;
   readonly seconds: number;
@@ -34,7 +34,7 @@ export interface RunningStreams {
   stop(): Promise<void>;
 }
 
-/** `dlog local`, with the time from a write to its reader. */
+/** The streams of `dlog local`. Also measures write-to-read latency. */
 export class OwnStreams implements RunningStreams {
   readonly name = "quorumlog, through write proxies";
   private readonly client: StreamClient;
@@ -65,7 +65,9 @@ export class OwnStreams implements RunningStreams {
     );
   }
 
-  /** How long after the call to write a record a reader has it, on a stream that is quiet between. */
+  /**
+   * Measures the time from an append call until a reader receives the record, on an otherwise idle stream.
+   */
   async delay(records: number): Promise<Omit<StreamFigures, "perSecond">> {
     const [name = ""] = await this.make(1);
     const delays: number[] = [];
@@ -90,7 +92,9 @@ export class OwnStreams implements RunningStreams {
   }
 }
 
-/** Apache DistributedLog's library on Apache ZooKeeper and BookKeeper: it writes by itself, without a proxy. */
+/**
+ * Apache DistributedLog's library on Apache ZooKeeper and BookKeeper. It writes directly, without a proxy.
+ */
 export class ApacheStreams implements RunningStreams {
   readonly name = "Apache DistributedLog, without proxies";
   private readonly cluster: ApacheCluster;
@@ -121,7 +125,7 @@ export class ApacheStreams implements RunningStreams {
   }
 }
 
-/** NATS JetStream, three servers. Each load gets new ones, with as many streams as it writes. */
+/** NATS JetStream on three servers. Each load starts new servers with the streams that it needs. */
 export class JetStreams implements RunningStreams {
   readonly name = "JetStream R3, before it is synced";
   private readonly directory: string;
@@ -142,6 +146,6 @@ export class JetStreams implements RunningStreams {
   }
 
   async stop(): Promise<void> {
-    // Each load stops its own.
+    // Each load stops its own servers.
   }
 }

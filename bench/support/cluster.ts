@@ -6,24 +6,24 @@ import { checkedPeers } from "#prod/base/peer-list";
 import { makeCredentials } from "#prod/tls/credentials";
 import { Abandoned, freePorts, persist, spawnOwned, stopOwned } from "./processes.ts";
 
-/** The command line of this build. */
+/** The CLI entry point of this build. */
 export const program: string = fileURLToPath(new URL("../../cli/quorumlog.js", import.meta.url));
 
 export interface ClusterOptions {
-  /** Nodes and their logs lie below it. */
+  /** The parent of the nodes' data directories and log files. */
   readonly directory: string;
   /** Flags of `quorumlog start`, the same for every node. */
   readonly flags?: readonly string[];
-  /** The command line of the build that the nodes run at first; of this one if left out. */
+  /** The CLI entry point that the nodes run initially. Defaults to this build's. */
   readonly program?: string;
   readonly logLevel?: string;
-  /** Nodes and clients speak TLS, with certificates that are made for them. */
+  /** Use TLS for nodes and clients, with generated certificates. */
   readonly secured?: boolean;
 }
 
 const clientName = "bench";
 
-/** Makes certificates for all. @returns where those of a name are. */
+/** Generates certificates for the nodes and the client. @returns a function from a name to its files. */
 function certificatesFor(peers: string, directory: string): (name: string) => TlsFiles {
   const clients = [{ name: clientName, role: "admin" }] as const;
   makeCredentials({ directory, peers: checkedPeers(peers), clients, hosts: [], days: 1, renew: false });
@@ -37,7 +37,7 @@ interface TlsFiles {
   readonly key: string;
 }
 
-/** Values of one look at /metrics: by name, and by name with its labels as they are written. */
+/** One scrape of /metrics, keyed both by name and by name with labels. */
 export type Metrics = ReadonlyMap<string, number>;
 
 interface NodeParts {
@@ -49,13 +49,13 @@ interface NodeParts {
   readonly flags: readonly string[];
 }
 
-/** One node of a cluster of this machine: a process, or none at the moment. */
+/** One node of a local cluster, whose process may or may not be running. */
 export class ClusterNode {
   readonly id: string;
   readonly logFile: string;
   readonly httpPort: number;
   private readonly args: readonly string[];
-  /** What its next start runs, and with which flags beside its own. */
+  /** The program and the extra flags for the next start. */
   program: string;
   flags: readonly string[];
   child: ChildProcess | undefined;
@@ -99,13 +99,13 @@ export class ClusterNode {
     this.child = undefined;
   }
 
-  /** Ends it as an operator would. @returns as `gone`. */
+  /** Stops the node gracefully with SIGTERM. @returns the exit code, or null after a signal. */
   async stop(): Promise<number | null> {
     this.child?.kill("SIGTERM");
     return this.gone();
   }
 
-  /** Waits until its process has ended. @returns the exit code; null after a signal. */
+  /** Waits for the process to exit. @returns the exit code, or null after a signal. */
   async gone(): Promise<number | null> {
     const { child } = this;
     if (child === undefined) return 0;
@@ -115,7 +115,7 @@ export class ClusterNode {
     return child.exitCode;
   }
 
-  /** Kills it; it is not started again. */
+  /** Kills the node and prevents restarts. */
   end(): Promise<void> {
     this.ended = true;
     return this.kill();
@@ -136,7 +136,7 @@ export class ClusterNode {
     return values;
   }
 
-  /** Whether this node says that it leads. */
+  /** Whether this node reports that it is the leader. */
   async leads(): Promise<boolean> {
     try {
       return (await this.metrics()).has('quorumlog_role{group="default",role="leader"}');
@@ -146,20 +146,20 @@ export class ClusterNode {
     }
   }
 
-  /** Lines of the node's log from a byte on. */
+  /** The node's log output from a byte offset. */
   logFrom(offset: number): string {
     return fs.readFileSync(this.logFile).subarray(offset).toString("utf8");
   }
 }
 
-/** A node of this cluster that is to come. */
+/** Creates a node for this cluster. */
 type MakeNode = (id: string, httpPort: number, peers: string) => ClusterNode;
 
-/** Nodes of quorumlog as processes of this machine, three at first. None outlives this process. */
+/** A cluster of local quorumlog processes, initially three. None outlives this process. */
 export class LocalCluster {
   readonly nodes: ClusterNode[];
   readonly peers: string;
-  /** What a client of it needs; undefined without TLS. */
+  /** The TLS files for a client, or undefined without TLS. */
   readonly clientTls: TlsFiles | undefined;
   private readonly make: MakeNode;
   private stopped = false;
@@ -217,7 +217,7 @@ export class LocalCluster {
       for (const node of this.nodes) {
         if (node.child !== undefined && (await node.leads())) return node;
       }
-      throw new Error("no node says that it leads");
+      throw new Error("no node reports that it is the leader");
     });
   }
 

@@ -4,14 +4,16 @@ import { fileURLToPath } from "node:url";
 const exitUsage = 64;
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** The option `--apache`: the folder of the scripts that run Apache's servers, as seen from the project's. */
+/**
+ * The option `--apache`: the folder of the scripts that run Apache's servers, relative to the project root.
+ */
 export const apacheOption: { readonly type: "string"; readonly default: string } = {
   type: "string",
   default: "../shared/peers/apache",
 };
 export const apacheFolder = (option: string): string => path.resolve(root, option);
 
-/** What each benchmark does alike: it tells its usage, and what went wrong. @returns the exit code. */
+/** Runs a benchmark, handling `--help` and reporting errors. @returns the exit code. */
 export async function command(
   { name, usage, args }: { readonly name: string; readonly usage: string; readonly args: readonly string[] },
   run: () => Promise<number>,

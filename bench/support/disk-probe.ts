@@ -3,9 +3,9 @@ import * as path from "node:path";
 import { quantile, round } from "./figures.ts";
 
 export interface DiskProbe {
-  /** As the kernel names the file system of the directory; "unknown" without /proc. */
+  /** The kernel's name for the directory's file system, or "unknown" without /proc. */
   readonly fileSystem: string;
-  /** Write of 1 KiB into a file that is there already, then fdatasync. */
+  /** Latency of a 1 KiB write to a preallocated file, followed by fdatasync. */
   readonly syncP50Ms: number;
   readonly syncP99Ms: number;
 }
@@ -13,7 +13,7 @@ export interface DiskProbe {
 const fileBytes = 4 * 1_024 * 1_024;
 const rounds = 300;
 
-/** What the disk itself can do, taken in the same run: an append waits for two of these. */
+/** Measures raw sync latency as a baseline for the same run. An append waits for two such syncs. */
 export async function probeDisk(directory: string): Promise<DiskProbe> {
   const name = path.join(directory, "probe");
   const file = await fs.promises.open(name, "w");

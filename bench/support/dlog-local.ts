@@ -4,7 +4,7 @@ import { freePorts } from "./processes.ts";
 
 const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
 
-/** `dlog local` as a process of this one: a metadata server, three bookies, three write proxies. */
+/** `dlog local` as a child process: a metadata server, three bookies and three write proxies. */
 export interface DlogLocal {
   readonly namespace: string;
   /** The metadata server. */
@@ -20,7 +20,7 @@ export async function startDlogLocal(): Promise<DlogLocal> {
     stdio: ["ignore", "pipe", "inherit"],
   });
   const ended = new Promise<void>((resolve) => local.once("exit", () => resolve()));
-  // It stops its own processes when it is asked, not when it is killed.
+  // Use SIGINT: `dlog local` cannot stop its children if it is killed.
   const interrupt = (): void => void local.kill("SIGINT");
   process.once("exit", interrupt);
   let said = "";

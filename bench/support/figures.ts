@@ -1,9 +1,9 @@
-/** @param sorted ascending; 0 for an empty one. */
+/** @param sorted in ascending order. @returns 0 if it is empty. */
 export function quantile(sorted: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0;
 }
 
-/** The middle one, or the lower of the two in the middle; 0 of none. */
+/** The median, or the lower of the two middle values. 0 for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;

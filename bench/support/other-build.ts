@@ -9,14 +9,14 @@ const repository = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Another build of quorumlog, whose nodes and clients run beside this one's. */
 export interface OtherBuild {
-  /** Its command line. */
+  /** Its CLI entry point. */
   readonly program: string;
   newClient(options: LogClientOptions): LogClient;
 }
 
 /**
- * @param from a folder that holds a build, or a commit, of which one is made below `directory`.
- * @throws UsageError when it is neither, or cannot be built.
+ * @param from a folder that contains a build, or a commit to build under `directory`.
+ * @throws UsageError if it is neither, or if the build fails.
  */
 export async function otherBuild(from: string, directory: string): Promise<OtherBuild> {
   const root = fs.existsSync(path.join(from, "package.json")) ? path.resolve(from) : make(from, directory);
@@ -35,7 +35,7 @@ function make(commit: string, directory: string): string {
   const archive = path.join(directory, "build.tar");
   run(repository, "git", ["archive", "--output", archive, commit]);
   run(root, "tar", ["-xf", archive]);
-  // What npm has in its cache need not be asked for.
+  // Use npm's cache where possible.
   run(root, "npm", ["ci", "--prefer-offline", "--no-audit", "--no-fund"]);
   run(root, "npm", ["run", "build"]);
   return root;

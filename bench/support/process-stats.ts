@@ -1,20 +1,20 @@
 import * as fs from "node:fs";
 
-/** Ticks of the kernel's accounting a second: 100 on every Linux that Node.js runs on. */
+/** Kernel clock ticks per second: 100 on every Linux that Node.js runs on. */
 const ticksPerSecond = 100;
 
-/** Processor seconds that a process has used, user and system; undefined without /proc, or once it is gone. */
+/** User and system CPU seconds of a process. Undefined without /proc, or after the process has exited. */
 export function cpuSecondsOf(pid: number): number | undefined {
   const stat = read(`/proc/${pid}/stat`);
   if (stat === undefined) return undefined;
-  // The name, in parentheses, may hold spaces: fields are counted from behind it.
+  // The name in parentheses may contain spaces, so count fields from after it.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
 export interface Memory {
   readonly residentMiB: number;
-  /** The most that the process ever had. */
+  /** Peak resident memory. */
   readonly residentMaxMiB: number;
 }
 

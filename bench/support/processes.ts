@@ -22,7 +22,7 @@ export function spawnOwned(program: string, args: readonly string[], stdio: Stdi
   return child;
 }
 
-/** Ends a process of `spawnOwned` and waits until it is gone. */
+/** Kills a process started by `spawnOwned`, and waits for it to exit. */
 export function stopOwned(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined)
     return Promise.resolve();
@@ -35,7 +35,7 @@ export function stopOwned(child: ChildProcess): Promise<void> {
 export class Children {
   private readonly children: ChildProcess[] = [];
 
-  /** @param errors where its standard error goes: a peer's chatter is left out. */
+  /** @param errors whether to show or discard its standard error. */
   start(program: string, args: readonly string[], errors: "inherit" | "ignore"): ChildProcess {
     const child = spawnOwned(program, args, ["ignore", "ignore", errors]);
     this.children.push(child);
@@ -51,7 +51,7 @@ export class Children {
   }
 }
 
-/** Ports that nobody uses now, all different. */
+/** Returns distinct ports that are currently free. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => net.createServer());
   for (const server of servers)
@@ -61,12 +61,12 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** What was asked for will not come: its processes were ended. */
+/** The operation can never succeed, because its processes were stopped. */
 export class Abandoned extends Error {
   override readonly name = "Abandoned";
 }
 
-/** Tries until the call succeeds. @throws Abandoned at once when the call does. */
+/** Retries until the call succeeds or `msMax` has passed. @throws Abandoned immediately if the call does. */
 export async function persist<T>(what: string, call: () => Promise<T>, msMax = 20_000): Promise<T> {
   const until = performance.now() + msMax;
   for (;;) {

@@ -10,7 +10,7 @@ export class SmallDisk {
     this.path = at;
   }
 
-  /** @returns why not. */
+  /** @returns the reason if mounting failed. */
   mount(mebibytes: number): string | undefined {
     fs.mkdirSync(this.path, { recursive: true });
     const refused = mount("-t", "tmpfs", "-o", `size=${mebibytes}m`, "tmpfs", this.path);

@@ -1,6 +1,6 @@
 /**
- * Lines of cells that stand below each other.
- * @param right tells which cells stand at the right of their column; by default none.
+ * Formats rows as lines with aligned columns.
+ * @param right selects the cells to right-align. By default, none.
  */
 export function table(
   rows: readonly (readonly string[])[],

@@ -61,7 +61,7 @@ describe("bench: sim", () => {
     const text = textOf({ machine, rounds: 5, cpu: false, rows: [row], leftOut: ["madsim"] });
     expect(text).to.match(/LOADED MACHINE/);
     expect(text).to.match(/\(b\) +ping-pong +12,345 +messages\/s +40 % +half of \(a\): NO/);
-    expect(text).to.match(/!! LEFT OUT: madsim/);
+    expect(text).to.match(/!! SKIPPED: madsim/);
   });
 
   it("takes letters and counts, and refuses what is none", () => {
@@ -75,6 +75,6 @@ describe("bench: sim", () => {
       ["--scenario", "none"],
       ["--bytes", "1"],
     ])
-      expect(() => parseOptions(args), args.join(" ")).to.throw(/allowed|there are/);
+      expect(() => parseOptions(args), args.join(" ")).to.throw(/; expected /);
   });
 });

@@ -104,7 +104,7 @@ describe("fuzzing, the short form of the soak", () => {
     const decoder = planted(() => {
       throw new LogError("disk-error", "what disk?");
     });
-    expect(firstOf(decoder)).to.contain("disk-error, which is not one of its own");
+    expect(firstOf(decoder)).to.contain("unexpected LogError disk-error");
   });
 
   it("tells of a length that is believed before it is checked", () => {

@@ -2,12 +2,12 @@ import type { Choices } from "../../storage/every-choice.ts";
 import { everyChoiceUpTo } from "../../storage/every-choice.ts";
 import type { Choose } from "../../storage/memory-inode.ts";
 
-/** A seeded source of numbers; xorshift, good enough to spread and quick. */
+/** A seeded xorshift generator: fast, and random enough for sampling. */
 export class Chance {
   private state: number;
 
   constructor(seed: number) {
-    // The finalizer of murmur3: neighbouring seeds give sequences of their own.
+    // The murmur3 finalizer, so that adjacent seeds produce unrelated sequences.
     let s = (seed ^ 0x9e3779b9) | 0;
     s = Math.imul(s ^ (s >>> 16), 0x85ebca6b);
     s = Math.imul(s ^ (s >>> 13), 0xc2b2ae35);
@@ -30,14 +30,15 @@ export class Chance {
   }
 }
 
-/** Which choice to take at the `at`-th place, where so many are. */
+/** Selects one of `choices` options at decision number `at`. */
 type Policy = (at: number, choices: number) => number;
 
 /**
- * Runs `test` with every sequence of choices that it can make, up to `wholeMax`. Where there are more it runs as often
- * again: with each prefix, suffix, single one and all but one of the last choices (the newest contents) over the first
- * (the oldest), and then by chance.
- * @returns whether it was every one.
+ * Runs `test` with every possible sequence of choices, up to `exhaustiveMax` runs. If there are more, it
+ * samples as many again. The first samples take the last option (newest contents) for each prefix, each
+ * suffix, each single decision and all but each single decision, and the first option (oldest contents)
+ * elsewhere. The rest are random.
+ * @returns whether the search was exhaustive.
  */
 export function exploreChoices(
   test: (choose: Choose, made: Choices) => void,

@@ -9,40 +9,48 @@ import type { Promised } from "./scripted-log.ts";
 import { ScriptedLog } from "./scripted-log.ts";
 import type { CrashScript } from "./scripts.ts";
 
-/** How thoroughly. */
+/** How thoroughly to explore crash states. */
 export interface CrashSettings {
   readonly seed: number;
-  /** Orders by chance in which calls are made and carried out, beside three fixed ones; at 0 the oldest goes first, and that is all. */
+  /**
+   * Number of random orders in which to submit and execute calls, in addition to three fixed orders. With 0,
+   * only oldest-first is used.
+   */
   readonly orders: number;
-  /** States of one crash, all of which are tried; of more, twice as many are. */
+  /**
+   * A crash with up to this many states is tested exhaustively. Otherwise twice this many states are tested.
+   */
   readonly subsetsMax: number;
-  /** States of one crash while a crash is being recovered from. */
+  /** The same limit for a crash during recovery. */
   readonly recoverySubsetsMax: number;
-  /** Recovery is crashed too, of each page cache that a killed process left and of every so many of the states; 0 for none. */
+  /**
+   * Also crash the recovery from every killed process's page cache, and from every Nth state. 0 disables
+   * this.
+   */
   readonly recoveryEvery: number;
 }
 
-/** A state that does not hold. */
+/** A state that failed a check. */
 export interface CrashFailure {
   readonly script: string;
   readonly order: string;
-  /** Disk calls that were carried out before the crash. */
+  /** Disk calls executed before the crash. */
   readonly calls: number;
-  /** Disk calls of the recovery that was crashed too. */
+  /** Disk calls executed before a second crash, during recovery. */
   readonly recoveryCalls: number | undefined;
   readonly choices: Choices;
   readonly what: string;
 }
 
-/** What the states of some scripts came to. */
+/** Statistics over the crash states of one or more scripts. */
 export class CrashTally {
   /** Distinct disks. */
   readonly disks: Set<string> = new Set<string>();
-  /** Distinct disks with what they must give back, each opened once. */
+  /** Distinct combinations of a disk and its expected contents. Each is opened once. */
   opened = 0;
-  /** States that were met, many of them alike. */
+  /** States visited, including duplicates. */
   met = 0;
-  /** Crashes of which every state was tried, and those of which only some were. */
+  /** Number of crashes that were tested exhaustively, and number that were sampled. */
   whole = 0;
   sampled = 0;
   readonly failures: CrashFailure[] = [];
@@ -50,7 +58,7 @@ export class CrashTally {
 
 interface Order {
   readonly name: string;
-  /** @returns the place of the call to carry out, or -1 for the next step of the script. */
+  /** @returns the queue position of the call to execute, or -1 to run the script's next step. */
   next(waiting: number, stepsLeft: number): number;
 }
 
@@ -69,12 +77,15 @@ function ordersOf({ seed, orders }: CrashSettings): Order[] {
       const step = stepsLeft > 0 && (waiting === 0 || chance.below(4) === 0);
       return step ? -1 : chance.below(waiting);
     };
-    all.push({ name: `by chance, seed ${seed + n}`, next });
+    all.push({ name: `random, seed ${seed + n}`, next });
   }
   return all;
 }
 
-/** Crashes one script at every call, in every order. Yields between crashes, so that the caller may see to other things. */
+/**
+ * Crashes one script at every call, in every order. Yields between crashes, so that the caller can do other
+ * work.
+ */
 export function* crashScript(
   script: CrashScript,
   settings: CrashSettings,
@@ -116,7 +127,7 @@ interface CrashPoint {
   readonly log: ScriptedLog;
   readonly settings: CrashSettings;
   readonly tally: CrashTally;
-  /** Disks with promises that were opened already. */
+  /** Combinations of a disk and its expected contents that were already opened. */
   readonly seen: Set<string>;
 }
 
@@ -124,7 +135,7 @@ interface CrashPoint {
 class Crash {
   private readonly at: CrashPoint;
   private readonly promised: Promised;
-  /** The promise in short: two that read the same ask the same. */
+  /** A fingerprint of the expected contents: equal strings mean equal expectations. */
   readonly promise: string;
   private readonly chance: Chance;
 
@@ -143,7 +154,7 @@ class Crash {
     const fresh: MemoryDisk[] = [];
     this.explore(log.disk, settings.subsetsMax, undefined, fresh);
     yield;
-    // A killed process leaves the page cache; the power may fail while the next one recovers.
+    // The page cache survives a killed process, and the power may then fail during recovery.
     if (settings.recoveryEvery === 0) return;
     const killed = log.disk.killed();
     if (this.isNew("killed", killed)) yield* this.recover(killed);

@@ -10,22 +10,22 @@ import { MemoryDisk } from "../../storage/memory-disk.ts";
 /** One call of the store that a script makes. */
 export type Step =
   | { readonly do: "append"; readonly lengths: readonly number[]; readonly newTerm?: boolean }
-  /** Cuts the last `back` entries. */
+  /** Truncates the last `back` entries. */
   | { readonly do: "truncate"; readonly back: number }
   /** Term and vote; with many peers the record spans sectors. */
   | { readonly do: "save"; readonly peers?: number }
   | { readonly do: "mark" }
-  /** Lets the segments go that hold none but the first `count` entries. */
+  /** Deletes the segments that contain only the first `count` entries. */
   | { readonly do: "trim"; readonly count: number }
   | { readonly do: "stage"; readonly stage: Stage };
 
-/** What a store on the disk of a crash must give back. */
+/** What a store must recover after a crash. */
 export interface Promised {
-  /** Reported synced and not cut since: they are there, the first ones of the log. */
+  /** Entries reported as synced and not truncated since. They must be a prefix of the log. */
   readonly acked: readonly Entry[];
   /** The log is a prefix of one of these. */
   readonly versions: readonly (readonly Entry[])[];
-  /** So many of the first entries may be gone. */
+  /** This many entries at the start may be missing. */
   readonly trimmed: number;
   /** Term and vote are those of one of the saves from `savedMin` to `savedMax`. */
   readonly savedMin: number;
@@ -33,7 +33,7 @@ export interface Promised {
   readonly stages: readonly Stage[];
 }
 
-/** The term and vote that the `n`-th save writes, told by `n` alone but for the number of peers. */
+/** The term and vote of the `n`-th save. Apart from the number of peers, they depend only on `n`. */
 export function metaOf(n: number, peers: number): Meta {
   const incarnation = `${n}`.padStart(16, "f");
   return {
@@ -46,11 +46,13 @@ export function metaOf(n: number, peers: number): Meta {
   };
 }
 
-/** A store on a memory disk, carried out call by call, beside what it has promised so far. */
+/** A store on an in-memory disk that is executed one call at a time, with a model of what it must recover. */
 export class ScriptedLog {
   readonly log: TestLog;
   private entries: Entry[] = [];
-  /** What may be found beside the log of now: logs of before a cut that is not known to be done. */
+  /**
+   * Earlier versions of the log that may still be recovered, because their truncation may not have completed.
+   */
   private before: (readonly Entry[])[] = [];
   private acked: Entry[] = [];
   private syncedSeen = 0;
@@ -115,16 +117,16 @@ export class ScriptedLog {
     });
   }
 
-  /** Carries out one of the disk calls that wait. */
+  /** Executes one pending disk call. */
   carryOut(place: number): void {
     this.disk.stepAt(place);
     if (this.log.failures.length > 0) throw new Error(`the store failed: ${this.log.failures.join()}`);
     for (; this.syncedSeen < this.log.synced.length; this.syncedSeen++) {
       const last = this.log.synced[this.syncedSeen] ?? -1;
-      if (last >= this.entries.length) throw new Error(`${last} is reported synced and was never appended`);
+      if (last >= this.entries.length) throw new Error(`${last} was reported as synced but never appended`);
       this.acked = this.entries.slice(0, last + 1);
     }
-    // Nothing is under way: every cut is done.
+    // No call is in flight, so every truncation has completed.
     if (this.disk.waiting === 0) this.before = [];
   }
 

@@ -3,7 +3,7 @@ import { smallOptions } from "../../storage/log-script.ts";
 import type { MemoryDisk } from "../../storage/memory-disk.ts";
 import type { Step } from "./scripted-log.ts";
 
-/** What is crashed at every call: `before` is durable, `then` is under way. */
+/** A sequence of operations to crash at every disk call. `before` is durable, and `steps` are in flight. */
 export interface CrashScript {
   readonly name: string;
   readonly kind:
@@ -17,7 +17,7 @@ export interface CrashScript {
   readonly options: StoreOptions;
   readonly before: readonly Step[];
   readonly steps: readonly Step[];
-  /** Another disk than a sound one, to show that the soak finds what it does wrong. */
+  /** A deliberately faulty disk, to verify that the soak test detects its errors. */
   readonly disk?: () => MemoryDisk;
 }
 
@@ -40,7 +40,10 @@ const large: StoreOptions = {
 
 type Plan = Omit<CrashScript, "kind" | "options"> & { readonly options?: StoreOptions };
 
-/** Bodies whose record ends in, at and behind the end of a sector: header page, 64 of the batch, 48 of the record. */
+/**
+ * Body sizes whose record ends before, at and after a sector boundary, given the header page, the 64-byte
+ * batch header and the 48-byte record header.
+ */
 const sectorEdges = [400 - 1, 400, 400 + 1, 912, 1_424];
 
 const appends: readonly Plan[] = [
@@ -189,7 +192,7 @@ const combined: readonly Plan[] = [
   },
 ];
 
-/** Five segments of which the first two went: the next one is the first of them. */
+/** Five segments, of which the first two were deleted. The next segment recycles the first file. */
 const trimmed: readonly Step[] = [...[0, 1, 2, 3].map(() => append([3_000])), trim(2), append([3_000])];
 
 const usedAgain: readonly Plan[] = [

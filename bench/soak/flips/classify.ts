@@ -7,21 +7,22 @@ import type { FlipLog } from "./flip-log.ts";
 import { flipOptions, segmentBytes } from "./flip-log.ts";
 
 /**
- * What the store made of a changed disk.
- * - harmless: every entry is there as it was; the byte carries nothing, or what it carried stands elsewhere too.
- * - cleared: every entry is there, and bytes that are no entry's were cut as a torn tail: zeros behind the end.
- * - torn: entries at the end were cut, none that anything proves to be synced unless the proof itself is gone.
- * - damaged: entries are reported as damaged, and refused until they are mended.
- * - refused: the directory was not opened, with a typed error.
+ * How the store handled a modified disk.
+ * - harmless: all entries are intact. The byte was unused or redundant.
+ * - cleared: all entries are intact. Bytes after the last entry, normally zeros, were truncated as a torn
+ *   tail.
+ * - torn: entries at the end were truncated. None was known to be synced, unless the evidence was lost too.
+ * - damaged: entries are reported as corrupt, and reads of them fail until they are repaired.
+ * - refused: opening the directory failed with a typed error.
  */
 export const verdicts = ["harmless", "cleared", "torn", "damaged", "refused"] as const;
 export type Verdict = (typeof verdicts)[number];
 
 export interface Classified {
   readonly verdict: Verdict;
-  /** Entries that were cut. */
+  /** Number of entries truncated. */
   readonly lost: number;
-  /** The copies of a peer made the log whole again. */
+  /** Whether a peer's copies repaired the log. */
   readonly mended: boolean;
 }
 
@@ -30,8 +31,8 @@ function fail(sentence: string): never {
 }
 
 /**
- * Opens a changed disk, which is used up, and reads everything that it gives.
- * @throws Error when anything is given that was not written, or damage does not mend.
+ * Opens a modified disk, which cannot be reused afterwards, and reads all entries.
+ * @throws Error if the store returns data that was not written, or if corruption cannot be repaired.
  */
 export function classify(made: FlipLog, disk: MemoryDisk, mend: boolean): Classified {
   const { entries } = made;
@@ -46,7 +47,7 @@ export function classify(made: FlipLog, disk: MemoryDisk, mend: boolean): Classi
   const { damage, end, tornBytes } = log.recovered;
   if (damage.length > 0) {
     readAround(log, entries);
-    if (end.index !== entries.length - 1) fail("damage was cut");
+    if (end.index !== entries.length - 1) fail("corrupt entries were truncated");
     if (mend) mendAll(log, entries);
     return { verdict: "damaged", lost: 0, mended: mend };
   }
@@ -59,12 +60,15 @@ export function classify(made: FlipLog, disk: MemoryDisk, mend: boolean): Classi
   return { verdict: "torn", lost: written.length - kept.length, mended: false };
 }
 
-/** Every entry outside the damage is as it was; one within is refused, or is as it was (only zeros of it were lost). */
+/**
+ * Entries outside the corrupt ranges must be intact. Those inside must be rejected, or intact if only zeros
+ * were lost.
+ */
 function readAround(log: TestLog, entries: readonly Entry[]): void {
   let next = log.first;
   for (const { first, last } of log.recovered.damage) {
     if (first < next || last < first || last >= entries.length)
-      fail(`${first} to ${last} is no damage of this log`);
+      fail(`${first} to ${last} is not a valid corrupt range`);
     readRun(log, entries, { first: next, last: first - 1 });
     for (let index = first; index <= last; index++) readDamaged(log, entries, index);
     next = last + 1;
@@ -79,7 +83,7 @@ function readRun(
 ): void {
   for (let index = run.first; index <= run.last; ) {
     const got = log.read(index, segmentBytes, run.last).entries;
-    if (got.length === 0) fail(`nothing is read at ${index}`);
+    if (got.length === 0) fail(`the read at ${index} returned nothing`);
     expectSame(got, entries.slice(index, index + got.length));
     index += got.length;
   }
@@ -95,15 +99,15 @@ function readDamaged(log: TestLog, entries: readonly Entry[], index: number): vo
 
 function mendAll(log: TestLog, entries: readonly Entry[]): void {
   for (const { first, last } of log.recovered.damage) {
-    if (!log.mend(entries.slice(first, last + 1))) fail(`${first} to ${last} do not mend`);
+    if (!log.mend(entries.slice(first, last + 1))) fail(`${first} to ${last} could not be repaired`);
   }
-  if (log.store.damage().length > 0) fail("there is damage after it was mended");
+  if (log.store.damage().length > 0) fail("corruption remains after the repair");
   expectWhole(log, entries);
   const again = new TestLog(
     log.disk.crashed(() => 0),
     flipOptions,
   );
-  if (again.recovered.damage.length > 0) fail("damage is back after a crash");
+  if (again.recovered.damage.length > 0) fail("corruption reappeared after a crash");
   expectWhole(again, entries);
 }
 
@@ -112,7 +116,7 @@ function expectWhole(log: TestLog, entries: readonly Entry[]): void {
   const written = entries.slice(log.first);
   const end = endOfAll(got, emptyLogEnd);
   if (got.length !== written.length || end.chainCrc !== endOfAll(entries, emptyLogEnd).chainCrc)
-    fail("the log is not whole again");
+    fail("the log is incomplete after the repair");
   expectSame(got, written);
 }
 
@@ -123,6 +127,6 @@ function expectSame(got: readonly Entry[], written: readonly Entry[]): void {
     if (other === undefined || entry.size !== other.size) fail(`entry ${entry.index} was never written`);
     const a = Buffer.from(entry.block.buffer, entry.block.byteOffset + entry.offset, entry.size);
     const b = Buffer.from(other.block.buffer, other.block.byteOffset + other.offset, other.size);
-    if (!a.equals(b)) fail(`entry ${entry.index} is given with other bytes than were written`);
+    if (!a.equals(b)) fail(`entry ${entry.index} differs from what was written`);
   }
 }

@@ -4,7 +4,7 @@ import { classify } from "./classify.ts";
 import type { FlipLog, Region } from "./flip-log.ts";
 import { regions, segmentBytes } from "./flip-log.ts";
 
-/** Which of the changes are made: those of every byte, or of so many bytes of each region, spread over it. */
+/** Which changes to test: every byte, or this many evenly spaced bytes per region. */
 export type ChangeSettings = "every byte" | { readonly flips: number; readonly truncations: number };
 
 /** One change of the segment. */
@@ -23,7 +23,7 @@ export class ChangeTally {
   readonly byRegion: Map<Region, Map<Verdict, number>> = new Map<Region, Map<Verdict, number>>();
   changes = 0;
   mended = 0;
-  /** Changes that cut entries which a later header had proven to be synced, and the proof with them. */
+  /** Changes that lost synced entries together with the later header that proved them synced. */
   lostProven = 0;
   readonly failures: ChangeFailure[] = [];
 
@@ -42,7 +42,7 @@ export class ChangeTally {
   }
 }
 
-/** Flips one bit after the other. Damage in one bit of every byte is mended too: mending costs as much as all else. */
+/** Flips each bit in turn. Repair is tested for only one bit per byte, because it doubles the cost. */
 export function* everyFlip(made: FlipLog, settings: ChangeSettings, tally: ChangeTally): Generator<void> {
   const every = settings === "every byte";
   for (const offset of every ? allOffsets() : spreadOffsets(made, settings.flips)) {
@@ -55,7 +55,7 @@ export function* everyFlip(made: FlipLog, settings: ChangeSettings, tally: Chang
   }
 }
 
-/** Cuts the file to every length below its own. */
+/** Truncates the file to every shorter length. */
 export function* everyTruncation(
   made: FlipLog,
   settings: ChangeSettings,
@@ -91,11 +91,11 @@ function tryChange(
     const classified = classify(made, changed(made, change), mend);
     const unproven = made.entries.length - made.proven;
     if (change.kind === "flip" && classified.lost > unproven)
-      throw new Error("an entry that was proven is cut");
+      throw new Error("an entry known to be synced was truncated");
     if (change.kind === "truncate" && classified.lost > 0)
-      throw new Error("an entry is cut, and nobody is told that the file was longer");
+      throw new Error("an entry was lost, and the shortened file was not reported");
     if (change.kind === "flip" && classified.verdict === "refused")
-      throw new Error("one changed byte keeps the directory from being opened");
+      throw new Error("one changed byte prevents the directory from opening");
     tally.add(region, classified, unproven);
   } catch (error) {
     const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);

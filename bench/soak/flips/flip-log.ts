@@ -31,18 +31,18 @@ export const regions = [
 ] as const;
 export type Region = (typeof regions)[number];
 
-/** A log, one segment of which is what gets changed. */
+/** A log with one segment to modify. */
 export interface FlipLog {
   readonly disk: MemoryDisk;
   readonly segmentPath: string;
   readonly entries: readonly Entry[];
   /** Entries before this index are proven to be synced by a later header. */
   readonly proven: number;
-  /** By byte of the segment. */
+  /** The region of each byte of the segment. */
   readonly regionOf: readonly Region[];
 }
 
-/** Bodies of one batch, and whether they are a session's. */
+/** The body lengths of one batch, and optionally their session. */
 interface Batch {
   readonly term: number;
   readonly lengths: readonly number[];
@@ -72,16 +72,16 @@ function contentsOf({ lengths, session = 0 }: Batch, salt: number): EntryContent
   });
 }
 
-/** Fills a segment so far that not even a small batch fits behind them. */
+/** Batches that fill a segment until not even a small batch fits after them. */
 const fillers: readonly Batch[] = [...new Array(53).fill(1_000), 100].map((length) => ({
   term: 1,
   lengths: [length],
 }));
 
 /**
- * @param rolled another segment follows, whose header proves the whole one before; else the last batch is not proven by
- * any mark, and nothing follows it.
- * @param usedAgain the segment held other records before; else zeros.
+ * @param rolled whether another segment follows, whose header proves that this one was synced. Otherwise the
+ * last batch has no sync marker and ends the log.
+ * @param recycled whether the segment file previously held other records instead of zeros.
  */
 export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
   const disk = new MemoryDisk();
@@ -104,7 +104,7 @@ export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
     log.store.trim(2 * fillers.length - 1);
     disk.run();
     for (const batch of fillers) append(batch);
-    // Each change opens the log: the less there is of it, the better.
+    // Keep the log short, because it is opened for every change.
     log.store.trim(4 * fillers.length - 1);
     disk.run();
   }

@@ -1,18 +1,18 @@
 import type fc from "fast-check";
 import type { FaultCode } from "#core/base/errors";
 
-/** One thing that is fed. */
+/** A fuzz target. */
 export interface Decoder {
   readonly name: string;
-  /** Inputs that it takes. */
+  /** Generates valid inputs. */
   readonly valid: fc.Arbitrary<Uint8Array>;
-  /** Pieces that mean something to it, put into inputs here and there. */
+  /** A dictionary of meaningful tokens to insert into inputs. */
   readonly words?: readonly Uint8Array[];
-  /** Puts right what checksums a changed input holds, so that what lies behind them is met too. */
+  /** Recomputes the checksums of a mutated input, so that the code after the checksum test is reached too. */
   seal?(input: Uint8Array): void;
   /**
-   * Decodes an input and gives what came of it; undefined stands for a refusal that is no error.
-   * @throws LogError of one of `codes`, and nothing else.
+   * Decodes an input. Returns undefined if the decoder rejects it without an error.
+   * @throws LogError with one of `codes`, and nothing else.
    */
   decode(input: Uint8Array): unknown;
   readonly codes: readonly FaultCode[];
@@ -22,7 +22,10 @@ export interface Decoder {
 
 /** What any decoder may allocate, whatever the input. */
 export const allocationBytesBase: number = 256 * 1_024;
-/** What it may allocate beside that for each byte of its input: a frame of one byte is three of a batch, and a view of it some 110. */
+/**
+ * Additional allocation allowed per input byte. A one-byte frame takes three bytes in a batch, and a view of
+ * it takes about 110.
+ */
 export const allocationTimesInput = 48;
-/** How long one input may take. A machine that does something else is allowed for by trying again. */
+/** Time limit per input. Slow inputs are retried, in case the machine was busy. */
 export const inputMsMax = 200;

@@ -6,12 +6,12 @@ import { frameDecoders } from "./frame-decoders.ts";
 import { storageDecoders } from "./storage-decoders.ts";
 import { textDecoders } from "./text-decoders.ts";
 
-/** Every decoder that reads what somebody else wrote. */
+/** Every decoder of external input. */
 export function allDecoders(folder: string): readonly Decoder[] {
   return [...storageDecoders, ...frameDecoders, ...textDecoders(folder)];
 }
 
-/** A folder for the files that decoders read; in memory where there is such a place. */
+/** A folder for the files that decoders read, on a memory file system if one exists. */
 export function scratchFolder(): string {
   const parent = fs.existsSync("/dev/shm") ? "/dev/shm" : os.tmpdir();
   return fs.mkdtempSync(path.join(parent, "quorumlog-fuzz-"));

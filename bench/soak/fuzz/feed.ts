@@ -4,11 +4,11 @@ import type { Decoder } from "./decoder.ts";
 import { allocationBytesBase, allocationTimesInput, inputMsMax } from "./decoder.ts";
 import { Inputs } from "./inputs.ts";
 
-/** An input that was not decoded as it must be. */
+/** An input that the decoder mishandled. */
 export interface FuzzFailure {
   readonly decoder: string;
   readonly seed: number;
-  /** The input's number, which with decoder and seed makes it again. */
+  /** The input's number. With the decoder and seed, it reproduces the input. */
   readonly input: number;
   readonly bytes: number;
   /** Its first bytes, in hex. */
@@ -16,7 +16,7 @@ export interface FuzzFailure {
   readonly what: string;
 }
 
-/** What feeding one decoder came to. Plain data: a worker sends it. */
+/** The results for one decoder. Plain data, so that a worker can send it. */
 export interface FuzzTally {
   readonly decoder: string;
   inputs: number;
@@ -29,10 +29,10 @@ export interface FuzzTally {
   readonly failures: FuzzFailure[];
 }
 
-/** More of one decoder tell nothing new. */
+/** Further failures of the same decoder add no information. */
 const failuresMax = 20;
 const hexBytesMax = 256;
-/** An input is measured every so often; to measure takes longer than to decode. */
+/** Measure allocation for every Nth input only, because measuring is slower than decoding. */
 const measureEvery = 64;
 const triesMax = 3;
 
@@ -75,7 +75,7 @@ export function failureOf(
   return { decoder: name, ...where, bytes: input.length, hex, what };
 }
 
-/** @returns what is wrong. */
+/** @returns a description of the failure, if any. */
 function feedOne(
   decoder: Decoder,
   input: Uint8Array,
@@ -98,8 +98,7 @@ function decodeOnce(decoder: Decoder, input: Uint8Array): string {
     return decoder.decode(input) === undefined ? "refused" : "value";
   } catch (error) {
     if (error instanceof LogError && decoder.codes.includes(error.code)) return "refused";
-    if (error instanceof LogError)
-      return `LogError ${error.code}, which is not one of its own: ${error.message}`;
+    if (error instanceof LogError) return `unexpected LogError ${error.code}: ${error.message}`;
     return error instanceof Error ? `${error.name}: ${error.message}` : `threw ${String(error)}`;
   }
 }
@@ -114,13 +113,13 @@ function slow(decoder: Decoder, input: Uint8Array): string | undefined {
   return least > inputMsMax ? `took ${Math.round(least)} ms, at most ${inputMsMax} are allowed` : undefined;
 }
 
-/** The least of some tries: what else happens in between, like a collection, counts for nothing. */
+/** Measures allocation. Takes the minimum of several tries, to exclude noise such as garbage collection. */
 function measured(decoder: Decoder, input: Uint8Array, tally: FuzzTally): string {
   const allowed = (decoder.allocationBytes ?? allocationBytesBase) + allocationTimesInput * input.length;
   let least = Number.POSITIVE_INFINITY;
   let outcome = "";
   for (let left = triesMax; left > 0 && least > allowed; left--) {
-    // What the try before left behind would hide as much of this one when it is collected.
+    // Garbage from the previous try would mask this try's allocation if it were collected meanwhile.
     if (left < triesMax) collectGarbage();
     const before = held();
     outcome = decodeOnce(decoder, input);

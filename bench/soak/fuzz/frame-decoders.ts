@@ -174,7 +174,7 @@ const peerFrame: Decoder = {
   codes: frameCodes,
 };
 
-/** Many small things, of which each costs more in memory than in its frame. */
+/** Large counts of small items, each of which takes more space in memory than in its frame. */
 const many = fc.integer({ min: 1, max: 3_000 });
 const empty = new Uint8Array(0);
 
@@ -216,7 +216,7 @@ const clientResponse: Decoder = {
   codes: frameCodes,
 };
 
-/** What a gRPC message carries: frames behind each other. */
+/** The payload of a gRPC message: consecutive frames. */
 const frameBatch: Decoder = {
   name: "frame-batch",
   valid: fc
@@ -229,7 +229,10 @@ const frameBatch: Decoder = {
   codes: ["malformed-frame", "frame-too-large"],
 };
 
-/** What comes in on a connection behind its greeting: frames, each behind its length, and a word at the end. */
+/**
+ * The bytes of a connection after its greeting: length-prefixed frames, optionally followed by a closing
+ * marker.
+ */
 const frameStream: Decoder = {
   name: "frame-stream",
   valid: fc
@@ -246,7 +249,7 @@ const frameStream: Decoder = {
   decode: (bytes) => {
     const parser = new FrameParser(() => undefined);
     for (const half of [bytes.subarray(0, bytes.length >> 1), bytes.subarray(bytes.length >> 1)])
-      if (parser.push(half) === "broken") throw new LogError("frame-too-large", "no frame is as large");
+      if (parser.push(half) === "broken") throw new LogError("frame-too-large", "the frame is too large");
     return parser.reason;
   },
   codes: ["frame-too-large"],

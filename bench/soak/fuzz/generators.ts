@@ -5,7 +5,7 @@ import type { Entry, LogEnd } from "#core/base/entry";
 import { emptyLogEnd, encodeEntries } from "#core/base/entry";
 
 export const u32: fc.Arbitrary<number> = fc.integer({ min: 0, max: 0xffff_ffff });
-/** Small ones mostly, and any that eight bytes may hold. */
+/** Small values, and any safe integer for an eight-byte field. */
 export const u53: fc.Arbitrary<number> = fc.oneof(fc.nat(1_000), fc.maxSafeNat());
 export const index: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: -1, max: 1_000 }),
@@ -20,7 +20,7 @@ export function hex(digits: number): fc.Arbitrary<string> {
     .map((all) => all.join(""));
 }
 
-/** An end that another record may still follow. */
+/** A log end that leaves space for another record. */
 export const logEnd: fc.Arbitrary<LogEnd> = fc.oneof(
   fc.constant(emptyLogEnd),
   fc.record({ index: fc.nat(), term: fc.nat(), chainCrc: u32, pos: fc.nat() }),

@@ -9,7 +9,7 @@ const lengthMax = 4_096;
 
 type Form = "random" | "begun" | "valid" | "changed" | "spliced length" | "spliced" | "resized" | "word";
 
-/** How often each way of making an input is taken, out of 20. */
+/** The weight of each way to generate an input, out of 20. */
 const forms: readonly (readonly [Form, number])[] = [
   ["random", 2],
   ["begun", 2],
@@ -21,14 +21,14 @@ const forms: readonly (readonly [Form, number])[] = [
   ["word", 2],
 ];
 
-/** Numbers that lengths and counts go wrong at. */
+/** Boundary values for lengths and counts. */
 const extremes: readonly number[] = [
   0, 1, 2, 3, 7, 8, 15, 16, 17, 47, 48, 49, 63, 64, 65, 127, 128, 255, 256, 4_095, 4_096, 65_535, 65_536,
   0x1f_ffff, 0x20_0000, 0x40_0000, 0x40_0001, 0x80_0000, 0xff_ffff, 0x7fff_fffe, 0x7fff_ffff, 0x8000_0000,
   0xffff_fffe, 0xffff_ffff,
 ];
 
-/** Inputs of one decoder and one seed; each is told by its number alone. */
+/** The inputs for one decoder and seed. Each input is determined by its number. */
 export class Inputs {
   private readonly decoder: Decoder;
   private readonly key: number;
@@ -124,7 +124,7 @@ function change(input: Uint8Array, chance: Chance): Uint8Array {
   return input;
 }
 
-/** Puts a number over one, two, four or eight bytes, big-endian as every format has them. */
+/** Overwrites one, two, four or eight bytes with a boundary value, big-endian as in all the formats. */
 function spliceLength(input: Uint8Array, chance: Chance): Uint8Array {
   const bytes = [1, 2, 4, 4, 8][chance.below(5)] ?? 4;
   const value = extremes[chance.below(extremes.length)] ?? 0;

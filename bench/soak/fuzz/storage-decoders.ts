@@ -16,7 +16,7 @@ const segment = 3;
 const position = positionOf(segment, 4_096);
 const slot = 1;
 
-/** The end before a record stands before it in the input: index + 1, term, chainCrc, pos. */
+/** The input starts with the log end that precedes the record: index + 1, term, chainCrc, pos. */
 const endBytes = 28;
 
 function readEnd(input: Uint8Array): LogEnd {
@@ -151,10 +151,10 @@ const identity: Decoder = {
     "/../",
   ].map((word) => new TextEncoder().encode(word)),
   seal: (input) => {
-    // `crc32c=` and eight digits and the line's end stand last.
+    // The file ends with `crc32c=`, eight digits and a newline.
     const at = input.length - "crc32c=00000000\n".length;
     if (at < 0) return;
-    // The checksum is that of the text, in which bytes that are no UTF-8 are another character.
+    // The checksum covers the decoded text, in which invalid UTF-8 becomes the replacement character.
     const text = new TextEncoder().encode(new TextDecoder().decode(input.subarray(0, at)));
     const crc = crc32c(text).toString(16).padStart(8, "0");
     input.set(new TextEncoder().encode(`crc32c=${crc}\n`), at);

@@ -79,7 +79,7 @@ const aLine: fc.Arbitrary<string> = fc
   })
   .map(({ key, value }) => `${key.key}=${key.fallback ?? value}`);
 
-/** A file that is read whole, as the program reads it: through a file. */
+/** A complete configuration, loaded from a file as in production. */
 function configFile(folder: string): Decoder {
   const file = path.join(folder, "fuzz.conf");
   return {
@@ -106,12 +106,12 @@ function configFile(folder: string): Decoder {
       return loadConfig({ file, environment: {}, flags: {} });
     },
     codes: ["bad-configuration"],
-    // All keys are checked, whatever the file has.
+    // All keys are validated, regardless of the file's contents.
     allocationBytes: 2 * 1_024 * 1_024,
   };
 }
 
-/** @param folder exists; a file is written there again and again, so it had better not be on a disk. */
+/** @param folder an existing folder. A file in it is rewritten for every input, so it should be in memory. */
 export function textDecoders(folder: string): readonly Decoder[] {
   return [configFile(folder), peers];
 }

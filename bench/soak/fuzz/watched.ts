@@ -6,11 +6,11 @@ import { failureOf, newTally } from "./feed.ts";
 import { Inputs } from "./inputs.ts";
 import type { FeedOrder } from "./worker.ts";
 
-/** An input that takes longer hangs. A machine that is busy with something else may hold up any input for seconds. */
+/** An input that takes longer counts as a hang. A busy machine can delay any input for seconds. */
 const hangMs = 20_000;
 const lookEveryMs = 100;
 
-/** Feeds a decoder in a thread of its own, which is ended when an input hangs or the user stops. */
+/** Fuzzes a decoder in a worker thread, which is terminated if an input hangs or the user interrupts. */
 export async function feedWatched(
   decoder: Decoder,
   order: Omit<FeedOrder, "decoder" | "done">,
@@ -28,7 +28,7 @@ export async function feedWatched(
     result ??= error;
   });
   worker.on("exit", () => {
-    result ??= new Error("the thread ended without a result");
+    result ??= new Error("the thread exited without a result");
   });
   try {
     let seen = order.from;

@@ -2,14 +2,16 @@ import { parentPort, workerData } from "node:worker_threads";
 import { allDecoders } from "./decoders.ts";
 import { feed, newTally } from "./feed.ts";
 
-/** What the thread that feeds is given. */
+/** The parameters of the worker thread. */
 export interface FeedOrder {
   readonly decoder: string;
   readonly seed: number;
   readonly from: number;
   readonly to: number;
   readonly folder: string;
-  /** One number: inputs that are done. It is written after each, so that one that hangs is told by it. */
+  /**
+   * One shared counter of completed inputs. It is updated after each input, so it identifies one that hangs.
+   */
   readonly done: Int32Array;
 }
 

@@ -12,7 +12,7 @@ export function wallMs(): number {
   return performance.timeOrigin + performance.now();
 }
 
-/** Keeps a number of appends of one client under way, and remembers what came of them. */
+/** Keeps a fixed number of appends in flight on one client, and records their outcomes. */
 export class AckLoad {
   readonly client: LogClient;
   private readonly payload: Uint8Array;
@@ -22,7 +22,7 @@ export class AckLoad {
   private refused: ((error: Error) => void) | undefined;
   private above = Number.POSITIVE_INFINITY;
   acknowledged: number = 0;
-  /** Appends that ended as a fault, by code. */
+  /** Failed appends, by error code. */
   readonly faults: Map<string, number> = new Map<string, number>();
   /** The longest time between two acknowledgements since `resetGap`. */
   gapMaxMs: number = 0;
@@ -62,7 +62,10 @@ export class AckLoad {
     this.lastAt = wallMs();
   }
 
-  /** The first acknowledgement of a term above this one: of a new leader, not of the old one's last words. */
+  /**
+   * Waits for the first acknowledgement in a later term, which excludes late acknowledgements from the old
+   * leader.
+   */
   next(term: number, msMax: number): Promise<Acknowledged> {
     if (!this.running) return Promise.reject(new Abandoned("the appends were ended"));
     return new Promise((resolve, reject) => {
@@ -87,7 +90,7 @@ export class AckLoad {
     });
   }
 
-  /** Ends the appends and whoever waits for one with `next`. */
+  /** Stops appending, and rejects a pending call of `next`. */
   async stop(): Promise<void> {
     this.running = false;
     this.refused?.(new Abandoned("the appends were ended"));

@@ -7,7 +7,7 @@ const lagMax = 4_096;
 
 /** Waits until every node knows the leader and is not far behind it. */
 export function agreement(cluster: LocalCluster): Promise<void> {
-  return persist("the nodes do not agree again", () => agree(cluster), healMsMax);
+  return persist("the nodes did not converge", () => agree(cluster), healMsMax);
 }
 
 async function agree(cluster: LocalCluster): Promise<void> {

@@ -4,7 +4,7 @@ import type { ServiceClientConstructor } from "@grpc/grpc-js";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 
-/** As RocketMQ's clients have it. */
+/** The timeout that RocketMQ's clients use. */
 const answerMsMax = 3_000;
 const done = 20_000;
 
@@ -12,7 +12,7 @@ interface Sent {
   readonly status: { readonly code: number; readonly message: string };
 }
 
-/** Sends one message after the other through an endpoint, as RocketMQ's gRPC clients do. */
+/** Sends messages one at a time through a proxy, as RocketMQ's gRPC clients do. */
 export class BrokerSender {
   private readonly call: (request: object, options: object) => Promise<Sent>;
   private readonly close: () => void;

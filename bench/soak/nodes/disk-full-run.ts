@@ -7,7 +7,7 @@ import type { SoakFailure } from "../support/soak.ts";
 const entryBytes = 65_536;
 const inFlight = 4;
 const resumeMsMax = 30_000;
-/** Appends made after each step, to see that service goes on. */
+/** Appends after each step, to check that the service is still available. */
 const probes = 20;
 
 interface Options {
@@ -15,11 +15,11 @@ interface Options {
   readonly client: LogClient;
   readonly progress: Progress;
   readonly mebibytes: number;
-  /** Of n0 and of n1, the second one twice as large. */
+  /** The disks of n0 and n1. The second is twice as large. */
   readonly disks: readonly { resize(mebibytes: number): void }[];
 }
 
-/** One disk fills and is freed; then a majority's; each time the log goes on by itself. */
+/** Fills and frees one disk, then a majority of disks. The log must recover automatically each time. */
 export class DiskFullRun {
   readonly told: [string, string][] = [];
   readonly failures: SoakFailure[] = [];
@@ -60,7 +60,9 @@ export class DiskFullRun {
     await this.options.progress.breathe();
   }
 
-  /** Appends so many entries at a time until `over`, or until one fails. @returns the failure's code. */
+  /**
+   * Appends in batches until `over` returns true or an append fails. @returns the error code of the failure.
+   */
   private async append(over: () => Promise<boolean>, timeoutMs: number): Promise<string | undefined> {
     const { client } = this.options;
     for (let rounds = 0; rounds < 4_096; rounds++) {
@@ -81,9 +83,9 @@ export class DiskFullRun {
     const leader = await cluster.leader();
     this.tell("one disk full", `${this.acknowledged} appends, then ${full.id} handed over to ${leader.id}`);
     this.check(code === undefined, `an append failed (${code}) while one disk of three filled`);
-    this.check(leader !== full, `${full.id} leads on a full disk`);
+    this.check(leader !== full, `${full.id} is still the leader with a full disk`);
     const { intake } = await this.options.client.status(full.id);
-    this.check(intake === "full", `${full.id} tells that its intake is ${intake}, on a full disk`);
+    this.check(intake === "full", `${full.id} reports intake ${intake} with a full disk`);
     const before = this.acknowledged;
     const more = await this.append(async () => this.acknowledged - before >= probes, 20_000);
     this.tell(
@@ -102,9 +104,10 @@ export class DiskFullRun {
   private async fillMajority(): Promise<void> {
     const { client, cluster } = this.options;
     let code = await this.append(async () => false, 3_000);
-    // What the leader took just before it heard that a majority is full may be in the log: nobody can know yet. The next ones are refused.
+    // Appends that the leader accepted just before it learned that a majority is full have an unknown
+    // outcome. Later ones are rejected.
     if (code?.startsWith("outcome-unknown") === true) {
-      this.tell("under way as it filled", code);
+      this.tell("in flight as it filled", code);
       code = await this.append(async () => false, 3_000);
     }
     this.tell("a majority full", `${this.acknowledged} appends in all, then refused: ${code}`);
@@ -112,7 +115,7 @@ export class DiskFullRun {
     const index = await client.readIndex({ timeoutMs: 5_000 });
     this.tell("reads go on", `linearizable, at index ${index}`);
     const leader = await cluster.leader();
-    this.tell("leader", `${leader.id}, elections go on from the reserve`);
+    this.tell("leader", `${leader.id}, elections use the reserved space`);
   }
 
   private async freeMajority(): Promise<void> {
@@ -127,7 +130,7 @@ export class DiskFullRun {
     );
     const before = this.acknowledged;
     const code = await this.append(async () => this.acknowledged - before >= probes, 20_000);
-    this.check(code === undefined, `an append failed (${code}) once there was room again`);
+    this.check(code === undefined, `an append failed (${code}) after disk space was freed`);
     const stored = await client.readIndex();
     this.check(
       stored >= this.acknowledged,
@@ -141,7 +144,7 @@ export class DiskFullRun {
     const last = (await leader.metrics()).get("quorumlog_commit_index") ?? 0;
     const begun = performance.now();
     await persist(
-      "a node did not catch up once there was room",
+      "a node did not catch up after disk space was freed",
       async () => {
         for (const node of nodes) {
           const applied = (await node.metrics()).get("quorumlog_applied_index") ?? -1;

@@ -16,14 +16,14 @@ interface Options {
   readonly progress: Progress;
 }
 
-/** What a time without faults came to. */
+/** The results of a period without faults. */
 export interface Quiet {
   readonly perSecond: number;
   readonly gapMaxMs: number;
   readonly elections: number;
 }
 
-/** Faults of the leader, one after the other, each healed before the next. */
+/** Injects leader faults one at a time, and waits for recovery after each. */
 export class FailoverRun {
   readonly load: AckLoad;
   private readonly cluster: LocalCluster;
@@ -84,7 +84,7 @@ export class FailoverRun {
     return failoverOf(since, await next, logs);
   }
 
-  /** Full load without a fault: nobody may doubt the leader. */
+  /** Runs the full load without faults. No node may start an election. */
   async quiet(seconds: number): Promise<Quiet> {
     const { progress } = this.options;
     const before = await this.roleChanges();

@@ -2,10 +2,12 @@ import * as http2 from "node:http2";
 import type { Pressure } from "./pressure.ts";
 
 const entryBytes = 4 * 1_024 * 1_024;
-/** Calls a connection: of half-sent messages of this many bytes, and reads of an entry as large. */
+/**
+ * Calls per connection: partially sent messages of `entryBytes` bytes, and reads of an entry of that size.
+ */
 const appendsEach = 32;
 const readsEach = 60;
-/** Long enough for a connection to send its part of what a node keeps for all. */
+/** Long enough for a connection to fill its share of the node's buffer budget. */
 const ticksEach = 8;
 
 /** gRPC's header: not compressed, and the length of the message. */
@@ -28,8 +30,8 @@ function getOf(index: number): Buffer {
 }
 
 /**
- * Connections of gRPC that send messages and stop before the end, and others that read large entries with a closed
- * window. Every few ticks one of them leaves and comes again.
+ * gRPC connections that stall in the middle of a message, and others that read large entries with a zero
+ * flow-control window. Every few ticks, one of them reconnects.
  */
 export function rudeCalls(address: string, largeIndex: number, count: number): Pressure {
   const sessions: http2.ClientHttp2Session[] = [];
@@ -79,8 +81,6 @@ export function rudeCalls(address: string, largeIndex: number, count: number): P
       return `${connections} connections, ${refused} half-sent messages refused, ${answered} reads answered`;
     },
     flaw: () =>
-      refused + answered === 0
-        ? "no call was answered, and none refused: they pressed too little"
-        : undefined,
+      refused + answered === 0 ? "no call was answered or refused: the load was too light" : undefined,
   };
 }

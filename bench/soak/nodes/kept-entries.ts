@@ -3,7 +3,7 @@ import type { ClusterNode } from "../../support/cluster.ts";
 import type { NumberedLoad } from "./numbered-load.ts";
 import { NumberedReading } from "./numbered-load.ts";
 
-/** Reads what a stopped node keeps, from its first entry on. */
+/** Reads all entries that a stopped node retains, and compares them with the acknowledged appends. */
 export async function compareFiles(
   { data }: ClusterNode,
   loads: readonly NumberedLoad[],

@@ -11,29 +11,31 @@ import { NumberedLoad } from "./numbered-load.ts";
 
 const mebibyte = 1_024 * 1_024;
 const voteMsMax = 120_000;
-/** What a step does to appends shows within this time. */
+/** A step's effect on appends is visible within this time. */
 const afterMs = 3_000;
 
 interface Options {
   readonly perSecond: number;
   readonly entryBytes: number;
-  /** Of log, before anything happens to it. */
+  /** The log size before the first step. */
   readonly mebibytes: number;
   readonly progress: Progress;
 }
 
-/** Something that was done to the group under load. */
+/** A fault or membership change applied under load. */
 export interface Step extends Stalls {
   readonly what: string;
-  /** Whether an operator does it to a healthy group; else a process was killed. */
+  /** True for an operator's change to a healthy group, false if a process was killed. */
   readonly planned: boolean;
-  /** Until every node had its vote again; undefined where none was to get one. */
+  /** Time until every node was a voter. Undefined if the step promotes no node. */
   readonly voteMs: number | undefined;
-  /** Of log, when it began. */
+  /** The log size at the start of the step. */
   readonly mebibytes: number;
 }
 
-/** Three nodes under a steady load: one loses its disk, another one is killed, two come and two go. */
+/**
+ * Three nodes under a steady load: one loses its disk, others are killed, two are added and two are removed.
+ */
 export class MembersRun {
   readonly steps: Step[] = [];
   readonly load: NumberedLoad;
@@ -96,7 +98,7 @@ export class MembersRun {
     await agreement(this.cluster);
   }
 
-  /** @param act tells how long the votes took, where one was to be given. */
+  /** @param act returns how long the promotion took, if the step promotes a node. */
   private async step(what: string, planned: boolean, act: () => Promise<unknown>): Promise<void> {
     this.load.stalls();
     const mebibytes = (this.load.acknowledged * this.options.entryBytes) / mebibyte;
@@ -121,8 +123,8 @@ export class MembersRun {
   }
 
   /**
-   * Waits until the directory that answers as a member is the one that has the vote, for each of them.
-   * @param lost a directory that is gone, though the leader may still have to learn that.
+   * Waits until every member is a voter with the directory that it currently runs on.
+   * @param lost the id of a deleted directory, which the leader may not have noticed yet.
    */
   private allVote(lost?: string): Promise<void> {
     const look = async (): Promise<void> => {
@@ -132,10 +134,10 @@ export class MembersRun {
       );
       if (without.length > 0) throw new Error(without.map(({ node, reason }) => `${node}: ${reason}`).join());
     };
-    return persist("a node does not get its vote", look, voteMsMax);
+    return persist("a node was not promoted to voter", look, voteMsMax);
   }
 
-  /** Stops the nodes, and compares what their files have with what was acknowledged. @returns what is wrong. */
+  /** Stops the nodes, and compares their files with the acknowledged appends. @returns the mismatches. */
   async compare(): Promise<readonly string[]> {
     await agreement(this.cluster);
     await this.end();

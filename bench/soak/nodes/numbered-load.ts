@@ -2,25 +2,25 @@ import type { LogEntry } from "#prod/client/client-options";
 import type { LogClient } from "#prod/client/log-client";
 import { pause } from "./ack-load.ts";
 
-/** Appends fall due at this interval, several at once. */
+/** Appends are issued in bursts at this interval. */
 const tickMs = 4;
 /** The writer and the number of an entry. */
 export const numberedBytesMin = 8;
 const unknown = -1;
 
 interface Options {
-  /** Of any build. */
+  /** A client of any build. */
   readonly client: Pick<LogClient, "append" | "close">;
-  /** Tells the entries of several loads apart. */
+  /** Distinguishes the entries of different loads. */
   readonly writer: number;
   readonly entryBytes: number;
   readonly perSecond: number;
   readonly inFlightMax: number;
 }
 
-/** How appends went since the last look. */
+/** Append delays since the last sample. */
 export interface Stalls {
-  /** The longest time without an acknowledgement while appends were under way. */
+  /** The longest time without an acknowledgement while appends were in flight. */
   readonly gapMs: number;
   /** The longest time that one append took. */
   readonly appendMs: number;
@@ -29,9 +29,9 @@ export interface Stalls {
 /** Appends numbered entries at a steady pace, and remembers at which index each was acknowledged. */
 export class NumberedLoad {
   readonly writer: number;
-  /** By number; -1 while, or where, no acknowledgement came. */
+  /** Log index by entry number, or -1 if the entry has not been acknowledged. */
   readonly indexes: number[] = [];
-  /** Appends that ended as a fault, by code. */
+  /** Failed appends, by error code. */
   readonly faults: Map<string, number> = new Map<string, number>();
   acknowledged: number = 0;
   private readonly options: Options;
@@ -55,7 +55,7 @@ export class NumberedLoad {
     while (this.running) {
       const since = at;
       at = performance.now();
-      // After a stall the load catches up with a second at most: more would be another load.
+      // After a stall, catch up by at most one second. A larger burst would change the load.
       due = Math.min(due + ((at - since) * perSecond) / 1_000, perSecond);
       for (; due >= 1 && this.underWay < inFlightMax; due--) void this.append();
       await pause(tickMs);
@@ -96,7 +96,7 @@ export class NumberedLoad {
     return stalls;
   }
 
-  /** Begins no more appends, and waits for those under way. */
+  /** Stops appending, and waits for the appends in flight. */
   async stop(): Promise<void> {
     this.running = false;
     await this.ended;
@@ -113,12 +113,12 @@ function numbered(writer: number, number: number, bytes: number): Uint8Array {
 
 /** Reads a log with the entries of numbered loads from one index to another, and compares it with what was acknowledged. */
 export class NumberedReading {
-  /** What is wrong, the first few of each kind. */
+  /** The first few mismatches. */
   readonly wrong: string[] = [];
   first: number | undefined;
   last: number = -1;
   count: number = 0;
-  /** By writer, then by number: where the entry stands. */
+  /** Log index by writer and entry number. */
   private readonly seen = new Map<number, Map<number, number>>();
   private readonly latest = new Map<number, number>();
 
@@ -138,7 +138,7 @@ export class NumberedReading {
     this.seen.set(writer, seen.set(number, index));
   }
 
-  /** Every entry of the load that was acknowledged at `from` or later must have been read, and where it was acknowledged. */
+  /** Every entry acknowledged at index `from` or later must have been read at its acknowledged index. */
   compare({ writer, indexes }: NumberedLoad, from: number): void {
     const seen = this.seen.get(writer);
     for (const [number, index] of indexes.entries()) {

@@ -5,12 +5,14 @@ import { LocalCluster } from "../../support/cluster.ts";
 import type { SoakContext } from "../support/soak.ts";
 
 export interface OnCluster {
-  /** Of the soak: the nodes' directories are called by it. */
+  /** The soak test's name, used in directory names. */
   readonly name: string;
   readonly flags?: readonly string[];
 }
 
-/** Runs a soak on three new nodes, in the place that `--dir` names. They end with it, and their directories go. */
+/**
+ * Runs a soak test on three new nodes under `--dir`. Afterwards it stops them and deletes their directories.
+ */
 export async function onCluster<T>(
   { values, onStop }: Pick<SoakContext, "values" | "onStop">,
   { name, flags = [] }: OnCluster,

@@ -10,27 +10,30 @@ import { RawClient } from "./raw-client.ts";
 const sampleEveryMs = 250;
 const catchUpMsMax = 120_000;
 
-/** What one way to press on the nodes came to. */
+/** The results of one kind of pressure. */
 export interface Pressed {
   readonly name: string;
   readonly perSecond: number;
   readonly gapMaxMs: number;
-  /** The most that each node had in memory meanwhile, and this process, in which the clients are. */
+  /** Peak memory of each node, and of this process, which runs the clients. */
   readonly residentMiB: readonly number[];
   readonly ownMiB: number;
   readonly note: string;
-  /** Why this was no pressure at all. */
+  /** Why the pressure was ineffective, if it was. */
   readonly flaw: string | undefined;
 }
 
-/** A way to press: begins, lasts while the soak looks on, is ended. @returns what it tells in the end. */
+/**
+ * One kind of pressure, applied from `begin` to `end` while the soak test takes samples. `end` returns a note
+ * for the report.
+ */
 export interface Pressure {
   readonly name: string;
   begin(): Promise<void>;
-  /** A moment of the time that it lasts. */
+  /** Called periodically while the pressure lasts. */
   tick?(): void;
   end(): Promise<string>;
-  /** Once it has ended: why it was no pressure at all. */
+  /** Called after `end`. Returns why the pressure was ineffective, if it was. */
   flaw?(): string | undefined;
 }
 
@@ -80,7 +83,7 @@ export async function press(
   };
 }
 
-/** Nothing but the load, to compare with. */
+/** The baseline: only the normal load. */
 export function nothing(): Pressure {
   return { name: "load alone", begin: () => Promise.resolve(), end: () => Promise.resolve("") };
 }
@@ -109,8 +112,9 @@ export function stoppedFollower(cluster: LocalCluster, leader: ClusterNode): Pre
 }
 
 /**
- * Clients that ask for as much as they may and read nothing of it. The node keeps them, and what it answered: each tick
- * one of them leaves and comes again, so that over the whole time new ones fill their part of its memory.
+ * Clients that request as much as they may and never read the responses. The node keeps the connections and
+ * buffers the responses. One client reconnects on each tick, so that new connections keep filling their share
+ * of the node's memory.
  */
 export function neverReading(address: string, count: number): Pressure {
   const clients: RawClient[] = [];
@@ -131,7 +135,7 @@ export function neverReading(address: string, count: number): Pressure {
     tick: () => {
       const old = ticks++ % clients.length;
       for (const [at, client] of clients.entries()) {
-        // Whoever was disconnected learns it when it writes.
+        // A disconnected client notices only when it writes.
         client.send({ type: "ping" });
         if (at === old) client.close();
         if (client.ended) clients[at] = connect();
@@ -141,11 +145,12 @@ export function neverReading(address: string, count: number): Pressure {
       for (const client of clients) client.close();
       return `${connections} connections`;
     },
-    flaw: () => (connections > count ? undefined : "no client came again: they pressed once only"),
+    flaw: () =>
+      connections > count ? undefined : "no client reconnected: the pressure was applied only once",
   };
 }
 
-/** Tails of a client of the library that take one entry each and then no more. */
+/** Library tails that consume one entry each and then stall. */
 export function neverConsumed(client: LogClient, count: number): Pressure {
   const tails: AsyncGenerator<unknown>[] = [];
   return {
@@ -164,7 +169,7 @@ export function neverConsumed(client: LogClient, count: number): Pressure {
   };
 }
 
-/** Connections that introduce themselves and then say nothing. */
+/** Connections that complete the handshake and then stay idle. */
 export function idle(addresses: readonly string[], count: number): Pressure {
   const clients: RawClient[] = [];
   return {

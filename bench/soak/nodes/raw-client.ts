@@ -9,7 +9,7 @@ import { FrameParser, SocketDuplex } from "#prod/wire/frame-socket";
 import { outgoing } from "#prod/wire/frame-stream";
 import { encodeGreeting, greetingBytes } from "#prod/wire/greeting";
 
-/** A client's connection without a client behind it: it says hello, and reads or does not as it is told. */
+/** A bare client connection. It sends the handshake, and optionally reads the responses. */
 export class RawClient {
   private readonly socket: net.Socket;
   private readonly duplex: SocketDuplex;
@@ -17,7 +17,7 @@ export class RawClient {
   answers = 0;
   ended = false;
 
-  /** @param reads false: answers pile up wherever the other side and the network keep them. */
+  /** @param reads if false, responses accumulate in the server's and the network's buffers. */
   constructor(address: string, reads: boolean) {
     this.socket = net.connect(splitAddress(address));
     this.duplex = new SocketDuplex(this.socket, false);

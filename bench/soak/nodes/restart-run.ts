@@ -16,7 +16,7 @@ const mebibyte = 1_024 * 1_024;
 
 export interface NodeMemory {
   readonly id: string;
-  /** The most of the first half of the time, and of the second. */
+  /** Peak heap size in the first and the second half of the run. */
   readonly firstHeapMiB: number;
   readonly secondHeapMiB: number;
   readonly residentMaxMiB: number;
@@ -35,7 +35,7 @@ interface Filling {
   readonly inFlight: number;
 }
 
-/** Appends so many entries, and looks at the nodes' memory meanwhile. */
+/** Appends the given number of entries while sampling the nodes' memory. */
 export async function fill(cluster: LocalCluster, filling: Filling, progress: Progress): Promise<FillReport> {
   const { appends, entryBytes, inFlight } = filling;
   const client = new LogClient({ peers: cluster.peers, name: "soak", timeoutMs: 60_000 });
@@ -78,7 +78,7 @@ async function heapOf(node: ClusterNode): Promise<number> {
   try {
     return ((await node.metrics(5_000)).get("process_heap_used_bytes") ?? 0) / mebibyte;
   } catch {
-    return 0; // Too busy to answer in time: the next look tells.
+    return 0; // Too busy to respond in time. Rely on the next sample.
   }
 }
 
@@ -97,7 +97,7 @@ export interface RestartReport {
   readonly signal: NodeJS.Signals;
   /** From the start of the process until the log is open. */
   readonly recoveredMs: number;
-  /** ... until /readyz says that the node takes part. */
+  /** ... until /readyz reports that the node is ready. */
   readonly readyMs: number;
   /** ... until everything that is committed has reached its state machine. */
   readonly appliedMs: number;
@@ -112,12 +112,15 @@ async function aFollower(cluster: LocalCluster): Promise<ClusterNode> {
 export interface RotReport {
   readonly found: number;
   readonly mended: number;
-  /** From the start of the process until the damage was found, and until it was mended. */
+  /** Time from process start until the corruption was detected, and until it was repaired. */
   readonly foundMs: number;
   readonly mendedMs: number;
 }
 
-/** Lets a record in the oldest segment of a stopped follower rot, and starts it: it must find that, and fetch the record anew. */
+/**
+ * Corrupts a record in the oldest segment of a stopped follower, and starts it. The follower must detect the
+ * corruption and fetch the record again.
+ */
 export async function rot(cluster: LocalCluster): Promise<RotReport> {
   const node = await aFollower(cluster);
   await node.stop();
@@ -137,7 +140,7 @@ export async function rot(cluster: LocalCluster): Promise<RotReport> {
   return { found: await records("found"), mended: await records("mended"), foundMs, mendedMs };
 }
 
-/** Ends a follower and starts it again. */
+/** Stops a follower with `signal` and restarts it. */
 export async function restart(cluster: LocalCluster, signal: NodeJS.Signals): Promise<RestartReport> {
   const leader = await cluster.leader();
   const node = await aFollower(cluster);

@@ -32,7 +32,7 @@ export interface Second {
   readonly firstIndex: number;
 }
 
-/** A node that was stopped until the log began behind its end, and came back. */
+/** A node that rejoined after the others had deleted the entries that it needed next. */
 export interface Return {
   readonly node: string;
   readonly awaySeconds: number;
@@ -40,7 +40,7 @@ export interface Return {
   readonly snapshots: number;
 }
 
-/** Three nodes that let their oldest entries go, under a steady load. */
+/** Three nodes with size-based retention, under a steady load. */
 export class RetentionRun {
   readonly load: NumberedLoad;
   readonly seconds: Second[] = [];
@@ -95,7 +95,7 @@ export class RetentionRun {
     const others = this.cluster.nodes.filter((one) => one !== node);
     const goneMsMax = this.options.seconds * 1_000 + snapshotMsMax;
     await persist(
-      "the log's start does not pass the node that is away",
+      "the start of the log did not pass the stopped node's last entry",
       async () => {
         if ((await firstIndexOf(others)) <= end + 1) throw new Error(`it began with ${end} entries`);
       },
@@ -113,7 +113,7 @@ export class RetentionRun {
     };
   }
 
-  /** Stops the nodes, and compares what their files keep with what was acknowledged. */
+  /** Stops the nodes, and compares their files with the acknowledged appends. */
   async compare(): Promise<{ readonly kept: readonly string[]; readonly wrong: readonly string[] }> {
     await agreement(this.cluster);
     await this.client.close();
@@ -138,14 +138,14 @@ export class RetentionRun {
 async function firstIndexOf(nodes: readonly ClusterNode[]): Promise<number> {
   let first = 0;
   for (const node of nodes) {
-    // One that is away or busy tells nothing new.
+    // Ignore nodes that are stopped or busy.
     const metrics = await node.metrics(500).catch(() => new Map<string, number>());
     first = Math.max(first, metrics.get("quorumlog_first_index") ?? 0);
   }
   return first;
 }
 
-/** What a directory takes on the disk, files that go at this moment left out. */
+/** The size of a directory's files, ignoring any that are deleted concurrently. */
 function diskMiBOf(directory: string): number {
   let bytes = 0;
   for (const name of fs.readdirSync(directory, { recursive: true }) as string[]) {

@@ -1,10 +1,10 @@
 import type { ClusterNode } from "../../support/cluster.ts";
 import type { Acknowledged } from "./ack-load.ts";
 
-/** What a change of leader was made of, in milliseconds; the parts add up to the whole. */
+/** The phases of a failover in milliseconds. They add up to `total`. */
 export interface Failover {
   readonly total: number;
-  /** Until a node stopped believing in the old leader. */
+  /** Until a node started an election. */
   readonly detect: number;
   /** Until the new leader was elected, further rounds included. */
   readonly elect: number;
@@ -26,7 +26,7 @@ export function logEnds(nodes: readonly ClusterNode[]): Map<ClusterNode, number>
   return new Map(nodes.map((node) => [node, Buffer.byteLength(node.logFrom(0))]));
 }
 
-/** Splits the time from a fault to the next acknowledgement by what the logs of the other nodes say. */
+/** Splits the time from a fault to the next acknowledgement into phases, using the other nodes' logs. */
 export function failoverOf(
   since: number,
   acknowledged: Acknowledged,
@@ -41,7 +41,7 @@ export function failoverOf(
   const committed = first((line) => line.kind === "commit" && line.term === term, at);
   const led = first((line) => line.role === "leader" && line.term === term, committed);
   const doubted = first((line) => line.role === "pre-candidate" || line.role === "candidate", led);
-  // The logs have whole milliseconds: a part is never below nothing.
+  // Log timestamps are whole milliseconds, so clamp each phase at zero.
   const marks = [since, doubted, led, committed, at];
   for (let n = 1; n < marks.length; n++) marks[n] = Math.max(marks[n] ?? 0, marks[n - 1] ?? 0);
   const part = (n: number): number => Math.round((marks[n] ?? 0) - (marks[n - 1] ?? 0));

@@ -13,10 +13,12 @@ import { agreement } from "./agreement.ts";
 import { compareFiles } from "./kept-entries.ts";
 import { NumberedLoad, NumberedReading } from "./numbered-load.ts";
 
-/** The leader looks this often whether formats may change (`Keeping.interval`), and so much later it surely has. */
+/**
+ * The interval at which the leader checks whether it can upgrade the formats, and a grace period after that.
+ */
 const decisionMs = 10_000;
 const graceMs = 5_000;
-/** More entries than come until a snapshot is written. */
+/** More entries than can be appended before a snapshot is written. */
 const aheadMax = 1_000_000;
 
 interface Options {
@@ -26,7 +28,7 @@ interface Options {
   readonly flags: readonly string[];
 }
 
-/** Three nodes of an older build under load of its clients and today's, which are upgraded one by one. */
+/** A rolling upgrade of three nodes of an older build, under load from old and current clients. */
 export class UpgradeRun {
   readonly loads: readonly NumberedLoad[];
   readonly reading: NumberedReading = new NumberedReading();
@@ -54,7 +56,7 @@ export class UpgradeRun {
     this.tailed = this.read(this.clients[0] as LogClient);
   }
 
-  /** The old build's client reads along, through every restart. */
+  /** Tails the log with the old build's client, across all restarts. */
   private async read(client: LogClient): Promise<void> {
     try {
       for await (const entry of client.tail({ signal: this.tail.signal })) this.reading.take(entry);
@@ -63,18 +65,18 @@ export class UpgradeRun {
     }
   }
 
-  /** A node that does not lead and still runs the old build; the leader at last. */
+  /** The next node to upgrade: followers first, then the leader. */
   async next(): Promise<ClusterNode> {
     const leader = await this.cluster.leader();
     const left = this.cluster.nodes.filter((node) => node.program !== today);
     return left.find((node) => node !== leader) ?? leader;
   }
 
-  /** @returns milliseconds until the group was whole again. */
+  /** @returns milliseconds until the group had converged again. */
   async restart(node: ClusterNode, build: "old" | "new"): Promise<number> {
     const since = performance.now();
     const code = await node.stop();
-    if (code !== 0) throw new Error(`${node.id} ended with ${code} instead of 0`);
+    if (code !== 0) throw new Error(`${node.id} exited with ${code} instead of 0`);
     node.program = build === "old" ? this.old.program : today;
     node.flags = build === "old" ? [] : this.options.flags;
     node.start();
@@ -82,7 +84,10 @@ export class UpgradeRun {
     return Math.round(performance.now() - since);
   }
 
-  /** Gives a new build with its settings the lead, and time to decide. @returns the formats of the nodes' directories after that. */
+  /**
+   * Transfers leadership to an upgraded node and gives it time to decide. @returns the format versions of the
+   * data directories.
+   */
   async formatsUnderNewLeader(): Promise<readonly string[]> {
     const leader = await this.cluster.leader();
     const upgraded = this.cluster.nodes.find((node) => node.program === today);
@@ -96,7 +101,7 @@ export class UpgradeRun {
     return this.cluster.nodes.map((node) => formatOf(node.data));
   }
 
-  /** Asks for another member while a node is still old. @returns the fault. */
+  /** Tries to add a member while a node still runs the old build. @returns the error code. */
   async changeTooEarly(): Promise<string> {
     const client = this.clients[1] as LogClient;
     return client.addMember("n9", "127.0.0.1:9").then(
@@ -105,7 +110,7 @@ export class UpgradeRun {
     );
   }
 
-  /** A node of the new build that does not lead loses its disk for good. */
+  /** Wipes the disk of an upgraded follower. */
   async loseDisk(): Promise<ClusterNode> {
     const leader = await this.cluster.leader();
     const lost = this.cluster.nodes.find((node) => node !== leader && node.program === today) as ClusterNode;
@@ -116,7 +121,7 @@ export class UpgradeRun {
     return lost;
   }
 
-  /** @returns milliseconds until each directory that answers has its vote. */
+  /** @returns milliseconds until every member was a voter with its current directory. */
   async allVote(): Promise<number> {
     const since = performance.now();
     const look = async (): Promise<void> => {
@@ -124,7 +129,7 @@ export class UpgradeRun {
       const out = members.filter(({ directory, answers }) => directory === "" || directory !== answers);
       if (out.length > 0) throw new Error(out.map(({ node, reason }) => `${node}: ${reason}`).join());
     };
-    await persist("a node does not get its vote", look, 2 * (decisionMs + graceMs));
+    await persist("a node was not promoted to voter", look, 2 * (decisionMs + graceMs));
     return Math.round(performance.now() - since);
   }
 
@@ -139,7 +144,7 @@ export class UpgradeRun {
     return Math.round(performance.now() - since);
   }
 
-  /** Starts the old build on a node's directory. @returns its exit code and what it said. */
+  /** Starts the old build on a node's directory. @returns its exit code and output. */
   async startOldOn(node: ClusterNode): Promise<{ readonly code: number | null; readonly said: string }> {
     await node.stop();
     const before = listing(node.data);
@@ -149,12 +154,16 @@ export class UpgradeRun {
     node.start();
     const code = await node.gone();
     const said = node.logFrom(logEnd);
-    if (listing(node.data) !== before) this.reading.wrong.push("the old build changed what it refused");
+    if (listing(node.data) !== before)
+      this.reading.wrong.push("the old build modified a directory that it refused");
     await this.restart(node, "new");
     return { code, said };
   }
 
-  /** Lets all entries go that there are. @returns where the log begins, and the old client's fault for an entry before. */
+  /**
+   * Trims the whole log. @returns the new first index, and the old client's error code for the entry before
+   * it.
+   */
   async trim(): Promise<{ readonly first: number; readonly fault: string }> {
     const [old, client] = this.clients as [LogClient, LogClient];
     const first = await client.trim((await client.readIndex()) + aheadMax);

@@ -12,7 +12,7 @@ export class Stopped extends Error {
   override readonly name = "Stopped";
 }
 
-/** How far a soak is, with its rate and the time that is left, on one line that is written over. */
+/** Shows a soak test's progress, rate and remaining time on one line that is updated in place. */
 export class Progress {
   stopped = false;
   private readonly output: ProgressOutput;
@@ -28,7 +28,7 @@ export class Progress {
     this.output = output;
   }
 
-  /** A part of the soak begins. `total` may be an estimate; it grows when it is passed. */
+  /** Starts a phase. `total` may be an estimate, and grows if it is exceeded. */
   begin(what: string, total: number): void {
     this.what = what;
     this.total = total;
@@ -37,13 +37,13 @@ export class Progress {
     this.lineAt = 0;
   }
 
-  /** @returns whether it is time to `breathe`. */
+  /** @returns whether it is time to call `yieldToEventLoop`. */
   step(done: number): boolean {
     this.done = done;
     return performance.now() - this.breathAt >= breatheEveryMs;
   }
 
-  /** Lets signals and timers in. @throws Stopped when the user asked to stop. */
+  /** Lets signal handlers and timers run. @throws Stopped if the user asked to stop. */
   async breathe(): Promise<void> {
     this.show();
     await new Promise((resolve) => setImmediate(resolve));
@@ -51,7 +51,7 @@ export class Progress {
     if (this.stopped) throw new Stopped(this.text());
   }
 
-  /** Takes the line away. */
+  /** Erases the progress line. */
   clear(): void {
     if (this.shown) this.output.write("\r\u001b[2K");
     this.shown = false;

@@ -10,7 +10,7 @@ export const exitFailed = 1;
 export const exitUsage = 64;
 const exitInterrupted = 130;
 
-/** Of each soak's failures so many are told in full. */
+/** The number of failures to print in full. */
 const failuresShown = 10;
 
 export interface SoakOutput {
@@ -18,7 +18,7 @@ export interface SoakOutput {
   readonly stderr: ProgressOutput;
 }
 
-/** Whether and how the user asked to stop; `src/cli/interrupt.ts` is one. */
+/** Whether and how the user asked to stop. Implemented by `src/cli/interrupt.ts`. */
 export interface StopRequest {
   readonly requested: boolean;
   readonly exitCode: number;
@@ -32,7 +32,7 @@ const common = {
 } as const;
 
 const explained = [
-  "--short            a bounded form, the same at every run; some are part of npm test",
+  "--short            a short, repeatable run; some are part of npm test",
   "--json             one JSON object on one line instead of the table",
 ];
 
@@ -74,7 +74,7 @@ export async function runSoak(
     return result.failures.length > 0 ? exitFailed : exitOk;
   } catch (error) {
     progress.clear();
-    // A stop ends the soak's processes too: whatever was asked of them then fails, and that is no finding.
+    // An interrupt also stops the child processes. Requests to them then fail, which is not a test failure.
     if (error instanceof Stopped || stop.requested) {
       output.stderr.write(`soak ${name}: interrupted at ${progress.text()}\n`);
       return stop.requested ? stop.exitCode : exitInterrupted;
@@ -107,7 +107,7 @@ function failureLines({ what, replay, details }: SoakFailure): string[] {
   return [`FAILED ${what}`, ...more, `  again: ${replay}`];
 }
 
-/** Numbers to the right, words to the left. */
+/** Right-aligns numbers and left-aligns text. */
 function tableOf({ columns, rows }: SoakResult): string[] {
   const cells = rows.map((row) => row.map((cell) => (typeof cell === "number" ? count(cell) : cell)));
   return table([columns, ...cells], (_, at) => rows.some((row) => typeof row[at] === "number"));

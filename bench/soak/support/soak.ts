@@ -8,22 +8,22 @@ export type SoakValues = Readonly<Record<string, string | boolean | undefined>>;
 /** What a soak is given. */
 export interface SoakContext {
   readonly values: SoakValues;
-  /** A bounded form of a few seconds, the same at every run. */
+  /** Whether to do a repeatable run of a few seconds. */
   readonly short: boolean;
   readonly progress: Progress;
-  /** Tells `listener` that the user asked to stop. */
+  /** Calls `listener` when the user asks to stop. */
   onStop(listener: () => void): void;
 }
 
-/** One thing that does not hold. */
+/** A failed check. */
 export interface SoakFailure {
   readonly what: string;
-  /** The command that shows it again. */
+  /** The command that reproduces it. */
   readonly replay: string;
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
-/** What a soak came to. */
+/** The result of a soak test. */
 export interface SoakResult {
   readonly title: string;
   readonly columns: readonly string[];
@@ -37,31 +37,32 @@ export interface SoakResult {
 }
 
 /**
- * What a module of this folder's parent exports under the name `soak`. To add one, write `bench/soak/NAME.ts`; nothing
- * lists it. A long loop calls `context.progress.step(done)` often and awaits `context.progress.breathe()` when that tells to.
+ * A module in `bench/soak` exports this as `soak`. To add one, create `bench/soak/NAME.ts`, which is
+ * discovered automatically. A long loop should call `context.progress.step(done)` often, and await
+ * `context.progress.yieldToEventLoop()` when that returns true.
  */
 export interface Soak {
-  /** What it shows, in a sentence. */
+  /** One sentence on what it verifies. */
   readonly summary: string;
-  /** Its own options as a command line shows them; `--short`, `--json` and `--help` are everybody's. */
+  /** A synopsis of its options, without the common `--short`, `--json` and `--help`. */
   readonly usage: string;
-  /** A line for each of them for `--help`: what it sets, what it is by default, what is allowed. */
+  /** One `--help` line per option: its meaning, default and range. */
   readonly explained?: readonly string[];
   readonly options: NonNullable<ParseArgsConfig["options"]>;
   run(context: SoakContext): Promise<SoakResult>;
 }
 
-/** @throws UsageError when the option was given and is no whole number from `least`. */
+/** @throws UsageError if the option is given and is not an integer of at least `least`. */
 export function wholeNumber(values: SoakValues, name: string, fallback: number, least = 0): number {
   const text = values[name];
   if (text === undefined) return fallback;
   const value = typeof text === "string" && /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
   if (!(value >= least))
-    throw new UsageError(`--${name} is ${text}; allowed are whole numbers from ${least}`);
+    throw new UsageError(`--${name} is ${text}; expected an integer of at least ${least}`);
   return value;
 }
 
-/** @throws UsageError when the option was given and names none of them. */
+/** @throws UsageError if the option is given and matches no name. */
 export function oneNamed<T extends { readonly name: string }>(
   values: SoakValues,
   option: string,
@@ -72,6 +73,6 @@ export function oneNamed<T extends { readonly name: string }>(
   const found = all.filter((one) => one.name === name);
   if (found.length > 0) return found;
   throw new UsageError(
-    `--${option} is ${JSON.stringify(name)}; there are: ${all.map((one) => one.name).join(", ")}`,
+    `--${option} is ${JSON.stringify(name)}; expected one of: ${all.map((one) => one.name).join(", ")}`,
   );
 }
