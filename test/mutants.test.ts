@@ -46,7 +46,7 @@ interface Planted {
   readonly mutant: Mutant;
 }
 
-function catalogue(): Planted[] {
+function catalogue(folder: string): Planted[] {
   const files = fs.readdirSync(folder).filter((name) => name.endsWith(".json"));
   return files.map((file) => {
     const mutant = parseMutant(fs.readFileSync(path.join(folder, file), "utf8"));
@@ -56,7 +56,9 @@ function catalogue(): Planted[] {
 }
 
 describe("the catalogue of mutants", () => {
-  const planted = catalogue();
+  const planted = catalogue(folder);
+  /** Includes the mutants that the simulator does not find yet. */
+  const all = [...planted, ...catalogue(path.join(folder, "open"))];
 
   it("holds at least a hundred, each in the file of its name", () => {
     expect(planted.length).to.be.at.least(100);
@@ -70,15 +72,15 @@ describe("the catalogue of mutants", () => {
   });
 
   it("finds the text of every edit exactly once, and every edit changes something", () => {
-    for (const { mutant } of planted) {
+    for (const { mutant } of all) {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
       expect(matches(mutant, text), `${mutant.name}: "find" in ${mutant.file}`).to.equal(1);
       expect(mutant.replace, mutant.name).to.not.equal(mutant.find);
     }
   });
 
-  it("holds edits that compile, as far as the edited file tells", () => {
-    const edits = planted.map(({ mutant }) => {
+  it("holds edits that compile @slow", () => {
+    const edits = all.map(({ mutant }) => {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
       return { name: mutant.name, file: mutant.file, text: applyMutant(mutant, text) ?? "" };
     });
@@ -102,7 +104,7 @@ describe("the catalogue of mutants", () => {
     }
   });
 
-  it("has a run that found each, by a checker and not by core's own assertions alone", () => {
+  it("records a scenario and a seed for each, and credits few to assertions alone", () => {
     const golden = fs.readFileSync(path.join(projectRoot, "test/golden/mutants.json"), "utf8");
     const found = JSON.parse(golden) as Readonly<Record<string, Found>>;
     expect(Object.keys(found)).to.have.members(planted.map(({ mutant }) => mutant.name));

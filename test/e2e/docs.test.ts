@@ -70,8 +70,8 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run soak -- [a-z-]+$/, " --short"],
 ];
 
-/** What a benchmark finds of disks that other tests keep busy is no fault of the document. */
-const measured = /^FAILED .*something is not synced$/m;
+/** A benchmark fails if it is faster than its disk probe, which a busy disk can slow down. */
+const unsynced = /^FAILED .*something is not synced$/m;
 
 const needsNodes = /\b(bin\/quorumlog log|curl|kill)\b/;
 
@@ -105,7 +105,9 @@ describe("e2e: the documents", function () {
           if (reason !== undefined) skipLoudly(this, reason);
           const more = shorter.find(([command]) => command.test(text))?.[1] ?? "";
           const ran = await terminal.type(`${text}${more}`);
-          if (ran === undefined || measured.test(ran.stdout.toString())) return;
+          if (ran === undefined) return;
+          if (unsynced.test(ran.stdout.toString()))
+            skipLoudly(this, "the benchmark's disk probe is unreliable while other tests use the disk");
           const said = `${ran.stderr}${ran.stdout.toString().slice(-2_000)}`;
           expect(ran.code, said).to.equal(/ --follow\b/.test(text) ? 130 : 0);
         });

@@ -96,20 +96,36 @@ describe("Raft §5.4, safety", () => {
     expect(m.raft.view.commitIndex, "with an entry of its own term all before it commit").to.equal(2);
   });
 
-  it("§5.4.2: figure 8 played out: an entry of term 2 on a majority may still be replaced, and never was committed", () => {
+  /** Starts five servers from `logs` with S1 down, lets only `candidate` campaign, and returns the network. */
+  function figure8(logs: readonly (readonly number[])[], candidate: number): RaftNetwork {
     const network = new RaftNetwork(5);
-    // (c): S1 leads term 4 with [1 2 4], S2 and S3 hold [1 2], S5 has [1 3].
-    restartAll(network, [[1, 2, 4], [1, 2], [1, 2], [1], [1, 3]], 4);
-    const s1 = network.member(0);
-    network.crash(s1);
-    // (d) or (e), as the timeouts have it: whoever leads now decides what stands at index 1.
-    const leader = network.elect();
-    network.propose(leader, "x");
-    network.advance(500_000);
-    network.restart(s1);
+    restartAll(network, logs, 4);
+    network.crash(network.member(0));
+    network.link = (from, _to, { type }) => !/^(pre|request)-vote$/.test(type) || from === node(candidate);
+    return network;
+  }
+
+  /** Restarts S1, and returns the term of entry 1 and the commit index of every server. */
+  function converge(network: RaftNetwork): { term: number | undefined; commitIndex: number }[] {
+    network.restart(network.member(0));
     network.advance(2_000_000);
-    for (const member of network.members) expect(member.log[1]?.term).to.equal(leader.log[1]?.term);
     network.checkLogMatching();
+    return network.members.map(({ log, commitIndex }) => ({ term: log[1]?.term, commitIndex }));
+  }
+
+  it("§5.4.2, figure 8 (d): an entry of term 2 on a majority is not committed, and S5 replaces it", () => {
+    const network = figure8([[1, 2, 4], [1, 2], [1, 2], [1], [1, 3]], 4);
+    expect(network.elect().id).to.equal(node(4));
+    // Entry 2 is the no-op of the new leader.
+    expect(converge(network)).to.deep.equal(Array(5).fill({ term: 3, commitIndex: 2 }));
+  });
+
+  it("§5.4.2, figure 8 (e): once an entry of term 4 is on a majority, S5 cannot win, and the entry of term 2 commits", () => {
+    const logs = [[1, 2, 4], [1, 2, 4], [1, 2, 4], [1], [1, 3]];
+    expect(() => figure8(logs, 4).elect()).to.throw("no leader");
+    const network = figure8(logs, 1);
+    expect(network.elect().id).to.equal(node(1));
+    expect(converge(network)).to.deep.equal(Array(5).fill({ term: 2, commitIndex: 3 }));
   });
 
   it("§5.4.3: committed entries are never cut: a leader that asks for it is not obeyed", () => {

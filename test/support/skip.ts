@@ -5,8 +5,8 @@ interface Skippable {
 }
 
 /**
- * Leaves a test (or, from a `before` hook, its whole suite) out, and says why at the end of the run: the reason becomes part
- * of the title, which is what a worker of mocha tells its reporter.
+ * Skips a test (or, from a `before` hook, its whole suite). The reason becomes part of the title, because the title
+ * is all that a mocha worker sends to the reporter.
  * Usage: `it("...", function () { if (!chromium) skipLoudly(this, "no browser on this machine"); ... })`.
  */
 export function skipLoudly(context: Mocha.Context, reason: string): never {
@@ -14,6 +14,6 @@ export function skipLoudly(context: Mocha.Context, reason: string): never {
   const wholeSuite = runnable.type === "hook" && runnable.title.startsWith('"before all"');
   const target = wholeSuite ? runnable.parent : (context.currentTest as Skippable | undefined);
   const left = target ?? runnable;
-  left.title = `${left.title} (left out: ${reason})`;
+  left.title = `${left.title} (skipped: ${reason})`;
   return context.skip();
 }

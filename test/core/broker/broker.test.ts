@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
+import { answers, requests } from "#core/broker/codes";
 import { decodeMessages, propertyOf } from "#core/broker/message";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
 
@@ -15,7 +16,7 @@ describe("a broker that leads", () => {
     expect(texts(broker.pull("t"))).to.deep.equal(["a", "b", "c"]);
     const wanted = { sysFlag: "4", subscription: "c || a", expressionType: "TAG" };
     expect(texts(broker.pull("t", 0, wanted))).to.deep.equal(["a", "c"]);
-    const none = broker.ask(11, {
+    const none = broker.ask(requests.pullMessage, {
       ...wanted,
       subscription: "d",
       topic: "t",
@@ -30,7 +31,7 @@ describe("a broker that leads", () => {
     broker.send("t", "first");
     const code = (): number => {
       const { fired } = broker.clock;
-      const answer = broker.ask(30, { topic: "t", queueId: "0" });
+      const answer = broker.ask(requests.getMaxOffset, { topic: "t", queueId: "0" });
       expect(broker.clock.fired, "no time has passed").to.equal(fired);
       return answer.code;
     };
@@ -75,8 +76,9 @@ describe("a broker that leads", () => {
   it("counts a consumer no more once its process has ended, so that others get its queues", () => {
     const broker = new OwnBroker();
     const heartbeat = JSON.stringify({ clientID: "c1", consumerDataSet: [{ groupName: "g" }] });
-    broker.ask(34, {}, new TextEncoder().encode(heartbeat));
-    const members = (): string => new TextDecoder().decode(broker.ask(38, { consumerGroup: "g" }).body);
+    broker.ask(requests.heartBeat, {}, new TextEncoder().encode(heartbeat));
+    const members = (): string =>
+      new TextDecoder().decode(broker.ask(requests.getConsumerListByGroup, { consumerGroup: "g" }).body);
     expect(members()).to.equal('{"consumerIdList":["c1"]}');
     broker.reconnect();
     expect(members()).to.equal('{"consumerIdList":[]}');
@@ -86,9 +88,12 @@ describe("a broker that leads", () => {
     const broker = new OwnBroker();
     broker.send("t", "one");
     const place = { consumerGroup: "g", topic: "t", queueId: "0" };
-    const position = (): string | undefined => broker.ask(14, place).fields["offset"];
+    const position = (): string | undefined =>
+      broker.ask(requests.queryConsumerOffset, place).fields["offset"];
     expect(position(), "a new group begins with the oldest message").to.equal("0");
-    expect(broker.ask(15, { ...place, commitOffset: "1" }).code).to.equal(0);
+    expect(broker.ask(requests.updateConsumerOffset, { ...place, commitOffset: "1" }).code).to.equal(
+      answers.success,
+    );
     expect(broker.state.consumed("g", "t", 0)).to.equal(1);
     broker.restart();
     expect(position()).to.equal("1");
@@ -99,12 +104,14 @@ describe("a broker that leads", () => {
     const { fields } = broker.send("t", "hard", { KEYS: "k" });
     const place = (id = ""): string => String(Number.parseInt(id.slice(16), 16));
     const back = { group: "g", delayLevel: "1", maxReconsumeTimes: "1" };
-    expect(broker.ask(36, { ...back, offset: place(fields["msgId"]) }).code).to.equal(0);
+    expect(broker.ask(requests.sendMessageBack, { ...back, offset: place(fields["msgId"]) }).code).to.equal(
+      answers.success,
+    );
     expect(broker.pull("%RETRY%g"), "not yet").to.deep.equal([]);
     broker.clock.pass(1.2 * second);
     const [again] = broker.pull("%RETRY%g");
     expect([again?.reconsumed, propertyOf(again?.properties ?? "", "RETRY_TOPIC")]).to.deep.equal([1, "t"]);
-    broker.ask(36, { ...back, offset: String(again?.place) });
+    broker.ask(requests.sendMessageBack, { ...back, offset: String(again?.place) });
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["hard"]);
   });
 
@@ -113,10 +120,10 @@ describe("a broker that leads", () => {
     broker.send("t", "poison");
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "100", pollTime: "0" };
     for (let attempt = 1; attempt <= 17; attempt++) {
-      expect(broker.ask(200_050, take).fields["receipts"]).to.equal(`0:0:${attempt}`);
+      expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal(`0:0:${attempt}`);
       broker.clock.pass(second);
     }
-    expect(broker.ask(200_050, take).code).to.equal(19);
+    expect(broker.ask(requests.popMessage, take).code).to.equal(answers.pullNotFound);
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["poison"]);
   });
 
@@ -136,31 +143,48 @@ describe("a broker that leads", () => {
     const broker = new OwnBroker();
     for (let n = 0; n < 40; n++) broker.send("t", `message ${n}`, { KEYS: `key ${n}` });
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "60000", pollTime: "0" };
-    const { fields } = broker.ask(200_050, take);
-    broker.ask(15, { consumerGroup: "old", topic: "t", queueId: "0", commitOffset: "25" });
+    const { fields } = broker.ask(requests.popMessage, take);
+    broker.ask(requests.updateConsumerOffset, {
+      consumerGroup: "old",
+      topic: "t",
+      queueId: "0",
+      commitOffset: "25",
+    });
     broker.clock.pass(second);
     broker.first = broker.pull("t")[10]?.place ?? 0;
     broker.clock.pass(6 * second);
     broker.restart();
-    const moved = broker.ask(11, { topic: "t", queueId: "0", queueOffset: "3", sysFlag: "0" });
+    const moved = broker.ask(requests.pullMessage, {
+      topic: "t",
+      queueId: "0",
+      queueOffset: "3",
+      sysFlag: "0",
+    });
     expect([moved.code, moved.fields["nextBeginOffset"]]).to.deep.equal([21, "10"]);
     expect(broker.pull("t", 10).map(({ queueOffset }) => queueOffset)).to.deep.equal(
       Array.from({ length: 30 }, (_, n) => n + 10),
     );
     const position = (group: string) =>
-      broker.ask(14, { consumerGroup: group, topic: "t", queueId: "0" }).fields["offset"];
+      broker.ask(requests.queryConsumerOffset, { consumerGroup: group, topic: "t", queueId: "0" }).fields[
+        "offset"
+      ];
     expect([position("old"), position("new")]).to.deep.equal(["25", "10"]);
     const receipt = { consumerGroup: "g", topic: "t", extraInfo: fields["receipts"] ?? "" };
-    expect([broker.ask(200_051, receipt).code, broker.ask(200_051, receipt).code]).to.deep.equal([0, 24]);
-    const found = broker.ask(12, { topic: "t", key: "33" });
+    expect([
+      broker.ask(requests.ackMessage, receipt).code,
+      broker.ask(requests.ackMessage, receipt).code,
+    ]).to.deep.equal([0, 24]);
+    const found = broker.ask(requests.queryMessage, { topic: "t", key: "33" });
     expect(texts(decodeMessages(found.body))).to.deep.equal(["message 33"]);
   });
 
   it("forgets a deleted topic", () => {
     const broker = new OwnBroker();
     broker.send("t", "old");
-    expect(broker.ask(215, { topic: "t" }).code).to.equal(0);
-    expect(broker.ask(11, { topic: "t", queueId: "0", queueOffset: "0" }).code).to.equal(17);
+    expect(broker.ask(requests.deleteTopicInBroker, { topic: "t" }).code).to.equal(answers.success);
+    expect(broker.ask(requests.pullMessage, { topic: "t", queueId: "0", queueOffset: "0" }).code).to.equal(
+      answers.noTopic,
+    );
     expect(broker.send("t", "new").fields["queueOffset"]).to.equal("0");
   });
 });

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
+import { requests } from "#core/broker/codes";
 import { decodeMessages } from "#core/broker/message";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
@@ -19,11 +20,11 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(broker.send("t", "four").fields["queueOffset"]).to.equal("3");
     expect(broker.pull("t").map(textOf)).to.deep.equal(["one", "two", "three", "four"]);
     const position = (consumerGroup: string): string | undefined =>
-      broker.ask(14, { consumerGroup, topic: "t", queueId: "0" }).fields["offset"];
+      broker.ask(requests.queryConsumerOffset, { consumerGroup, topic: "t", queueId: "0" }).fields["offset"];
     expect(["readers", "late", "new"].map(position)).to.deep.equal(["2", "3", "0"]);
-    const seen = broker.ask(33, { offset: String(places[1]) });
+    const seen = broker.ask(requests.viewMessageById, { offset: String(places[1]) });
     expect(decodeMessages(seen.body).map(textOf), "ids of before still count").to.deep.equal(["two"]);
-    const popped = broker.ask(200_050, {
+    const popped = broker.ask(requests.popMessage, {
       consumerGroup: "readers",
       topic: "t",
       maxMsgNums: "9",
@@ -72,7 +73,7 @@ describe("a group of brokers that goes on for an old master", () => {
     const broker = new OwnBroker(master.log, master.leave({ consumerOffset: offsets }));
     const pop = (): readonly string[] => {
       const wanted = { consumerGroup: "g", topic: "t", maxMsgNums: "9", invisibleTime: "600000" };
-      return decodeMessages(broker.ask(200_050, wanted).body).map(textOf);
+      return decodeMessages(broker.ask(requests.popMessage, wanted).body).map(textOf);
     };
     expect(pop()).to.deep.equal(["m4"]);
     broker.clock.pass(6 * second);

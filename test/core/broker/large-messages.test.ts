@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
 import { kibibyte, mebibyte, second } from "#core/base/units";
-import { requests } from "#core/broker/codes";
+import { answers, requests } from "#core/broker/codes";
 import type { MessageNote } from "#core/broker/entries";
 import { messageEntry, topicEntry, usualTopic } from "#core/broker/entries";
 import { decodeMessages, encodeMessage, joinProperties, placeOf, propertiesOf } from "#core/broker/message";
@@ -49,12 +49,12 @@ function batchOf(count: number, body: Uint8Array, properties: Uint8Array = new U
 describe("a broker and long properties", () => {
   it("counts them in bytes, in a batch too", () => {
     const broker = new OwnBroker();
-    expect(broker.send("t", "wide", { note: "订".repeat(12_000) }).code).to.equal(13);
-    expect(broker.send("t", "over", { note: "x".repeat(32_763) }).code).to.equal(13);
+    expect(broker.send("t", "wide", { note: "订".repeat(12_000) }).code).to.equal(answers.illegalMessage);
+    expect(broker.send("t", "over", { note: "x".repeat(32_763) }).code).to.equal(answers.illegalMessage);
     // Each of these bytes is stored as three.
     const invalid = batchOf(1, Uint8Array.of(1), new Uint8Array(12_000).fill(0xff));
-    expect(broker.ask(requests.sendBatch, sendFields, invalid).code).to.equal(13);
-    expect(broker.send("t", "at the limit", { note: "x".repeat(32_762) }).code).to.equal(0);
+    expect(broker.ask(requests.sendBatch, sendFields, invalid).code).to.equal(answers.illegalMessage);
+    expect(broker.send("t", "at the limit", { note: "x".repeat(32_762) }).code).to.equal(answers.success);
     expect(broker.pull("t").map(({ properties }) => properties.length)).to.deep.equal([32_767]);
   });
 
@@ -82,7 +82,9 @@ describe("a broker and long properties", () => {
   it("delivers a dead letter whose added properties pass the limit", () => {
     const broker = new OwnBroker();
     const offset = `${placeOf(broker.send("t", "full", { note: "x".repeat(32_762) }).fields["msgId"] ?? "")}`;
-    expect(broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" }).code).to.equal(0);
+    expect(broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" }).code).to.equal(
+      answers.success,
+    );
     const { body } = broker.ask(requests.pullMessage, { topic: "%DLQ%g", queueId: "0", queueOffset: "0" });
     expect(javaTexts(body)).to.deep.equal(["full"]);
   });
@@ -141,13 +143,17 @@ describe("a broker and large messages", () => {
     const send = (bytes: number) =>
       broker.ask(requests.sendMessageV2, { ...sendFields, b: topic }, new Uint8Array(bytes));
     const largest = 4 * mebibyte - 576 - 91 - 127 - 15;
-    expect(send(largest + 1).code).to.equal(13);
+    expect(send(largest + 1).code).to.equal(answers.illegalMessage);
     const offset = `${placeOf(send(largest).fields["msgId"] ?? "")}`;
-    expect(broker.ask(requests.sendMessageBack, { group, offset, delayLevel: "1" }).code).to.equal(0);
+    expect(broker.ask(requests.sendMessageBack, { group, offset, delayLevel: "1" }).code).to.equal(
+      answers.success,
+    );
     const extraInfo = broker.ask(requests.popMessage, { ...take, topic, consumerGroup: group }).fields[
       "receipts"
     ];
-    expect(broker.ask(requests.sendMessageBack, { consumerGroup: group, topic, extraInfo }).code).to.equal(0);
+    expect(broker.ask(requests.sendMessageBack, { consumerGroup: group, topic, extraInfo }).code).to.equal(
+      answers.success,
+    );
     broker.clock.pass(2 * second);
     expect(["%RETRY%", "%DLQ%"].map((kind) => broker.state.queue(kind + group, 0).end)).to.deep.equal([1, 1]);
   });
@@ -217,9 +223,13 @@ describe("a broker and large messages", () => {
 
   it("stores a batch that takes more than one append, and nothing of one that is too large", () => {
     const broker = new OwnBroker();
-    expect(broker.ask(requests.sendBatch, sendFields, batchOf(16_001, Uint8Array.of(1))).code).to.equal(13);
+    expect(broker.ask(requests.sendBatch, sendFields, batchOf(16_001, Uint8Array.of(1))).code).to.equal(
+      answers.illegalMessage,
+    );
     expect(broker.state.queue("t", 0).end).to.equal(0);
-    expect(broker.ask(requests.sendBatch, sendFields, batchOf(64, new Uint8Array(65_500))).code).to.equal(0);
+    expect(broker.ask(requests.sendBatch, sendFields, batchOf(64, new Uint8Array(65_500))).code).to.equal(
+      answers.success,
+    );
     expect(broker.state.queue("t", 0).end).to.equal(64);
   });
 
@@ -239,11 +249,11 @@ describe("a broker and large messages", () => {
     let count = 0;
     while (broker.state.admitsTopic("new")) broker.store(topicEntry(usualTopic(named(count++), 1)));
     expect(count).to.be.within(30_000, 40_000);
-    expect(broker.send("new", "text").code).to.equal(16);
-    expect(broker.ask(requests.createTopic, { topic: "new" }).code).to.equal(16);
-    expect(broker.ask(requests.popMessage, { ...take, topic: named(0) }).code).to.equal(16);
-    expect(broker.send(named(0), "text").code).to.equal(0);
+    expect(broker.send("new", "text").code).to.equal(answers.forbidden);
+    expect(broker.ask(requests.createTopic, { topic: "new" }).code).to.equal(answers.forbidden);
+    expect(broker.ask(requests.popMessage, { ...take, topic: named(0) }).code).to.equal(answers.forbidden);
+    expect(broker.send(named(0), "text").code).to.equal(answers.success);
     broker.ask(requests.deleteTopicInBroker, { topic: named(0) });
-    expect(broker.send("new", "text").code).to.equal(0);
+    expect(broker.send("new", "text").code).to.equal(answers.success);
   });
 });

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
-import { requests } from "#core/broker/codes";
+import { answers, requests } from "#core/broker/codes";
 import { placed } from "#core/broker/message";
 import { decodeCommand, encodeCommand } from "#core/broker/remoting";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
@@ -31,7 +31,7 @@ describe("the answers of a broker", () => {
   it("refuse a send to a queue that does not exist, also while the topic is being created", () => {
     const broker = new OwnBroker();
     broker.peer.post(requests.sendMessageV2, { b: "t", c: "TBW102", d: "2", e: "0" });
-    expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(17);
+    expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(answers.noTopic);
     expect(broker.send("t", "later", {}, { e: "2" })).to.include({
       code: 17,
       remark: "topic t has no queue 2; its queues are 0 to 1",

@@ -23,8 +23,19 @@ describe("e2e: the cluster guide, Write Proxy", function () {
     type(
       `WP_SHARD_ID=${shard} WP_SERVICE_PORT=418${shard} WP_STATS_PORT=2000${shard} ./${service}/bin/dlog-daemon.sh ${action} writeproxy`,
     );
-  const generate = (stream: string, seconds: number): string =>
-    `timeout -s INT ${seconds} ${runner}.RecordGenerator ${proxies} ${stream} 100`;
+  const until = (condition: string): Promise<string> =>
+    type(`for _ in $(seq 500); do ${condition} && break; sleep 0.1; done; ${condition}`);
+  const untilRead = (stream: string, count: number): Promise<string> =>
+    until(`[ $(grep -c 'from stream ${stream}$' read.txt) -ge ${count} ]`);
+  const startWriter = (stream: string): Promise<string> =>
+    type(
+      `{ ${runner}.RecordGenerator ${proxies} ${stream} 100 > ${stream}.out 2> ${stream}.err & } ; echo $! > ${stream}.pid`,
+    );
+  /** @returns how many records were acknowledged. Fails if any was not. */
+  const stopWriter = async (stream: string): Promise<number> => {
+    await type(`kill -INT $(cat ${stream}.pid); wait $(cat ${stream}.pid) || { cat ${stream}.err; false; }`);
+    return Number(/^(\d+) records acknowledged\n$/.exec(await type(`cat ${stream}.out`))?.[1]);
+  };
   /** What the reader has shown of a stream. */
   const read = async (stream: string): Promise<readonly string[]> => {
     const shown = await type("cat read.txt");
@@ -58,31 +69,30 @@ describe("e2e: the cluster guide, Write Proxy", function () {
     await type(
       `{ ${runner}.MultiReader ${namespace} ${streams} > read.txt 2> complaints.txt & } ; echo $! > reader.pid`,
     );
-    await type("sleep 2");
-    expect(await type("cat complaints.txt")).to.equal("");
-    const said = await type(
-      `{ ${generate("stream-0", 8)} > written-0.txt & } ; first=$!; ${generate("stream-1", 8)} > written-1.txt; wait $first; sleep 1; cat written-0.txt written-1.txt`,
-    );
-    const counts = [...said.matchAll(/^(\d+) records acknowledged$/gm)].map(([, count]) => Number(count));
-    expect(counts, said).to.have.length(2);
-    for (const [at, count] of counts.entries()) {
-      expect(count).to.be.within(1, 800);
-      expect(await read(`stream-${at}`)).to.have.length(count);
+    const written = ["stream-0", "stream-1"];
+    for (const stream of written) await startWriter(stream);
+    for (const stream of written) {
+      await untilRead(stream, 200);
+      const count = await stopWriter(stream);
+      await untilRead(stream, count);
+      expect(await read(stream)).to.have.length(count);
     }
+    expect(await type("cat complaints.txt")).to.equal("");
   });
 
-  it("loses and reorders nothing while proxies go and come", async () => {
-    await type(`{ ${generate("stream-2", 14)} > written.txt 2> notes.txt & } ; echo $! > writer.pid`);
-    await type("sleep 1");
+  it("loses and reorders nothing while proxies restart", async () => {
+    await startWriter("stream-2");
+    // Records must arrive before, during and after each outage.
+    const progress = async (): Promise<string> => untilRead("stream-2", (await read("stream-2")).length + 50);
     for (const shard of [1, 2, 3, 1]) {
+      await progress();
       await proxy(shard, "stop");
-      await type("sleep 0.3");
+      await progress();
       await proxy(shard, "start");
     }
-    await type("while kill -0 $(cat writer.pid) 2>/dev/null; do sleep 0.1; done; sleep 1");
-    const said = await type("cat written.txt");
-    const count = Number(/^(\d+) records acknowledged\n$/.exec(said)?.[1]);
-    expect(count, said + (await type("cat notes.txt"))).to.be.above(500);
+    await progress();
+    const count = await stopWriter("stream-2");
+    await untilRead("stream-2", count);
     const shown = await read("stream-2");
     expect(shown).to.have.length(count);
     expect(new Set(shown).size).to.equal(count);
@@ -94,9 +104,9 @@ describe("e2e: the cluster guide, Write Proxy", function () {
   it("says why nothing is written while there are too few bookies", async () => {
     await type(`SERVICE_PORT=3183 ./${service}/bin/dlog-daemon.sh stop bookie`);
     const reason = "3 bookies are needed, and 2 can take entries";
-    await type(`{ ${generate("stream-3", 60)} 2> waits.txt & } ; echo $! > writer.pid`);
-    await type(`timeout 30 bash -c 'until grep "^waiting: .*${reason}" waits.txt; do sleep 0.1; done'`);
-    await type("kill -9 $(cat writer.pid)");
+    await startWriter("stream-3");
+    await until(`grep "^waiting: .*${reason}" stream-3.err`);
+    await type("kill -9 $(cat stream-3.pid)");
     expect(await type("cat $DLOG_LOG_DIR/dlog-writeproxy-*.log")).to.contain(reason);
   });
 });

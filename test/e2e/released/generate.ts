@@ -3,7 +3,6 @@
  *
  *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT
  */
-import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
@@ -12,10 +11,11 @@ import { pathToFileURL } from "node:url";
 import zookeeper from "node-zookeeper-client";
 import { requests } from "#core/broker/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
+import { Servers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { pack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { askBroker, fixtureFile, namespace, Servers, zkServers } from "./servers.ts";
+import { fixtureFile, ports } from "./fixture.ts";
 
 if (process.argv[2] === undefined) throw new Error("Usage: generate.ts CHECKOUT");
 const checkout = path.resolve(process.argv[2]);
@@ -23,12 +23,11 @@ const released = (file: string) => import(pathToFileURL(path.join(checkout, "dis
 const { LedgerClient, LogClient, StreamClient } = await released("index.js");
 const { loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
-const servers = new Servers(checkout, root);
-const dlog = (...args: string[]) => execFileSync(process.execPath, [`${checkout}/dist/cli/dlog.js`, ...args]);
+const servers = new Servers(checkout, root, ports);
 
 async function writeZnodes(): Promise<void> {
   const { plain, versioned, sequential, deleted, secret } = contents.znodes;
-  const client = await connected(zkServers);
+  const client = await connected(servers.zkServers);
   const create = (znode: string, data: string, mode = zookeeper.CreateMode.PERSISTENT) =>
     call((done) => client.create(znode, Buffer.from(data), mode, done));
   for (const [znode, data] of Object.entries(plain)) await create(znode, data);
@@ -47,7 +46,7 @@ async function writeZnodes(): Promise<void> {
 
 async function writeSegment(segment: number): Promise<void> {
   await servers.proxy();
-  const client = new StreamClient({ namespace });
+  const client = new StreamClient({ namespace: servers.namespace });
   for (const [name, segments] of Object.entries(contents.streams)) {
     await client.create(name);
     let txid = BigInt(segments.slice(0, segment).flat().length);
@@ -57,10 +56,9 @@ async function writeSegment(segment: number): Promise<void> {
 }
 
 async function writeLedgersAndStreams(): Promise<void> {
-  dlog("bkshell", "-conf", servers.bookieConf(), "metaformat", "-n", "-f");
-  dlog("admin", "bind", "-c", "-f", "-l", "/ledgers", "-s", zkServers, namespace);
+  servers.format();
   await servers.bookie(1_000);
-  const client = new LedgerClient({ zkServers });
+  const client = new LedgerClient({ zkServers: servers.zkServers });
   const create = (ledgerId: number, digestType: string) =>
     client.create({ ledgerId, digestType, ensembleSize: 1, password: contents.ledgerPassword });
   const writers = [];
@@ -95,10 +93,10 @@ async function writeMessages(): Promise<void> {
   await servers.broker();
   const client = new RemotingClient();
   const sizes = { readQueueNums: queues.length, writeQueueNums: queues.length };
-  await askBroker(client, requests.createTopic, { topic, ...sizes, perm: 6 });
+  await servers.askBroker(client, requests.createTopic, { topic, ...sizes, perm: 6 });
   for (const [queueId, bodies] of queues.entries())
     for (const body of bodies)
-      await askBroker(
+      await servers.askBroker(
         client,
         requests.sendMessage,
         { topic, queueId, properties: `KEYS\u0001${body}` },
@@ -106,7 +104,12 @@ async function writeMessages(): Promise<void> {
       );
   for (const [consumerGroup, offsets] of Object.entries(positions))
     for (const [queueId, commitOffset] of offsets.entries())
-      await askBroker(client, requests.updateConsumerOffset, { consumerGroup, topic, queueId, commitOffset });
+      await servers.askBroker(client, requests.updateConsumerOffset, {
+        consumerGroup,
+        topic,
+        queueId,
+        commitOffset,
+      });
   await client.close();
   await servers.stop("broker", "SIGTERM");
 }

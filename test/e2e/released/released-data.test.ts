@@ -10,10 +10,11 @@ import { RemotingClient } from "#prod/broker/remoting-client";
 import { LedgerClient, StreamClient } from "#prod/index";
 import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
 import { projectRoot } from "../../support/sources.ts";
+import { Servers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { filesContaining, unpack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { askBroker, fixtureFile, namespace, Servers, zkServers } from "./servers.ts";
+import { fixtureFile, ports } from "./fixture.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
@@ -32,7 +33,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
   before(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
     unpack(packed, root);
-    servers = new Servers(projectRoot, root);
+    servers = new Servers(projectRoot, root, ports);
     await servers.metadata();
     await Promise.all([servers.bookie(), servers.proxy(), servers.broker()]);
   });
@@ -54,7 +55,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
 
   it("have every znode, with its version, sequence counter and ACL", async () => {
     const { plain, versioned, sequential, deleted, secret } = contents.znodes;
-    const client = await connected(zkServers);
+    const client = await connected(servers.zkServers);
     closing.push(() => client.close());
     const get = async (znode: string) => text(await call<Buffer>((done) => client.getData(znode, done)));
     const stat = (znode: string) => call<Stat | null>((done) => client.exists(znode, done));
@@ -73,7 +74,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
   });
 
   it("have every entry of closed and open ledgers, and accept a new ledger", async () => {
-    const client = new LedgerClient({ zkServers });
+    const client = new LedgerClient({ zkServers: servers.zkServers });
     closing.push(() => client.close());
     const password = contents.ledgerPassword;
     for (const { id, flushed, journaled } of contents.ledgers) {
@@ -89,7 +90,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
   });
 
   it("have every record of each stream, and new records follow them", async () => {
-    const client = new StreamClient({ namespace });
+    const client = new StreamClient({ namespace: servers.namespace });
     closing.push(() => client.close());
     expect(await client.list()).to.have.members(Object.keys(contents.streams));
     for (const [name, segments] of Object.entries(contents.streams)) {
@@ -110,7 +111,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
     closing.push(() => client.close());
     for (const [queueId, bodies] of queues.entries()) {
       const pull = { consumerGroup: "reader", topic, queueId, queueOffset: 0, maxMsgNums: 32, sysFlag: 4 };
-      const { body } = await askBroker(client, requests.pullMessage, { ...pull, subscription: "*" });
+      const { body } = await servers.askBroker(client, requests.pullMessage, { ...pull, subscription: "*" });
       expect(
         decodeMessages(body).map((one) => [
           one.queueOffset,
@@ -119,14 +120,14 @@ describe("e2e: directories written by release 54a7d8e", function () {
         ]),
       ).to.deep.equal(bodies.map((one, at) => [at, one, one]));
       for (const [consumerGroup, offsets] of Object.entries(positions)) {
-        const answer = await askBroker(client, requests.queryConsumerOffset, {
+        const answer = await servers.askBroker(client, requests.queryConsumerOffset, {
           consumerGroup,
           topic,
           queueId,
         });
         expect(Number(answer.fields["offset"]), consumerGroup).to.equal(offsets[queueId]);
       }
-      const sent = await askBroker(client, requests.sendMessage, { topic, queueId }, "new");
+      const sent = await servers.askBroker(client, requests.sendMessage, { topic, queueId }, "new");
       expect(Number(sent.fields["queueOffset"])).to.equal(bodies.length);
     }
   });

@@ -187,11 +187,10 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     const server = await fake();
     server.onConnect = () => undefined;
     const { client } = open(server);
-    const begunAt = performance.now();
     const answer = exists(client);
     await new Promise<void>((resolve) => client.close(() => resolve()));
+    // A timeout would report "connection-lost".
     expect(await answer).to.equal("closed");
-    expect(performance.now() - begunAt, "not by its time-out").to.be.below(sessionTimeoutMs);
   });
 
   it("gives a lease that ends before the servers can have ended the session", async () => {

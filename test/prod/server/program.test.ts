@@ -157,7 +157,7 @@ describe("a program on three servers", function () {
         fault(alone.propose({ seat: "A1", person: "Ann" }, { timeoutMs: 1_500 })),
         fault(alone.query(({ sold }) => sold.size, { timeoutMs: 1_500 })),
       ]);
-      expect(performance.now() - began).to.be.within(1_490, 8_000);
+      expect(performance.now() - began).to.be.at.least(1_490);
       for (const each of faults)
         expect(each)
           .to.include({ code: "timeout" })

@@ -6,6 +6,7 @@ import { LogError } from "#core/base/errors";
 import { second } from "#core/base/units";
 import { Broker } from "#core/broker/broker";
 import { BrokerState } from "#core/broker/broker-state";
+import { requests } from "#core/broker/codes";
 import type { BrokerGroup, OldLog } from "#core/broker/group-log";
 import type { Inherited } from "#core/broker/inheritance";
 import type { StoredMessage } from "#core/broker/message";
@@ -167,13 +168,13 @@ export class OwnBroker {
 
   send(topic: string, text: string, properties: Fields = {}, more: Fields = {}): RemotingCommand {
     const fields = { b: topic, c: "TBW102", d: "4", e: "0", i: joinProperties(Object.entries(properties)) };
-    return this.ask(310, { ...fields, ...more }, new TextEncoder().encode(text));
+    return this.ask(requests.sendMessageV2, { ...fields, ...more }, new TextEncoder().encode(text));
   }
 
   /** What a queue has, from an offset on. */
   pull(topic: string, from = 0, more: Fields = {}): readonly StoredMessage[] {
     const fields = { topic, queueId: "0", queueOffset: String(from), maxMsgNums: "32", sysFlag: "0" };
-    return decodeMessages(this.ask(11, { ...fields, ...more }).body);
+    return decodeMessages(this.ask(requests.pullMessage, { ...fields, ...more }).body);
   }
 }
 

@@ -1,36 +1,37 @@
 import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { RemotingCommand } from "#core/broker/remoting";
 import type { RemotingClient } from "#prod/broker/remoting-client";
-import { projectRoot } from "../../support/sources.ts";
 
-export const fixtureFile = path.join(projectRoot, "test/golden/released-54a7d8e/directories.json.gz");
-
-/** Fixed, because the data contains them: in the bookie's id, the namespace's binding and the groups' members. */
-const ports = {
-  metadata: 11_810,
-  bookie: 11_811,
-  proxy: 11_812,
-  broker: 11_813,
-  brokerPeer: 11_814,
-  nameServer: 11_815,
-  program: 11_816,
-  programHttp: 11_817,
-};
-export const zkServers = `127.0.0.1:${ports.metadata}`;
-export const namespace = `distributedlog://${zkServers}/streams`;
+export const portNames = [
+  "metadata",
+  "bookie",
+  "proxy",
+  "broker",
+  "brokerPeer",
+  "nameServer",
+  "program",
+  "programHttp",
+] as const;
+export type Ports = Readonly<Record<(typeof portNames)[number], number>>;
 
 /** The servers of one built checkout on the directories below `root`. Nothing expires, so the fixtures do not age. */
 export class Servers {
+  readonly zkServers: string;
+  readonly namespace: string;
+  private readonly ports: Ports;
   private readonly checkout: string;
   private readonly root: string;
   private readonly running = new Map<string, ChildProcess>();
 
-  constructor(checkout: string, root: string) {
+  constructor(checkout: string, root: string, ports: Ports) {
+    this.ports = ports;
+    this.zkServers = `127.0.0.1:${ports.metadata}`;
+    this.namespace = `distributedlog://${this.zkServers}/streams`;
     this.checkout = checkout;
     this.root = root;
   }
@@ -42,16 +43,24 @@ export class Servers {
   }
 
   metadata(): Promise<void> {
-    const lines = [`dataDir=${this.root}/metadata`, `clientPort=${ports.metadata}`, "tickTime=1000"];
+    const lines = [`dataDir=${this.root}/metadata`, `clientPort=${this.ports.metadata}`, "tickTime=1000"];
     return this.start("metadata", "dlog", ["zookeeper", this.conf("metadata", lines)]);
   }
 
   bookieConf(collectIntervalMs = 3_600_000): string {
     return this.conf("bookie", [
-      ...[`zkServers=${zkServers}`, `bookiePort=${ports.bookie}`, "advertisedAddress=127.0.0.1"],
+      ...[`zkServers=${this.zkServers}`, `bookiePort=${this.ports.bookie}`, "advertisedAddress=127.0.0.1"],
       ...[`journalDirectory=${this.root}/bookie/journal`, `ledgerDirectories=${this.root}/bookie/ledgers`],
       `gcWaitTime=${collectIntervalMs}`,
     ]);
+  }
+
+  /** Formats the cluster's metadata and binds the namespace. The metadata server must be running. */
+  format(): void {
+    const dlog = (...args: string[]) =>
+      execFileSync(process.execPath, [path.join(this.checkout, "dist/cli/dlog.js"), ...args]);
+    dlog("bkshell", "-conf", this.bookieConf(), "metaformat", "-n", "-f");
+    dlog("admin", "bind", "-c", "-f", "-l", "/ledgers", "-s", this.zkServers, this.namespace);
   }
 
   bookie(collectIntervalMs?: number): Promise<void> {
@@ -62,18 +71,25 @@ export class Servers {
     const quorums = ["bkcEnsembleSize=1", "bkcWriteQuorumSize=1", "bkcAckQuorumSize=1"];
     return this.start("proxy", "dlog", ["writeproxy"], {
       WP_CONF_FILE: this.conf("proxy", [...quorums, "logSegmentRetentionHours=0"]),
-      WP_NAMESPACE: namespace,
-      WP_SERVICE_PORT: String(ports.proxy),
+      WP_NAMESPACE: this.namespace,
+      WP_SERVICE_PORT: String(this.ports.proxy),
       WP_STATS_PORT: "0",
     });
   }
 
   async broker(): Promise<void> {
     const file = this.conf("broker", [
-      ...[`storePathRootDir=${this.root}/broker`, `listenPort=${ports.broker}`, "fileReservedTime=87600"],
-      ...[`namesrvAddr=127.0.0.1:${ports.nameServer}`, `dLegerPeers=n0-127.0.0.1:${ports.brokerPeer}`],
+      ...[
+        `storePathRootDir=${this.root}/broker`,
+        `listenPort=${this.ports.broker}`,
+        "fileReservedTime=87600",
+      ],
+      ...[
+        `namesrvAddr=127.0.0.1:${this.ports.nameServer}`,
+        `dLegerPeers=n0-127.0.0.1:${this.ports.brokerPeer}`,
+      ],
     ]);
-    await this.start("name server", "mq", ["mqnamesrv", "-p", String(ports.nameServer)]);
+    await this.start("name server", "mq", ["mqnamesrv", "-p", String(this.ports.nameServer)]);
     await this.start("broker", "mq", ["mqbroker", "-c", file]);
   }
 
@@ -81,9 +97,9 @@ export class Servers {
   programFlags(): Record<string, string> {
     return {
       dLegerSelfId: "n0",
-      dLegerPeers: `n0-127.0.0.1:${ports.program}`,
+      dLegerPeers: `n0-127.0.0.1:${this.ports.program}`,
       storePathRootDir: `${this.root}/program`,
-      httpPort: String(ports.programHttp),
+      httpPort: String(this.ports.programHttp),
       segmentBytes: "262144",
       reserveBytes: "131072",
       uncommittedBytesMax: "65536",
@@ -117,21 +133,27 @@ export class Servers {
   async killAll(): Promise<void> {
     await Promise.all([...this.running.keys()].map((name) => this.stop(name, "SIGKILL")));
   }
-}
 
-/** Sends a request to the broker, and repeats it until the broker leads. @throws Error when it is refused. */
-export async function askBroker(
-  client: RemotingClient,
-  code: number,
-  fields: Record<string, string | number>,
-  body = "",
-): Promise<RemotingCommand> {
-  const texts = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
-  for (let tries = 0; ; tries++) {
-    const answer = await client.ask(`127.0.0.1:${ports.broker}`, code, texts, Buffer.from(body), 20_000);
-    if (answer.code === 0) return answer;
-    if (answer.code !== 14 || tries > 300)
-      throw new Error(`request ${code}: ${answer.code} ${answer.remark}`);
-    await pause(100);
+  /** Sends a request to the broker, and repeats it until the broker leads. @throws Error when it is refused. */
+  async askBroker(
+    client: RemotingClient,
+    code: number,
+    fields: Record<string, string | number>,
+    body = "",
+  ): Promise<RemotingCommand> {
+    const texts = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
+    for (let tries = 0; ; tries++) {
+      const answer = await client.ask(
+        `127.0.0.1:${this.ports.broker}`,
+        code,
+        texts,
+        Buffer.from(body),
+        20_000,
+      );
+      if (answer.code === 0) return answer;
+      if (answer.code !== 14 || tries > 300)
+        throw new Error(`request ${code}: ${answer.code} ${answer.remark}`);
+      await pause(100);
+    }
   }
 }
