@@ -82,9 +82,9 @@ describe("e2e: members that change", function () {
       await members("add", `n3=127.0.0.1:${other.port}`);
       const told = await eventually("the other group's refusal", async () => {
         const reason = (await client.members()).find(({ node }) => node === "n3")?.reason;
-        return reason === "it does not answer" ? undefined : reason;
+        return reason === "it is not responding" ? undefined : reason;
       });
-      expect(told).to.match(/^it turns the leader away: n[012] is no other voter of group default on n0$/);
+      expect(told).to.match(/^it rejects the leader: n[012] is no other voter of group default on n0$/);
     } finally {
       await other.stop();
     }

@@ -170,7 +170,7 @@ export class ConsumerGroups {
     }
     const position = { group, topic, queue, offset: Number(commitOffset) };
     if (!state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
+      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
     if (!state.admitsPosition(position))
       return reply({
         code: answers.forbidden,

@@ -8,7 +8,7 @@ import type { Answer } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 
 /** The response of a broker that is not the leader. The client then asks a name server for the leader. */
-export const doesNotLead: Answer = refuse(answers.notServing, "this broker does not lead its group");
+export const doesNotLead: Answer = refuse(answers.notServing, "this broker is not the leader of its group");
 
 export const tooManyTopics: Answer = refuse(
   answers.forbidden,

@@ -142,7 +142,8 @@ export class GroupLog {
       [barrier],
       reply.guard((refusal) => {
         if (refusal === undefined) read();
-        else reply(refuse(answers.notServing, "this broker cannot confirm that it leads its group"));
+        else
+          reply(refuse(answers.notServing, "this broker cannot confirm that it is the leader of its group"));
       }),
     );
   }

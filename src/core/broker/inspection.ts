@@ -196,7 +196,7 @@ function* newestFirst(
 
 const noTopic = (topic: string): Answer => ({
   code: answers.noTopic,
-  remark: `there is no topic ${topic.slice(0, 255)}`,
+  remark: `topic ${topic.slice(0, 255)} does not exist`,
 });
 
 function hasKey(message: Uint8Array, key: string): boolean {

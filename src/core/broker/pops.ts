@@ -79,7 +79,7 @@ export class Pops {
         reply,
       );
     if (!this.context.state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
+      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
     const filter = filterOf(exp, expType);
     if (filter === undefined)
       return reply({
@@ -108,7 +108,7 @@ export class Pops {
       if (counted) this.arrived(receipt.topic);
       const stale = {
         code: answers.staleReceipt,
-        remark: "the message was given to somebody else meanwhile",
+        remark: "the receipt is stale: the message was redelivered or already acknowledged",
       };
       const failure =
         applied?.outcome === undefined ? outcomeUnknown("its result is no longer known") : stale;
@@ -135,7 +135,8 @@ export class Pops {
       [takeEntry(take)],
       reply.guard((refusal, [applied]) => {
         if (refusal !== undefined) return reply(refusal);
-        if (applied?.outcome === undefined) return reply(outcomeUnknown("what was taken is not known"));
+        if (applied?.outcome === undefined)
+          return reply(outcomeUnknown("the result of the pop is no longer known"));
         this.read(one, takenOf(applied.outcome));
       }),
     );
@@ -226,7 +227,7 @@ export class Pops {
       one.reply.guard(() => {
         if (this.serve(one)) return;
         if (now < one.until) this.wait(one);
-        else one.reply({ code: answers.pullNotFound, remark: "there is no message" });
+        else one.reply({ code: answers.pullNotFound, remark: "no message is available" });
       })();
     }
   }

@@ -72,7 +72,7 @@ export class Pulls {
       reply,
     };
     if (!this.context.state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `there is no topic ${topic}` });
+      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
     const { first, end } = this.context.state.queue(topic, pull.queue);
     if (!(pull.offset >= first && pull.offset <= end)) return this.elsewhere(pull);
     if (pull.offset < end) return this.answer(pull);

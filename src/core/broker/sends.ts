@@ -170,7 +170,7 @@ export class Sends {
         ? known.writeQueues
         : refuse(answers.forbidden, `topic ${topic} does not accept messages`);
     if (topic.startsWith("%RETRY%")) return 1;
-    if (model !== defaultTopic) return refuse(answers.noTopic, `there is no topic ${topic}`);
+    if (model !== defaultTopic) return refuse(answers.noTopic, `topic ${topic} does not exist`);
     const asked = Math.min(usualQueues, Math.max(1, Number(defaultTopicQueueNums) || usualQueues));
     return this.creating.get(topic) ?? asked;
   }
@@ -257,7 +257,14 @@ export class Sends {
       if (refusal !== undefined) return done(refusal);
       if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));
       const isTaken = typeof queueOffsetOf(applied.outcome) === "number";
-      done(isTaken ? {} : refuse(answers.staleReceipt, "the message was given to somebody else meanwhile"));
+      done(
+        isTaken
+          ? {}
+          : refuse(
+              answers.staleReceipt,
+              "the receipt is stale: the message was redelivered or already acknowledged",
+            ),
+      );
     });
     return undefined;
   }

@@ -151,7 +151,7 @@ export class ClientConnection implements ConnectionEvents {
     if (request.type === "client-hello") return this.introduce(request);
     if (this.group === undefined) {
       this.answer(
-        faultOf(request.requestId, new LogError("malformed-frame", "a client opens with its hello")),
+        faultOf(request.requestId, new LogError("malformed-frame", "a client must start with a hello")),
       );
       return this.end();
     }
@@ -164,7 +164,7 @@ export class ClientConnection implements ConnectionEvents {
     if (this.outstanding >= this.config.limits.connectionRequestsMax) {
       const error = new LogError(
         "pending-full",
-        `${this.outstanding} calls of this connection wait for their answer`,
+        `${this.outstanding} requests are already in flight on this connection`,
       );
       return this.answer(faultOf(request.requestId, error));
     }
@@ -181,7 +181,7 @@ export class ClientConnection implements ConnectionEvents {
       const error =
         group === undefined
           ? new LogError("unknown-group", `node ${this.config.self} has no group ${hello.group}`)
-          : new LogError("malformed-frame", "a client introduces itself once");
+          : new LogError("malformed-frame", "a client must send only one hello");
       this.answer(faultOf(hello.requestId, error));
       return this.end();
     }

@@ -139,7 +139,7 @@ export class Group implements LinkGroup {
         this.replica = replica;
         if (this.stopping) {
           return replica.close(() => {
-            done(new LogError("stopping", `node ${this.self} was stopped while it started`));
+            done(new LogError("stopping", `node ${this.self} was stopped during startup`));
             told?.();
           });
         }
@@ -293,7 +293,7 @@ export class Group implements LinkGroup {
     if (!this.serving(done)) return;
     this.live.runner.transfer(to, (code) => {
       if (code === "ok") done(undefined, undefined);
-      else done(new LogError(code, `leadership was not moved to ${to}`), undefined);
+      else done(new LogError(code, `leadership was not transferred to ${to}`), undefined);
     });
   }
 

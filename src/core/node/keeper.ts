@@ -177,7 +177,7 @@ export class Keeper {
       if (!this.options.leads()) return fail("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
       if (format < trimmedFormatVersion && !this.options.allRead(trimmedFormatVersion))
-        return fail("unavailable", "not every member was heard to read a log without its first entries");
+        return fail("unavailable", "not all members have confirmed that they support trimmed logs");
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
       // With a snapshot at or after the index, another one would serve neither this trim nor the next.
@@ -193,7 +193,7 @@ export class Keeper {
       } else if (this.lacksRoom && !this.writing)
         return fail(
           "disk-full",
-          "the disk is full, and its reserve has no room for the snapshot that this needs",
+          "the disk is full, and its reserve is too small for the snapshot that a trim needs",
         );
       else if (ready) return done(undefined, start.index + 1);
       clock.at(clock.monotonic() + lookInterval, look);

@@ -119,18 +119,19 @@ export class Leadership implements Proposer {
     const { node, group, view } = this.options;
     if (this.stopped) return new LogError("stopping", `node ${node} is not serving`);
     if (view.role !== "leader")
-      return new LogError("not-leader", `node ${node} does not lead group ${group}`);
+      return new LogError("not-leader", `node ${node} is not the leader of group ${group}`);
     if (view.transferee !== "") {
-      return new LogError("leader-transferring", `leadership is moving to ${view.transferee}`);
+      return new LogError("leader-transferring", `leadership is being transferred to ${view.transferee}`);
     }
-    if (view.intake === "read-only") return new LogError("read-only", `node ${node} is read-only, and leads`);
+    if (view.intake === "read-only")
+      return new LogError("read-only", `the leader, node ${node}, is read-only`);
     if (view.intake === "full" || bytes > this.options.clientBytes()) {
-      return new LogError("disk-full", `the disk of node ${node} is full but for its reserve`);
+      return new LogError("disk-full", `the disk of node ${node} is full; only its reserve is left`);
     }
     if (view.majorityHasRoom) return undefined;
     return new LogError(
       "disk-full",
-      `the disks of a majority of group ${group} are full but for their reserves`,
+      `the disks of a majority of group ${group} are full; only their reserves are left`,
     );
   }
 

@@ -44,7 +44,7 @@ export function nextMembers(view: MembersView): readonly Member[] | undefined {
 /** Why a member is not an active voter; "" if it is one. */
 export function whyNoVote(view: MembersView, member: Member): string {
   const next = judge(view, member);
-  return typeof next === "string" ? next : "it is about to get its vote";
+  return typeof next === "string" ? next : "it is about to be promoted to voter";
 }
 
 function judge(view: MembersView, member: Member): readonly Member[] | string {
@@ -53,14 +53,14 @@ function judge(view: MembersView, member: Member): readonly Member[] | string {
   if (node === view.self || (answer?.directory === directory && answer.live)) return "";
   if (answer === undefined || !answer.live) {
     const refusal = view.refusals?.get(node);
-    return refusal === undefined ? "it does not answer" : `it turns the leader away: ${refusal}`;
+    return refusal === undefined ? "it is not responding" : `it rejects the leader: ${refusal}`;
   }
   if (answer.rival !== undefined)
-    return `the directories ${answer.rival} and ${answer.directory} have both answered as ${node} within the last seconds`;
-  if (!answer.caughtUp) return "it has yet to catch up";
+    return `two directories, ${answer.rival} and ${answer.directory}, have identified as ${node} in the last few seconds`;
+  if (!answer.caughtUp) return "it is still catching up";
   const changed = { ...member, directory: directory === "" ? answer.directory : "" };
   const next = view.members.map((one) => (one === member ? changed : one));
-  return mayFollow(view, next) ? next : "too few of the other voters answer";
+  return mayFollow(view, next) ? next : "too few of the other voters are responding";
 }
 
 /**
@@ -91,8 +91,8 @@ export function changedMembers(view: MembersView, change: MembersChange): readon
     if (mayFollow(view, others)) return others;
     if (others.length === 0) throw refusal("no-quorum", `${node} is the last member of the group`);
     if (others.every(({ directory }) => directory === ""))
-      throw refusal("no-quorum", `${node} has the only vote`);
-    throw refusal("no-quorum", `without ${node} no majority of the voters would answer`);
+      throw refusal("no-quorum", `${node} is the only voter`);
+    throw refusal("no-quorum", `without ${node}, no majority of the voters would be reachable`);
   }
   const { address } = change;
   if (known?.address === address) return view.members;
@@ -103,7 +103,8 @@ export function changedMembers(view: MembersView, change: MembersChange): readon
       `${JSON.stringify(address)} is not host:port with a port from 1 to 65535`,
     );
   const taken = others.find((member) => member.address === address);
-  if (taken !== undefined) throw refusal("bad-configuration", `${taken.node} listens at ${address}`);
+  if (taken !== undefined)
+    throw refusal("bad-configuration", `${taken.node} already has the address ${address}`);
   if (others.length >= membersMax)
     throw refusal("bad-configuration", `a group has at most ${membersMax} members`);
   const added = { node, address, directory: known?.directory ?? "" };

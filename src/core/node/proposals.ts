@@ -113,10 +113,7 @@ export class Proposals {
     ) {
       return undefined;
     }
-    return new LogError(
-      "pending-full",
-      `${this.count} appends with ${this.bytes} bytes are already waiting here`,
-    );
+    return new LogError("pending-full", `${this.count} appends with ${this.bytes} bytes are already pending`);
   }
 
   /** Proposes everything that waits, if the leader is ready. */
@@ -136,7 +133,7 @@ export class Proposals {
    */
   configure(content: EntryContent, done: Done<Appended>): void {
     if (this.proposer.admission === undefined || this.flushing)
-      return fail(done, new LogError("leader-not-ready", "the leader has yet to apply its log"));
+      return fail(done, new LogError("leader-not-ready", "the leader has not applied its log yet"));
     this.count += 1;
     this.proposeOne({ batch: undefined, bytes: 0, done }, [], [content]);
     this.proposer.sendProposed();
@@ -193,7 +190,7 @@ export class Proposals {
 
   /** Raft rejected the proposal: nothing was appended. */
   refused(request: number, code: FaultCode): void {
-    this.refuse(this.take(request).submitted, new LogError(code, "the leader cannot take the append now"));
+    this.refuse(this.take(request).submitted, new LogError(code, "the leader cannot accept the append now"));
   }
 
   private take(request: number): { submitted: Submitted; known: readonly number[] } {
@@ -248,7 +245,8 @@ export class Proposals {
     const unproposed = this.takeUnproposed();
     const { inLog } = this;
     this.inLog = [];
-    for (const submitted of unproposed) this.refuse(submitted, new LogError(code, "this node does not lead"));
+    for (const submitted of unproposed)
+      this.refuse(submitted, new LogError(code, "this node is not the leader"));
     for (const append of inLog) {
       this.count -= 1;
       this.bytes -= append.bytes;

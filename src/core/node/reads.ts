@@ -108,7 +108,7 @@ export class Reads {
     // Raft's limit covers only unconfirmed reads. Applying the read index may take long, or never happen in
     // this run.
     if (this.confirming.size >= this.source.readsMax) {
-      return done(new LogError("pending-full", `${this.confirming.size} reads already wait here`), -1);
+      return done(new LogError("pending-full", `${this.confirming.size} reads are already pending`), -1);
     }
     this.requests += 1;
     this.confirming.set(this.requests, { request: this.requests, index: -1, done });
@@ -171,7 +171,7 @@ export class Reads {
         );
       }
       if (entry.kind !== "data") {
-        const text = `entry ${index} is the log's own (${entry.kind}); tails skip it`;
+        const text = `entry ${index} is an internal entry (${entry.kind}); tails skip it`;
         return done(new LogError("internal-entry", text), undefined as never);
       }
       done(undefined, readable(entry));
@@ -214,7 +214,7 @@ export class Reads {
       return this.nothingYet(request, done, gate);
     }
     if (this.tails.size >= this.source.tailsMax) {
-      const error = new LogError("pending-full", `${this.tails.size} tails already wait here`);
+      const error = new LogError("pending-full", `${this.tails.size} tail requests are already waiting`);
       return done(error, undefined as never);
     }
     const waiting: WaitingTail = { request, done, gate, timer: undefined };
@@ -232,7 +232,7 @@ export class Reads {
       if (waiting.done !== done) continue;
       this.tails.delete(waiting);
       waiting.timer?.cancel();
-      return done(new LogError("cancelled", "whoever asked waits no more"), undefined as never);
+      return done(new LogError("cancelled", "the caller cancelled the request"), undefined as never);
     }
   }
 
@@ -240,7 +240,7 @@ export class Reads {
     const behind = this.behind(request);
     if (behind !== undefined) {
       // An empty result would keep the client tailing this node for as long as it is stale.
-      const text = `whether the log goes on at ${request.from} is not known here: ${behind.why}`;
+      const text = `this node cannot tell whether entry ${request.from} exists: ${behind.why}`;
       return done(new LogError("unavailable", text), undefined as never);
     }
     if (!request.linearizable) {

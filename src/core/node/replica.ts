@@ -365,21 +365,21 @@ export class Replica {
       return { why: `the node is ${standing} (${reason})`, lasting: standing === "failed" };
     }
     const { view } = this.opened.raft;
-    if (view.leader === "") return { why: "it knows no leader", lasting: false };
+    if (view.leader === "") return { why: "it has no leader", lasting: false };
     const { self, limits } = this.options.config;
     if (view.leader === self) return undefined;
     const missing = view.knownCommit - this.commitLog.appliedIndex;
     if (missing > limits.uncommittedEntriesMax)
-      return { why: `it has yet to catch up with ${missing} entries`, lasting: true };
+      return { why: `it is still ${missing} entries behind`, lasting: true };
     if (!this.room.isShort) return undefined;
-    return { why: "its disk is full, and it takes no new entries", lasting: true };
+    return { why: "its disk is full, so it accepts no new entries", lasting: true };
   }
 
   tellMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
     if (change !== undefined) return this.roster.change(change, done);
     // A follower may have missed the latest configuration.
     if (this.roster.tells) done(undefined, this.roster.status());
-    else done(new LogError("not-leader", "only the leader knows how the members stand"), []);
+    else done(new LogError("not-leader", "only the leader reports the status of the members"), []);
   }
 
   /** Completes all pending calls, then closes the log. No method may be called afterwards. */

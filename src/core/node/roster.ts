@@ -171,7 +171,7 @@ export class Roster {
       const answers = node === self ? membership.incarnation : (membership.latest(node)?.incarnation ?? "");
       const held = node === self ? view.lastIndex : (view.progress(node)?.vouchedIndex ?? -1);
       const lag = leads && held >= 0 ? view.lastIndex - held : -1;
-      const out = member.directory === answers ? "" : "its directory has no vote";
+      const out = member.directory === answers ? "" : "its directory is not a voter";
       const reason = leads ? whyNoVote(seen, member) : this.tells ? out : "";
       return { ...member, answers, lag, reason: reason === "" ? "" : (this.tooOld() ?? reason) };
     });
@@ -182,7 +182,7 @@ export class Roster {
     const older = this.members().filter(({ node }) => this.isOlder(node));
     if (older.length === 0 || this.options.groupFormat() >= trimmedFormatVersion) return undefined;
     const names = older.map(({ node }) => node).join(", ");
-    return `members change once every node runs a build that knows of it: upgrade ${names}`;
+    return `membership changes need a newer version on every node: upgrade ${names}`;
   }
 
   private isOlder(node: NodeId | ""): boolean {
@@ -207,9 +207,9 @@ export class Roster {
       if (this.stopped) return fail("stopping", "the node is stopping");
       const tooOld = this.tells ? this.tooOld() : undefined;
       if (tooOld !== undefined) return fail("wrong-version", tooOld);
-      if (!leads()) return fail("not-leader", "only the leader changes the members");
+      if (!leads()) return fail("not-leader", "only the leader changes the membership");
       if (groupFormat() < trimmedFormatVersion && !membership.allRead(trimmedFormatVersion))
-        return fail("unavailable", "not every member was heard to know of changes of the members");
+        return fail("unavailable", "not all members have confirmed that they support membership changes");
       const seen = this.seen();
       let next: readonly Member[];
       try {
@@ -231,9 +231,9 @@ export class Roster {
   /** A leader does not remove itself: it transfers leadership, and the new leader removes it. */
   private leave(fail: (code: FaultCode, why: string) => void): void {
     const { heir } = this.options.view;
-    if (heir === "") return fail("no-quorum", "nobody has caught up who could lead in its place");
+    if (heir === "") return fail("no-quorum", "no other node has caught up enough to take over as leader");
     this.options.transfer(heir, () =>
-      fail("not-leader", `${heir} was asked to lead, and to remove this node`),
+      fail("not-leader", `${heir} was asked to take over as leader and remove this node`),
     );
   }
 

@@ -75,7 +75,7 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
       return new StreamFault("no-such-stream", `stream ${stream} does not exist`, error);
     // Omit the znode's path, which is of no use here.
     if (error.code === "connection-lost" || error.code === "session-expired")
-      return new StreamFault("unavailable", `stream ${stream}: no metadata server answers`, error);
+      return new StreamFault("unavailable", `stream ${stream}: no metadata server is reachable`, error);
     return told(error.code === "closed" ? "closed" : "unavailable");
   }
   // Stored records or metadata that cannot be decoded.

@@ -116,15 +116,15 @@ describe("what a leader proposes about the members", () => {
     const moved = changedMembers(view, { kind: "add", node: n1, address: "h9:1" });
     expect(moved[1]).to.deep.equal({ node: n1, address: "h9:1", directory: "old 0" });
     expect(() => changedMembers(view, { kind: "add", node: n3, address: "h1:1" })).to.throw(
-      "n1 listens at h1:1",
+      "n1 already has the address h1:1",
     );
     expect(changedMembers(view, { kind: "remove", node: n3 })).to.equal(view.members);
     expect(changedMembers(view, { kind: "remove", node: n2 })).to.have.length(2);
-    expect(() => changedMembers(view, { kind: "remove", node: n1 })).to.throw("without n1 no majority");
+    expect(() => changedMembers(view, { kind: "remove", node: n1 })).to.throw("without n1, no majority");
     const alone = { ...view, members: view.members.filter(({ node }) => node === view.self) };
     const last = { kind: "remove", node: view.self } as const;
     expect(() => changedMembers(alone, last)).to.throw(`${view.self} is the last member`);
     const joined = changedMembers(alone, { kind: "add", node: n3, address: "h3:1" });
-    expect(() => changedMembers({ ...alone, members: joined }, last)).to.throw("has the only vote");
+    expect(() => changedMembers({ ...alone, members: joined }, last)).to.throw("is the only voter");
   });
 });

@@ -3,10 +3,13 @@ import { MetadataFault } from "#core/io/metadata";
 import { streamFaultOf } from "#core/stream/fault";
 
 describe("a fault of a stream", () => {
-  it("says that no metadata server answers, not which of its znodes was wanted", () => {
+  it("says that no metadata server is reachable, not which of its znodes was wanted", () => {
     const lost = new MetadataFault("connection-lost", "/ns/orders/<default>/lock/member_127.0.0.1%3A4182_");
     const fault = streamFaultOf("orders", lost);
-    expect(fault).to.include({ code: "unavailable", message: "stream orders: no metadata server answers" });
+    expect(fault).to.include({
+      code: "unavailable",
+      message: "stream orders: no metadata server is reachable",
+    });
     expect(fault.cause).to.equal(lost);
   });
 });

@@ -154,7 +154,7 @@ describe("a client of write proxies", function () {
       isWritten = true;
     });
     rig.settle(
-      () => client.whyWaiting("s")?.endsWith("3 bookies are needed, and 2 can take entries") === true,
+      () => client.whyWaiting("s")?.endsWith("3 bookies are needed, but only 2 are writable") === true,
     );
     rig.startBookie(2);
     rig.settle(() => isWritten);

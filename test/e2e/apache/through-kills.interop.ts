@@ -79,6 +79,6 @@ for (const { title, bookies: start, client: connect } of pairs)
       expect(await reader.recover(next)).to.deep.equal(numbers(10));
       await writer.remove(kept);
       const gone = await reader.recover(kept).catch((error: unknown) => error);
-      expect(`${gone}`).to.match(/no.?such.?ledger|there is no ledger/i);
+      expect(`${gone}`).to.match(/no.?such.?ledger|there is no ledger|ledger \d+ does not exist/i);
     });
   });

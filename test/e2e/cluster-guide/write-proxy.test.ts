@@ -103,7 +103,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
 
   it("says why nothing is written while there are too few bookies", async () => {
     await type(`SERVICE_PORT=3183 ./${service}/bin/dlog-daemon.sh stop bookie`);
-    const reason = "3 bookies are needed, and 2 can take entries";
+    const reason = "3 bookies are needed, but only 2 are writable";
     await startWriter("stream-3");
     await until(`grep "^waiting: .*${reason}" stream-3.err`);
     await type("kill -9 $(cat stream-3.pid)");

@@ -123,10 +123,10 @@ export class Bookies {
     const { writable } = yield* bookieIds(this.ports.metadata, this.root);
     const candidates = writable.filter((id) => !without.has(id));
     if (candidates.length < count) {
-      const others = without.size === 0 ? "" : `, without the ${without.size} that failed or are in use`;
+      const others = without.size === 0 ? "" : `, excluding ${without.size} that failed or are in use`;
       throw new LedgerFault(
         "not-enough-bookies",
-        `${count} bookies are needed, and ${candidates.length} can take entries${others}`,
+        `${count} bookies are needed, but only ${candidates.length} are writable${others}`,
       );
     }
     const draw = (): number => this.ports.random.draw("ledger.placement", this.draws++);

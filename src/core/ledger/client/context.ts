@@ -34,7 +34,7 @@ export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
       // Before a new ledger has an id, only znodes of the cluster itself are read.
       if (ledgerId < 0n)
         return new LedgerFault("bad-metadata", `the metadata has no BookKeeper cluster (${message})`, error);
-      return new LedgerFault("no-such-ledger", `there is no ledger ${ledgerId}`, error);
+      return new LedgerFault("no-such-ledger", `ledger ${ledgerId} does not exist`, error);
     case "node-exists":
       return new LedgerFault("ledger-exists", `ledger ${ledgerId} already exists`, error);
     case "malformed-frame":

@@ -351,7 +351,7 @@ export class EnsembleWriter {
     this.stuckSince = this.hasAckQuorums() ? undefined : (this.stuckSince ?? now);
     if (this.stuckSince !== undefined && (deferredSync || now - this.stuckSince >= limits.addTimeout)) {
       const down = this.slots.filter(({ failed }) => failed).map(({ bookie }) => bookie);
-      const text = `ledger ${ledgerId} has lost ${down.join(", ")}, and no other bookie can take its entries`;
+      const text = `ledger ${ledgerId} has lost ${down.join(", ")}, and no replacement bookie is available`;
       return this.end(new LedgerFault("not-enough-bookies", text));
     }
     if (deferredSync) return;

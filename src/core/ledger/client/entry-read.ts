@@ -101,7 +101,7 @@ class EntryRead {
     } else if (answer?.status !== "ENOENTRY" && answer?.status !== "ENOLEDGER") this.isMissing = false;
     this.refused += 1;
     this.refusals.push(
-      `${bookie}: ${this.damage === undefined ? (answer?.status ?? "no answer") : "damaged"}`,
+      `${bookie}: ${this.damage === undefined ? (answer?.status ?? "no response") : "damaged"}`,
     );
     if (this.refused === this.bookies.length) this.finish(this.fault(), undefined);
     else if (this.refused === this.asked) this.askNext();

@@ -220,7 +220,7 @@ export class LedgerWriter {
   }
 
   private fenced(): LedgerFault {
-    return new LedgerFault("ledger-fenced", `somebody else has recovered ledger ${this.ledgerId}`);
+    return new LedgerFault("ledger-fenced", `another client has recovered ledger ${this.ledgerId}`);
   }
 
   /**

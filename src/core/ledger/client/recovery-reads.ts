@@ -87,7 +87,7 @@ export class RecoveryReads {
       if (found !== undefined) return end(found);
       if (answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER") refusals += 1;
       if (refusals >= refusalsThatProve(this.metadata)) return end(undefined);
-      const text = `too few bookies answer whether ledger ${ledgerId} has an entry ${entryId}`;
+      const text = `too few bookies responded to determine whether ledger ${ledgerId} has entry ${entryId}`;
       if (left === 0) end(new LedgerFault("bookies-unavailable", text));
     };
     for (const bookie of bookies)

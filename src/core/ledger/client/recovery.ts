@@ -116,7 +116,7 @@ class Recovery {
           return done(undefined, undefined);
         }
         if (left > 0) return;
-        const text = `too few bookies of ledger ${ledgerId} answer to shut its writer out`;
+        const text = `cannot fence ledger ${ledgerId}: too few of its bookies responded`;
         done(new LedgerFault("bookies-unavailable", text), undefined);
       };
       for (const [index, bookie] of bookies.entries())
