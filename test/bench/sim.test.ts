@@ -9,7 +9,7 @@ import { decodeSmall, encodeSmall, smallMessageBytes } from "#bench/sim/small-me
 import { ByteWriter } from "#core/base/bytes";
 import { projectRoot } from "../support/sources.ts";
 
-describe("bench", () => {
+describe("bench @slow", () => {
   it("tells what there is, and each benchmark its options, with --help", () => {
     const run = (...args: string[]) =>
       spawnSync(process.execPath, [path.join(projectRoot, "dist/bench/main.js"), ...args], {
@@ -29,7 +29,7 @@ describe("bench", () => {
   });
 });
 
-describe("bench: sim", () => {
+describe("bench: sim @slow", () => {
   it("sends messages of 64 bytes, as the other simulators do", () => {
     const frame = encodeSmall(new ByteWriter(), 3, 1_000_000);
     expect(frame).to.have.lengthOf(smallMessageBytes);

@@ -25,7 +25,7 @@ function answerTo(request: ClientRequest): ClientResponse {
 }
 
 describe("an append without a session", () => {
-  it("waits for a busy node as long as its caller does, for it cannot be made again", async () => {
+  it("waits for a busy node as long as its caller does, for it cannot be made again @slow", async () => {
     const port = await freePort();
     const appends: number[] = [];
     await using client = new LogClient({ peers: `n0-127.0.0.1:${port}`, sessions: false, timeoutMs: 9_000 });

@@ -7,6 +7,9 @@ import { disturbanceNames } from "#sim/nemesis/disturbances";
 import { runSeed } from "#sim/run-seed";
 import { projectRoot } from "../support/sources.ts";
 
+/** One scenario of each service runs in `npm test`. */
+const quick = ["kill-leader", "metadata", "ledger", "stream-failover", "broker-failover"];
+
 describe("the scenarios", () => {
   it("have a file, a name of their own and a row in the README each, say what they must come through, and run 60 seconds unless told otherwise", () => {
     const readme = fs.readFileSync(path.join(projectRoot, "scenarios/README.md"), "utf8");
@@ -40,7 +43,8 @@ describe("the scenarios", () => {
   });
 
   for (const scenario of scenarios) {
-    it(`${scenario.name} passes at every size that it declares, acknowledging appends through its faults`, function () {
+    const speed = quick.includes(scenario.name) ? "" : " @slow";
+    it(`${scenario.name} passes at every size that it declares, acknowledging appends through its faults${speed}`, function () {
       this.timeout(60_000);
       // A service draws its sizes by its seed.
       const sizes = scenario.nodes.length > 0 ? scenario.nodes.map((nodes) => ({ nodes })) : [{}];
@@ -58,7 +62,7 @@ describe("the scenarios", () => {
     });
   }
 
-  it("keep the load up through failovers: an acknowledged append for every 25 events at least", function () {
+  it("keep the load up through failovers: an acknowledged append for every 25 events at least @slow", function () {
     this.timeout(60_000);
     const failover = scenarios.find((scenario) => scenario.name === "failover");
     if (failover === undefined) throw new Error("failover is gone");

@@ -56,7 +56,7 @@ const alone: Scenario = {
 };
 
 describe("a service beside the log", () => {
-  it("is struck as the log is, each within its own budget, and both keep what they acknowledged", () => {
+  it("is struck as the log is, each within its own budget, and both keep what they acknowledged @slow", () => {
     const wiped = { n: 0, keeper: 0 };
     for (let seed = 1; seed <= 5; seed++) {
       const { result, struck } = rehearse(beside(keepers()), seed);
@@ -74,7 +74,7 @@ describe("a service beside the log", () => {
     expect(wiped.keeper, "emptied disks of keepers").to.be.greaterThan(0);
   }).timeout(60_000);
 
-  it("is found out when it tells what its disks do not have yet", () => {
+  it("is found out when it tells what its disks do not have yet @slow", () => {
     const found = [1, 2, 3, 4, 5, 6].some(
       (seed) => rehearse(beside(keepers({ hasty: true })), seed).result.violation?.checker === "kept",
     );
@@ -83,7 +83,7 @@ describe("a service beside the log", () => {
 });
 
 describe("a service without the log", () => {
-  it("may have Raft groups on its own machines, which all checkers of the log watch", () => {
+  it("may have Raft groups on its own machines, which all checkers of the log watch @slow", () => {
     const group = groupId("tree");
     const createService: CreateService = (world) => {
       const service = keepers()(world);

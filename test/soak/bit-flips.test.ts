@@ -5,7 +5,7 @@ import { ChangeTally, changed, everyFlip, everyTruncation } from "#bench/soak/fl
 import type { Region } from "#bench/soak/flips/flip-log";
 import { makeFlipLog, regions } from "#bench/soak/flips/flip-log";
 
-describe("bit flips, the short form of the soak", () => {
+describe("bit flips, the short form of the soak @slow", () => {
   const last = makeFlipLog(false);
   const rolled = makeFlipLog(true);
 

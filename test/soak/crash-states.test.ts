@@ -25,7 +25,7 @@ function explore(script: CrashScript): CrashTally {
   return tally;
 }
 
-describe("crash states, the short form of the soak", () => {
+describe("crash states, the short form of the soak @slow", () => {
   for (const kind of [
     "append",
     "roll",

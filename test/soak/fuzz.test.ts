@@ -38,7 +38,7 @@ function planted(fault: (input: Uint8Array) => unknown): Decoder {
   };
 }
 
-describe("fuzzing, the short form of the soak", () => {
+describe("fuzzing, the short form of the soak @slow", () => {
   const folder = scratchFolder();
   const decoders = allDecoders(folder);
   after(() => fs.rmSync(folder, { recursive: true, force: true }));

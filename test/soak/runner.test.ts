@@ -58,7 +58,7 @@ async function ran(
 
 const passes = planted(() => Promise.resolve(result));
 
-describe("the soak runner", () => {
+describe("the soak runner @slow", () => {
   it("prints one table and ends with 0 when nothing failed", async () => {
     const { code, stdout, stderr } = await ran(passes, []);
     expect([code, stderr]).to.deep.equal([0, ""]);
@@ -170,7 +170,7 @@ describe("the soak runner", () => {
   });
 });
 
-describe("npm run soak", () => {
+describe("npm run soak @slow", () => {
   const run = (...args: readonly string[]): { code: number | null; stdout: string; stderr: string } => {
     const program = path.join(projectRoot, "dist/bench/soak.js");
     const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...args], { encoding: "utf8" });

@@ -121,7 +121,7 @@ describe("dlog-daemon", function () {
     expect((await daemon("restart bookie")).code).to.equal(64);
   });
 
-  it("cares for no pid file that an earlier daemon left, also where another program has its number now", async () => {
+  it("cares for no pid file that an earlier daemon left, also where another program has its number now @slow", async () => {
     const other = spawn("sleep", ["60"]);
     others.push(other);
     const file = path.join(home, "pids/dlog-bookie-0.pid");
@@ -137,7 +137,7 @@ describe("dlog-daemon", function () {
     expect(other.exitCode ?? other.signalCode).to.equal(null);
   });
 
-  it("kills a service that does not stop when it is told to", async () => {
+  it("kills a service that does not stop when it is told to @slow", async () => {
     expect((await daemon("start bookie deaf")).code).to.equal(0);
     const pid = pidIn("dlog-bookie-0.pid");
     const env = { DLOG_STOP_TIMEOUT: "1" };

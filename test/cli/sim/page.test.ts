@@ -50,7 +50,7 @@ describe("the page of a run", () => {
     return fs.readFileSync(file, "utf8");
   }
 
-  it("stands by itself, and says first what broke, in which seed, of how many, and how to run it again", function () {
+  it("stands by itself, and says first what broke, in which seed, of how many, and how to run it again @slow", function () {
     this.timeout(90_000);
     const { seed, options } = crashes;
     const html = pageOf("--scenario", office, "--seeds", `${seed - 1}..${seed}`, ...options);

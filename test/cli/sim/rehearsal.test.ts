@@ -74,7 +74,7 @@ describe("a rehearsal of one's own", () => {
     expect(result?.violation?.explanation).to.contain("common.cjs:");
   });
 
-  it("fails when the service ends the process, in a worker and without", async () => {
+  it("fails when the service ends the process, in a worker and without @slow", async () => {
     const file = fileOf(scenario, nodes, clients("process.exit(0);"));
     for (const jobs of ["1", "2"]) {
       const { code, stderr } = await quorumlog([
@@ -91,7 +91,7 @@ describe("a rehearsal of one's own", () => {
     }
   });
 
-  it("writes down its decisions so that they replay from anywhere", async () => {
+  it("writes down its decisions so that they replay from anywhere @slow", async () => {
     const file = fileOf(scenario.replace("faults: {}", 'faults: { "disk.slow": 0.5 }'));
     const written = path.join(directory, "decisions.json");
     const first = await quorumlog(["sim", "--scenario", file, "--decisions", written, "--json"]);

@@ -17,7 +17,7 @@ describe("quorumlog sim --shrink", () => {
   const run = (...args: readonly string[]) =>
     spawnSync(process.execPath, args, { cwd: directory, encoding: "utf8" });
 
-  it("makes a failing run smaller, and writes what runs it again and a test that fails with it", function () {
+  it("makes a failing run smaller, and writes what runs it again and a test that fails with it @slow", function () {
     this.timeout(90_000);
     const args = [
       "sim",
@@ -44,7 +44,7 @@ describe("quorumlog sim --shrink", () => {
     expect(mocha.stdout).to.contain(violation.checker);
   });
 
-  it("leaves a run that passes as it is, and writes nothing for it", () => {
+  it("leaves a run that passes as it is, and writes nothing for it @slow", () => {
     const args = ["sim", "--scenario", "kill-leader", "--duration", "1s", "--shrink", "--json"];
     const { status, stdout } = run(program, ...args);
     expect(status).to.equal(0);

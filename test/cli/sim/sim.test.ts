@@ -59,7 +59,7 @@ describe("quorumlog sim", () => {
     expect(stdout).to.not.contain("nemesis.wipe");
   });
 
-  it("prints one object on one line with --json, the same but for wall time in any process", () => {
+  it("prints one object on one line with --json, the same but for wall time in any process @slow", () => {
     const one = sim("--seed", "42", "--json", ...short);
     const other = quorumlog(
       ["sim", "--seed", "42", "--json", ...short],
@@ -91,7 +91,7 @@ describe("quorumlog sim", () => {
     expect(b).to.deep.equal(a);
   });
 
-  it("sums up many seeds, with the same result in workers", function () {
+  it("sums up many seeds, with the same result in workers @slow", function () {
     this.timeout(90_000);
     const alone = JSON.parse(sim("--seeds", "1..4", "--json", ...short).stdout);
     const shared = JSON.parse(sim("--seeds", "1..4", "--jobs", "2", "--json", ...short).stdout);
@@ -103,7 +103,7 @@ describe("quorumlog sim", () => {
     }
   });
 
-  it("writes a trace that is equal byte for byte, its first event the run itself", () => {
+  it("writes a trace that is equal byte for byte, its first event the run itself @slow", () => {
     const files = ["a", "b"].map((name) => path.join(directory, `${name}.ndjson`));
     for (const file of files) sim("--seed", "5", "--json", "--trace", file, ...short);
     const [a, b] = files.map((file) => fs.readFileSync(file, "utf8")) as [string, string];
@@ -119,7 +119,7 @@ describe("quorumlog sim", () => {
     expect(new Set(lines.map((line) => line.kind))).to.include("commit");
   });
 
-  it("replays written decisions to the same hash, and without one of them when its line is taken out", () => {
+  it("replays written decisions to the same hash, and without one of them when its line is taken out @slow", () => {
     const file = path.join(directory, "decisions.json");
     const lossy = ["--scenario", "failover", "--duration", "3s", "--override", "network.loss=0.02", "--json"];
     const recorded = JSON.parse(sim("--seed", "9", "--decisions", file, ...lossy).stdout);
@@ -133,7 +133,7 @@ describe("quorumlog sim", () => {
     expect(edited.faults.loss).to.be.lessThan(recorded.faults.loss);
   });
 
-  it("runs twice and compares with --check-determinism", () => {
+  it("runs twice and compares with --check-determinism @slow", () => {
     const plain = JSON.parse(sim("--seed", "3", "--json", ...short).stdout);
     const { code, stdout } = sim("--seed", "3", "--check-determinism", ...short);
     expect(code).to.equal(0);
@@ -184,7 +184,7 @@ describe("quorumlog sim", () => {
     });
   }
 
-  it("exits 130 soon after Ctrl-C, which comes twice below npm, with workers and without, and tells what it found so far", async () => {
+  it("exits 130 soon after Ctrl-C, which comes twice below npm, with workers and without, and tells what it found so far @slow", async () => {
     const interrupted = async (jobs: string, afterMs: number): Promise<[number | null, string]> => {
       const child = spawn(
         process.execPath,

@@ -15,7 +15,7 @@ describe("quorumlog certs", () => {
   const certs = (...args: readonly string[]) =>
     quorumlog(["certs", "--out", path.join(directory, "certs"), ...args]);
 
-  it("does not report a role or host that a kept certificate does not have", async () => {
+  it("does not report a role or host that a kept certificate does not have @slow", async () => {
     const role = await certs("--client", "writer=read");
     expect([role.code, role.stdout.toString()]).to.deep.equal([78, ""]);
     expect(role.stderr).to.match(

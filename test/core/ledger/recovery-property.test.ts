@@ -62,7 +62,7 @@ const disturbances = fc.array(
 
 describe("ledger recovery under faults", function () {
   this.timeout(120_000);
-  it("never loses an entry that the writer was told is stored", () => {
+  it("never loses an entry that the writer was told is stored @slow", () => {
     let kept = 0;
     fc.assert(
       fc.property(quorums, disturbances, fc.nat({ max: 1_000 }), (sizes, plan, seed) => {

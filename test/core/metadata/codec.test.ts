@@ -74,7 +74,7 @@ describe("jute", () => {
     expect(compared).to.be.above(700);
   });
 
-  it("keeps all 64 bits of a long, and null apart from empty", () => {
+  it("keeps all 64 bits of a long, and null apart from empty @slow", () => {
     interface All {
       readonly a: number;
       readonly b: bigint;

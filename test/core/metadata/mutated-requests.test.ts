@@ -114,7 +114,7 @@ class Server {
 }
 
 describe("ZooKeeper requests with wrong fields", () => {
-  it("each get a response or a closed connection, and leave a state that a snapshot restores", () => {
+  it("each get a response or a closed connection, and leave a state that a snapshot restores @slow", () => {
     const property = fc.property(arbitrary, ({ operation, bytes }) => {
       const server = new Server();
       const line = server.line();

@@ -34,7 +34,7 @@ describe("three metadata servers in the simulator", () => {
 });
 
 describe("a metadata server that is alone, in the simulator", () => {
-  it("starts again from a snapshot, with its sessions, when the front of its log is gone", () => {
+  it("starts again from a snapshot, with its sessions, when the front of its log is gone @slow", () => {
     const ensemble = new Ensemble(7, 1, { bytesMax: 200_000, snapshotBytes: 20_000, interval: second });
     ensemble.run(5);
     const [node] = ensemble.cluster.nodes as [NodeId];
@@ -61,7 +61,7 @@ describe("a metadata server that is alone, in the simulator", () => {
 });
 
 describe("three metadata servers whose logs are trimmed", () => {
-  it("go on from directories that have the whole log, and bring back a server that was away for long", () => {
+  it("go on from directories that have the whole log, and bring back a server that was away for long @slow", () => {
     const ensemble = new Ensemble(8);
     const { cluster } = ensemble;
     ensemble.run(5);

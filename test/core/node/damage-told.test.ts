@@ -20,7 +20,7 @@ const scenario: Scenario = {
 };
 
 describe("a node that meets damage while it helps a peer", () => {
-  it("says so and mends it, though nobody else reads those records", () => {
+  it("says so and mends it, though nobody else reads those records @slow", () => {
     const found: { node: string; change: string }[] = [];
     let leader: string = "";
     const run = new SimRun(scenario, 3, {

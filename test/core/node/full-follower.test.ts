@@ -7,7 +7,7 @@ import { SimRun } from "#sim/run";
 import { calm, second } from "../../sim/support/calm.ts";
 
 describe("a follower whose full disk takes no new entries", () => {
-  it("sends those who wait for them elsewhere, until it has room again", () => {
+  it("sends those who wait for them elsewhere, until it has room again @slow", () => {
     const nodes = new Map<NodeId, Node>();
     let leader: NodeId | "" = "";
     const run = new SimRun(calm, 3, {

@@ -61,7 +61,7 @@ const scenario: Scenario = {
 };
 
 describe("a leader that cannot read what a follower needs", () => {
-  it("gives up, says why, and another leads; transient errors make nobody give up", () => {
+  it("gives up, says why, and another leads; transient errors make nobody give up @slow", () => {
     let leader = "";
     const failed: { node: string; reason: string; at: number }[] = [];
     const run = new SimRun(scenario, 7, {

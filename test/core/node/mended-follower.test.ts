@@ -293,7 +293,7 @@ function run(given: Case): World | undefined {
 }
 
 describe("a follower that is mended while leaders cut its log", () => {
-  it("vouches for, applies and in the end holds what its leader holds, and nothing else", () => {
+  it("vouches for, applies and in the end holds what its leader holds, and nothing else @slow", () => {
     let cutsThroughDamage = 0;
     let mendings = 0;
     let torn = 0;

@@ -100,7 +100,7 @@ class Line {
 }
 
 describe("requests of the log's frame protocol", () => {
-  it("with wrong fields each get a response or a closed connection, and the node serves and restarts", () => {
+  it("with wrong fields each get a response or a closed connection, and the node serves and restarts @slow", () => {
     const log = new TrimmedGroup(1, 1, () => undefined);
     log.append(3);
     const { arbitrary, examples } = mutations(

@@ -93,7 +93,7 @@ class Counting {
 }
 
 describe("the outcome of a command", () => {
-  it("is that of its first attempt, whichever leader answers its retry", () => {
+  it("is that of its first attempt, whichever leader answers its retry @slow", () => {
     let retried = 0;
     fc.assert(
       fc.property(

@@ -83,7 +83,7 @@ describe("frames between peers", () => {
     }
   });
 
-  it("end in a typed error, never in another one, whatever bytes arrive", () => {
+  it("end in a typed error, never in another one, whatever bytes arrive @slow", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 7 }), (bytes, type) => {
         const frame = new Uint8Array([1, type, 0, 2, 103, 48, ...bytes]);

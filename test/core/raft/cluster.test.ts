@@ -144,7 +144,7 @@ const scripts = fc.record({
 });
 
 describe("a Raft group under loss, doubling, reordering, partitions and crashes", () => {
-  it("keeps every property of figure 3, answers only linearizable reads, and recovers once the faults stop", () => {
+  it("keeps every property of figure 3, answers only linearizable reads, and recovers once the faults stop @slow", () => {
     let crashes = 0;
     let reads = 0;
     let committed = 0;

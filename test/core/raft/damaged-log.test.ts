@@ -71,7 +71,7 @@ const cases = fc
   });
 
 describe("a follower whose log has a hole", () => {
-  it("never cuts an entry that its leader holds, and vouches for nothing behind the hole", () => {
+  it("never cuts an entry that its leader holds, and vouches for nothing behind the hole @slow", () => {
     fc.assert(
       fc.property(cases, ({ follower, leaders, common, first: front, last, each, mendings }) => {
         let first = front;

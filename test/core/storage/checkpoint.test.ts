@@ -155,7 +155,7 @@ describe("a checkpoint", () => {
     expect(told.done).to.equal(true);
   });
 
-  it("leaves a whole log wherever the power fails while it is written over another one", () => {
+  it("leaves a whole log wherever the power fails while it is written over another one @slow", () => {
     const { log, entries } = written(10);
     checkpoint(log, entries.slice(0, 20));
     log.disk.run();

@@ -57,7 +57,7 @@ function cutUnsynced(log: TestLog, segment: string, from: number): void {
 }
 
 describe("a crash", () => {
-  it("takes nothing that was reported synced, and brings nothing back that was cut", () => {
+  it("takes nothing that was reported synced, and brings nothing back that was cut @slow", () => {
     fc.assert(
       fc.property(steps, fc.infiniteStream(fc.nat(0xffff)), (script, chance) => {
         const log = new ModelledLog();
@@ -69,7 +69,7 @@ describe("a crash", () => {
     );
   });
 
-  it("after a failed write or sync finds everything that was reported before, and nothing was reported after", () => {
+  it("after a failed write or sync finds everything that was reported before, and nothing was reported after @slow", () => {
     let failures = 0;
     fc.assert(
       fc.property(
@@ -96,7 +96,7 @@ describe("a crash", () => {
     expect(failures).to.be.greaterThan(0);
   });
 
-  it("of a machine, behind a failed write or sync and a process that went on from the page cache, takes nothing either", () => {
+  it("of a machine, behind a failed write or sync and a process that went on from the page cache, takes nothing either @slow", () => {
     let failures = 0;
     let cuts = 0;
     fc.assert(
@@ -250,7 +250,7 @@ describe("a crash", () => {
     });
   }
 
-  it("after any failed call of a cut that takes segments, with the next one in the making, finds no gap between them", () => {
+  it("after any failed call of a cut that takes segments, with the next one in the making, finds no gap between them @slow", () => {
     const ways: { readonly kill: boolean; readonly choose: Choose }[] = [
       { kill: true, choose: () => 0 },
       { kill: false, choose: () => 0 },

@@ -166,7 +166,7 @@ describe("a log that is cut within damage", () => {
     expectLog(log, { kept, others: [], fresh });
   });
 
-  it("takes the leader's records there, of whatever size, also after a crash at any time", () => {
+  it("takes the leader's records there, of whatever size, also after a crash at any time @slow", () => {
     let through = 0;
     let larger = 0;
     fc.assert(

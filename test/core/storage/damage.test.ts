@@ -19,7 +19,7 @@ describe("damage", () => {
     return offset < 4_096 + 400 ? 1 : 23;
   };
 
-  it("of any single byte is found, never taken for a torn tail or for good, and mended from a peer", () => {
+  it("of any single byte is found, never taken for a torn tail or for good, and mended from a peer @slow", () => {
     let damaged = 0;
     let tried = 0;
     for (const name of segmentsOf(made.disk)) {
@@ -52,7 +52,7 @@ describe("damage", () => {
     }
   });
 
-  it("of any range, of whole files and of several places at once is found and mended", () => {
+  it("of any range, of whole files and of several places at once is found and mended @slow", () => {
     const names = segmentsOf(made.disk);
     const hurt = fc.record({
       segment: fc.nat(names.length - 2),
@@ -123,7 +123,7 @@ describe("damage", () => {
     }
   });
 
-  it("behind the last mark is a torn tail: what is good before it stays, nothing bad is taken", () => {
+  it("behind the last mark is a torn tail: what is good before it stays, nothing bad is taken @slow", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [100, 30, 200]);
@@ -273,7 +273,7 @@ describe("damage", () => {
     expect(inside).to.be.greaterThan(1);
   });
 
-  it("half mended by a crash is damage still, or none", () => {
+  it("half mended by a crash is damage still, or none @slow", () => {
     const names = segmentsOf(made.disk);
     let whole = 0;
     for (let calls = 0; calls < 10; calls++) {

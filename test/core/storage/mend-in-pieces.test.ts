@@ -70,7 +70,7 @@ function hurt(disk: MemoryDisk, how: typeof hurts extends fc.Arbitrary<infer T> 
 }
 
 describe("damage that is mended in pieces", () => {
-  it("is whole in the end, whatever the pieces are and wherever in them the power fails", () => {
+  it("is whole in the end, whatever the pieces are and wherever in them the power fails @slow", () => {
     let largest = 0;
     const property = fc.property(
       hurts,

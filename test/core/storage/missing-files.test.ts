@@ -142,7 +142,7 @@ function expectOpens(disk: MemoryDisk, used: typeof options, segments: number): 
 
 describe("a cut over several segments", () => {
   for (const closing of [false, true]) {
-    it(`${closing ? "of a log that is being closed " : ""}leaves no gap whenever the power fails`, () => {
+    it(`${closing ? "of a log that is being closed " : ""}leaves no gap whenever the power fails @slow`, () => {
       for (const used of [options, slowly]) {
         let runs = 0;
         for (let calls = 0, left = true; left; calls++) {
@@ -182,7 +182,7 @@ describe("a cut over several segments", () => {
     }
   });
 
-  it("leaves none when its process is killed, and the power fails while the next one goes on with it", () => {
+  it("leaves none when its process is killed, and the power fails while the next one goes on with it @slow", () => {
     let runs = 0;
     for (let calls = 0; ; calls++) {
       const killed = cutOver(options, 2).disk;

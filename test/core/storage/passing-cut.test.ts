@@ -48,7 +48,7 @@ function cut(log: TestLog, from: number, misled: During | null): void {
 }
 
 describe("a cut of a log whose disk misreads", () => {
-  it("goes where it should, and what comes behind it stands, whatever the disk gave before and meanwhile", () => {
+  it("goes where it should, and what comes behind it stands, whatever the disk gave before and meanwhile @slow", () => {
     const property = fc.property(misreads, fc.nat(6), during, (all, ahead, misled) => {
       const log = new TestLog(
         made.disk.crashed(() => 0),

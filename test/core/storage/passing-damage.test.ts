@@ -28,7 +28,7 @@ function mendRange(log: TestLog, range: { first: number; last: number }, pieces:
 }
 
 describe("damage that a disk gave for a moment only", () => {
-  it("is mended without harm to what is around it, however the ranges lie over each other", () => {
+  it("is mended without harm to what is around it, however the ranges lie over each other @slow", () => {
     let together = 0;
     const property = fc.property(misreads, fc.boolean(), fc.boolean(), (all, pieces, backwards) => {
       const log = new TestLog(

@@ -95,7 +95,7 @@ describe("formats of streams", () => {
     );
   });
 
-  it("an entry whose record sets unpack to too many bytes or records is refused", () => {
+  it("an entry whose record sets unpack to too many bytes or records is refused @slow", () => {
     // One zero, repeated to nearly 8 MiB: as a set, two million empty records.
     const length = 1 + 19 + 255 * 32_000;
     const packed = new ByteWriter()

@@ -58,14 +58,14 @@ describe("RocketMQ's gRPC endpoint", function () {
         );
     });
 
-    it("answers every change of a single field, and works afterwards", () =>
+    it("answers every change of a single field, and works afterwards @slow", () =>
       survives(
         validCalls.flatMap(([method, request]) =>
           mutationsOf(request).map((change) => [method, mutated(request, change)] as const),
         ),
       ));
 
-    it("answers random requests with several changes, and works afterwards", () =>
+    it("answers random requests with several changes, and works afterwards @slow", () =>
       survives(fc.sample(mutatedSequences(validCalls), 60).flat()));
   });
 
@@ -101,7 +101,7 @@ describe("RocketMQ's gRPC endpoint", function () {
     expect(await received("t")).to.deep.equal(["before", "after"]);
   });
 
-  it("accepts a request of 8 MiB as sent, and of 16 MiB after decompression", async () => {
+  it("accepts a request of 8 MiB as sent, and of 16 MiB after decompression @slow", async () => {
     const body = Buffer.alloc(3.5 * mebibyte);
     const [plain, compressed] = [messageOf(body), messageOf(gzipSync(body), { bodyEncoding: 2 })];
     const refused = await send(plain, plain, plain).catch((error) => error);

@@ -69,7 +69,7 @@ describe("the store of an old RocketMQ master", () => {
     expect([...again.state.topics]).to.deep.equal([...state.topics]);
   });
 
-  it("tells copies apart by their messages and their positions", async () => {
+  it("tells copies apart by their messages and their positions @slow", async () => {
     const [a, b, c] = ["a", "b", "c"].map(copy) as [string, string, string];
     const offsets = path.join(c, "config/consumerOffset.json");
     fs.writeFileSync(offsets, fs.readFileSync(offsets, "utf8").replace("1:15", "1:14"));

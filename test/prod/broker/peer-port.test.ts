@@ -21,7 +21,7 @@ describe("a broker's peer port", function () {
     for (const end of ends.reverse()) await end();
   });
 
-  it("refuses a log client's appends and trims, and serves its other requests", async () => {
+  it("refuses a log client's appends and trims, and serves its other requests @slow", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-peer-port-"));
     ends.push(() => fs.rmSync(directory, { recursive: true, force: true }));
     const [port, peerPort, unusedPort] = await freePorts(3);

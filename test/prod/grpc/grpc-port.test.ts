@@ -79,7 +79,7 @@ describe("gRPC on a node's port", function () {
       ["messages whose call is not ended", "Append", appendOf(new Uint8Array(4 * mebibyte))],
       ["half a batch of a stream", "AppendStream", framed(new Uint8Array(4 * mebibyte - 1), 4 * mebibyte)],
     ] as const)
-      it(`keeps 48 MiB for all calls together: ${what}`, async () => {
+      it(`keeps 48 MiB for all calls together: ${what} @slow`, async () => {
         expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
         // What was kept for the connection that is gone is there again.
         expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
@@ -155,7 +155,7 @@ describe("gRPC on a node's port", function () {
     port.close();
   });
 
-  it("fetches no more for readers that take nothing, and all of it once they do", async () => {
+  it("fetches no more for readers that take nothing, and all of it once they do @slow", async () => {
     const setup = await connected(node.port);
     expect((await whole(setup, "Append", appendOf(new Uint8Array(4 * mebibyte)))).status).to.equal("0");
     const index = node.status.lastIndex;

@@ -73,7 +73,7 @@ describe("a log node that is sent wrong requests", function () {
     fs.rmSync(directory, { recursive: true, force: true });
   });
 
-  it("ends every gRPC call with wrong fields, without an internal error", async () => {
+  it("ends every gRPC call with wrong fields, without an internal error @slow", async () => {
     const [group = ""] = server.node.groups.keys();
     const { arbitrary, examples } = mutations({
       Append: protoFields({ 1: group, 2: "1", 3: 1n, 4: 1n }),

@@ -33,7 +33,7 @@ describe("unsent responses of a gRPC connection", function () {
     for (const end of ends.splice(0).reverse()) await end();
   });
 
-  it("no longer count on the log's port once their calls are cancelled", async () => {
+  it("no longer count on the log's port once their calls are cancelled @slow", async () => {
     const node = await OneNode.start();
     ends.push(() => node.stop());
     const session = await connected(node.port);

@@ -15,7 +15,7 @@ const mebibytes = 160;
 const entry = new Uint8Array(256 * 1_024).fill(65);
 const password = "secret";
 
-describe("a bookie whose disk is full", function () {
+describe("a bookie whose disk is full @slow", function () {
   this.timeout(120_000);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-full-bookie-"));
   const disk = new SmallDisk(path.join(directory, "bookie-1"));

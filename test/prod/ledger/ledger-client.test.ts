@@ -68,7 +68,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     fs.rmSync(work, { recursive: true, force: true });
   });
 
-  it("runs the example", async () => {
+  it("runs the example @slow", async () => {
     const { code, stdout, stderr } = await run(process.execPath, ["dist/examples/ledger.js"], {
       env: { ZK_SERVERS: zkServers },
     });
@@ -76,7 +76,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     expect(stdout.toString()).contain("entry 2: three\nclosed after entry 2, 11 bytes: one two three\n");
   });
 
-  it("appends many at once, and reads them back in order", async () => {
+  it("appends many at once, and reads them back in order @slow", async () => {
     const ledger = await client.create({ customMetadata: { of: "a test" } });
     const count = 2_000;
     const ids = await Promise.all(Array.from({ length: count }, (_, i) => ledger.append(`e${i}`)));

@@ -112,7 +112,7 @@ describe("the system clock", () => {
     last.cancel();
   });
 
-  it("keeps no process alive once every timer is cancelled", () => {
+  it("keeps no process alive once every timer is cancelled @slow", () => {
     const script = `
       const { SystemClock } = await import("#prod/ports/clock");
       const { Turns } = await import("#prod/base/turn");

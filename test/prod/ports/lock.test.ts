@@ -69,13 +69,13 @@ describe("the lock of a directory", () => {
     expect(fs.readdirSync(root)).to.deep.equal([]);
   });
 
-  it("is refused while a process holds it that has been stopped and cannot answer", async () => {
+  it("is refused while a process holds it that has been stopped and cannot answer @slow", async () => {
     const { child } = await hold();
     child.kill("SIGSTOP");
     expect((await refusal()).message).to.contain("a process that does not respond");
   });
 
-  it("is refused in another container, where the holder's pid and network are not to be seen", async function () {
+  it("is refused in another container, where the holder's pid and network are not to be seen @slow", async function () {
     if (spawnSync(container[0] as string, [...container.slice(1), "true"]).status !== 0)
       skipLoudly(this, "this user may not make namespaces here");
     const mine = await lockDirectory(root);
@@ -86,7 +86,7 @@ describe("the lock of a directory", () => {
     await refusal();
   });
 
-  it("is one process's of many that ask at the same time", async () => {
+  it("is one process's of many that ask at the same time @slow", async () => {
     for (let round = 0; round < 5; round += 1) {
       const answers = await Promise.allSettled(Array.from({ length: 8 }, () => lockDirectory(root)));
       const held = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
@@ -95,7 +95,7 @@ describe("the lock of a directory", () => {
     }
   });
 
-  it("is seen by a process that only reads, as long as somebody holds it", async () => {
+  it("is seen by a process that only reads, as long as somebody holds it @slow", async () => {
     await checkUnlocked(root);
     const { child } = await hold();
     const held = await checkUnlocked(root).catch((error: DiskFault) => error);

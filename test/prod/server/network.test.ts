@@ -187,7 +187,7 @@ describe("the network", () => {
     await works();
   });
 
-  it("keeps room for the frames of other nodes, however many clients leave theirs half sent", async () => {
+  it("keeps room for the frames of other nodes, however many clients leave theirs half sent @slow", async () => {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(frameBytesMax);
     // As much as makes a node keep memory for the whole frame.

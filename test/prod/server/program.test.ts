@@ -97,7 +97,7 @@ function outcomeByGrpc(address: string, data: string): Promise<Uint8Array> {
 describe("a program on three servers", function () {
   this.timeout(60_000);
 
-  it("answers commands and questions on every node, and goes on without its leader", async () => {
+  it("answers commands and questions on every node, and goes on without its leader @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats());
     const log = new LogClient({ peers: group.peers });
     try {
@@ -135,7 +135,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("is reached from every node where only nodes have certificates", async () => {
+  it("is reached from every node where only nodes have certificates @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats(), true);
     try {
       await Promise.all([0, 1, 2].map((i) => group.start(i)));
@@ -147,7 +147,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("is given up in time in a group that never begins, and told whom it waited for", async () => {
+  it("is given up in time in a group that never begins, and told whom it waited for @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats());
     try {
       const alone = await group.start(0);
@@ -171,7 +171,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("may speak bytes, and has its node stop at a command that it does not survive", async () => {
+  it("may speak bytes, and has its node stop at a command that it does not survive @slow", async () => {
     const counted: Application = {
       apply: ({ body }: Command) => {
         if (body.length === 0) throw new RangeError("nothing to count");
@@ -216,7 +216,7 @@ describe("a query", () => {
     restore(): void {}
   }
 
-  it("returns a copy, which the caller may edit", async () => {
+  it("returns a copy, which the caller may edit @slow", async () => {
     const group = new Group(await freePorts(2), () => new Lengths());
     try {
       const server = await group.start(0);

@@ -69,7 +69,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     server.forceShutdown();
   });
 
-  it("answers each record with wrong fields, or ends its call", async () => {
+  it("answers each record with wrong fields, or ends its call @slow", async () => {
     const record = protoFields({ 1: 1n, 2: 0n, 3: "mutated", 4: "data", 5: 5n });
     const request = protoFields({ 1: Buffer.concat(record.map(({ valid }) => valid)) });
     const { arbitrary, examples } = mutations({ record, request });
@@ -89,7 +89,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     await fc.assert(property, { examples, numRuns: examples.length + 100 });
   });
 
-  it("carries many empty records with long names, and their refusals, in messages that both ends accept", async () => {
+  it("carries many empty records with long names, and their refusals, in messages that both ends accept @slow", async () => {
     const writes = Array.from({ length: 20_000 }, (_, id) => write(id, `/${"é".repeat(120)}`));
     const outcomes: ProxyOutcome[] = [];
     await new Promise<void>((resolve, reject) => {
@@ -112,7 +112,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     expect(outcomes.at(-1)).to.have.nested.property("fault.code", "bad-arguments");
   });
 
-  it("answers in order a message with more records than may be open", async () => {
+  it("answers in order a message with more records than may be open @slow", async () => {
     const writes = Array.from({ length: 60_000 }, (_, id) => write(id, ""));
     const { code, messages } = await rawCall(client, path, [
       encodeWrites(writes),

@@ -55,7 +55,7 @@ describe("the roles of certificates", () => {
     }
   }
 
-  it("decide what a client may ask of a broker and a name server", async () => {
+  it("decide what a client may ask of a broker and a name server @slow", async () => {
     await start(true);
     expect(await denied(holders.read)).to.have.members([...sends, ...administration, ...registration]);
     expect(await denied(holders.append)).to.have.members([...administration, ...registration]);
@@ -67,7 +67,7 @@ describe("the roles of certificates", () => {
       );
   });
 
-  it("count where clients need no certificate too, and one without may append and read", async () => {
+  it("count where clients need no certificate too, and one without may append and read @slow", async () => {
     await start(false);
     expect(await denied()).to.have.members([...administration, ...registration]);
     expect(await denied(new Authority().client("admin"))).to.have.members([

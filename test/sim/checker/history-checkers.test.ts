@@ -169,7 +169,7 @@ describe("checkers on the clients' history", () => {
       expect(linearizableFlaw(history(get([0, 1], 1, 8)), [7])?.message).to.contain("ends at 0");
     });
 
-    it("agrees with a search through all orders on random small histories", () => {
+    it("agrees with a search through all orders on random small histories @slow", () => {
       let refused = 0;
       void fc.assert(
         fc.property(smallHistory, ({ done, log }) => {

@@ -40,7 +40,7 @@ describe("harm to a log on a disk", () => {
   });
 
   for (const kind of harmKinds) {
-    it(`of the kind ${kind} is done within the budget, and mended unless nobody needs it`, () => {
+    it(`of the kind ${kind} is done within the budget, and mended unless nobody needs it @slow`, () => {
       const run = underWay(2);
       const decay = required(run.cluster.decayOf(n0), "n0 votes");
       const harms = (node: typeof n0, count: number): number => {
@@ -123,7 +123,7 @@ describe("harm to a log on a disk", () => {
     expect(harmable).to.equal(false);
   });
 
-  it("of logs that were closed comes again and again, and nothing is lost", () => {
+  it("of logs that were closed comes again and again, and nothing is lost @slow", () => {
     const nemesis = (world: FaultControls): void => closedRot(world, { min: second, max: 3 * second });
     const { faults, verdict } = runSeed({ ...calm, nemesis }, 4);
     expect(verdict).to.equal("pass");

@@ -27,7 +27,7 @@ describe("a majority that is healed first", () => {
   const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
   const results = (): string[] => seeds.map((seed) => leftBroken(run(seed)));
 
-  it("does without a minority, whatever that has, or with nodes that take no appends", () => {
+  it("does without a minority, whatever that has, or with nodes that take no appends @slow", () => {
     const all = results();
     for (const value of all.filter((one) => one !== "")) {
       const gone = value.split(", ").filter((one) => !one.endsWith("read-only"));
@@ -37,7 +37,7 @@ describe("a majority that is healed first", () => {
       expect(all.join(", "), ill).to.contain(ill);
   }).timeout(60_000);
 
-  it("is one decision, which can be replayed, edited and left out", () => {
+  it("is one decision, which can be replayed, edited and left out @slow", () => {
     const replay = (value: string): RunResult => {
       const decisions: Decision[] = value === "" ? [] : [{ kind: "missing", key: "missing", value }];
       return run(3, { decisions });

@@ -32,7 +32,7 @@ describe("late answers and crowds", () => {
     expect(elections).to.be.greaterThan(3);
   });
 
-  it("has an old leader lead again before the answers of its former term have come", () => {
+  it("has an old leader lead again before the answers of its former term have come @slow", () => {
     const { verdict, violation, faults } = rehearse(
       { formerAnswers: { min: 2 * second, max: 4 * second } },
       5,
@@ -47,7 +47,7 @@ describe("late answers and crowds", () => {
     expect(faults).not.to.have.any.keys("cut", "clog-control", "crash");
   });
 
-  it("has more new clients come to a new leader than sessions are kept", () => {
+  it("has more new clients come to a new leader than sessions are kept @slow", () => {
     const { verdict, violation, faults, situations } = rehearse(
       { crowd: { min: 3 * second, max: 6 * second } },
       3,

@@ -33,7 +33,7 @@ function rehearse(
 const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
-  it("has each disturbance under the name of its knob, in a file of that name", async () => {
+  it("has each disturbance under the name of its knob, in a file of that name @slow", async () => {
     for (const name of disturbanceNames) {
       const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       const module: Record<string, unknown> = await import(`#sim/nemesis/${file}`);
@@ -47,7 +47,7 @@ describe("a nemesis plan", () => {
     expect(settings["nemesis.pause"]).to.equal(0);
   });
 
-  it("obeys overrides: none of it, more of it, and what it does not name", () => {
+  it("obeys overrides: none of it, more of it, and what it does not name @slow", () => {
     const plan: NemesisPlan = { crashNode: { min: 3 * second, max: 5 * second } };
     const often = crashes(rehearse(plan, { "nemesis.crashNode": "1s" }));
     expect(crashes(rehearse(plan))).to.be.within(6, 13);
@@ -76,7 +76,7 @@ describe("a nemesis plan", () => {
     expect(rehearse(plan).disturbances).to.deep.equal({});
   });
 
-  it("leaves transfers and clients that leave to the load, whose pace is a setting too", () => {
+  it("leaves transfers and clients that leave to the load, whose pace is a setting too @slow", () => {
     const asked = (overrides: Readonly<Record<string, string>>): number =>
       runSeed({ ...calm, duration: 20 * second, workload: restlessLoad }, 1, { overrides }).elections;
     expect(asked({}), "leadership moves").to.be.greaterThan(2);
@@ -111,7 +111,7 @@ describe("who leads, for a nemesis", () => {
     return seen;
   };
 
-  it("is the leader of a drawn group, where there are two", () => {
+  it("is the leader of a drawn group, where there are two @slow", () => {
     const seen = [1, 2, 3].flatMap(() => led(2));
     expect(Math.max(...seen.map(({ size }) => size))).to.equal(2);
     expect(Math.max(...led(1).map(({ size }) => size))).to.equal(1);

@@ -26,7 +26,7 @@ function passTime(contents: Contents): void {
 }
 
 describe("sim: contents", () => {
-  it("gives back what was stored, any part of it", () => {
+  it("gives back what was stored, any part of it @slow", () => {
     const part = fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 3_000 }),
       fc.integer({ min: 1, max: 20_000 }).map((length) => new Uint8Array(length)),

@@ -155,7 +155,7 @@ describe("a bookie and mutated requests", function () {
     }
   });
 
-  it("survives every replacement of a single field, in every operation of both protocol versions", () => {
+  it("survives every replacement of a single field, in every operation of both protocol versions @slow", () => {
     for (const fields of Object.values(valid))
       for (const path of pathsOf(fields))
         survives(replacements.map((value) => encode(replaced(fields, path, value))));

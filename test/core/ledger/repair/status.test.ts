@@ -109,7 +109,7 @@ describe("the status of a bookie", () => {
     expect(bookies[0].node.lackingLedgers).to.equal(undefined);
   });
 
-  it("names an entry that has no copy left, and still copies the others", () => {
+  it("names an entry that has no copy left, and still copies the others @slow", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(300, striped);
     const [first, other] = cluster.bookies;
