@@ -8,8 +8,8 @@ import { cellOf, jsonOf, ratiosOf, textOf, tooFast } from "./append/report.ts";
 import { dledger } from "./peers/dledger.ts";
 import { etcd } from "./peers/etcd.ts";
 import { nats } from "./peers/nats.ts";
-import type { Load, Peer, Timed } from "./peers/peer.ts";
-import { quorumlog, quorumlogKeeping, quorumlogOf, quorumlogSecured } from "./peers/quorumlog.ts";
+import type { Load, LoadResult, Peer } from "./peers/peer.ts";
+import { quorumlog, quorumlogOf, quorumlogWithRetention, quorumlogWithTls } from "./peers/quorumlog.ts";
 import type { DiskProbe } from "./support/disk-probe.ts";
 import { probeDisk } from "./support/disk-probe.ts";
 import { otherBuild } from "./support/other-build.ts";
@@ -64,9 +64,9 @@ export async function benchmark(args: readonly string[]): Promise<number> {
 /** The additional quorumlog variants that the options request. */
 async function variantsOf({ build, retention, tls }: AppendOptions, root: string): Promise<Peer[]> {
   return [
-    ...(tls ? [quorumlogSecured] : []),
+    ...(tls ? [quorumlogWithTls] : []),
     ...(build === undefined ? [] : [quorumlogOf(await otherBuild(build, root), build)]),
-    ...(retention === undefined ? [] : [quorumlogKeeping(retention)]),
+    ...(retention === undefined ? [] : [quorumlogWithRetention(retention)]),
   ];
 }
 
@@ -77,7 +77,7 @@ class AppendBench {
   private readonly leftOut: string[] = [];
   private readonly probes: DiskProbe[] = [];
   /** Results by system and load, one per round. */
-  private readonly taken = new Map<Peer, { readonly load: Load; readonly timed: Timed[] }[]>();
+  private readonly results = new Map<Peer, { readonly load: Load; readonly timed: LoadResult[] }[]>();
 
   constructor(options: AppendOptions, root: string, variants: readonly Peer[]) {
     this.options = options;
@@ -88,18 +88,18 @@ class AppendBench {
     for (const peer of wanted) {
       const missing = peer.missing();
       if (missing === undefined) this.peers.push(peer);
-      else this.leaveOut(`${peer.name}: ${missing}`);
+      else this.skip(`${peer.name}: ${missing}`);
       const loads = bytes.flatMap((size) =>
         inFlight.map((count) => ({ bytes: size, inFlight: count, seconds })),
       );
-      this.taken.set(
+      this.results.set(
         peer,
         loads.map((load) => ({ load, timed: [] })),
       );
     }
   }
 
-  private leaveOut(what: string): void {
+  private skip(what: string): void {
     if (this.leftOut.includes(what)) return;
     this.leftOut.push(what);
     process.stderr.write(`!! SKIPPED: ${what}\n`);
@@ -112,7 +112,7 @@ class AppendBench {
     }
     this.probes.push(await probeDisk(this.root));
     const cells = this.peers.flatMap((peer) =>
-      (this.taken.get(peer) ?? []).flatMap(({ load, timed }): Cell[] =>
+      (this.results.get(peer) ?? []).flatMap(({ load, timed }): Cell[] =>
         timed.length === 0 ? [] : [cellOf(peer, load, timed)],
       ),
     );
@@ -137,8 +137,8 @@ class AppendBench {
       try {
         // A single request in flight is too light a load to warm up JIT compilers and caches.
         await run.drive({ ...warmUp, seconds: Math.min(this.options.seconds, warmUpSecondsMax) });
-        for (const { load, timed } of this.taken.get(peer) ?? []) {
-          this.say(`round ${round}: ${peer.name}, ${load.bytes} bytes, ${load.inFlight} in flight`);
+        for (const { load, timed } of this.results.get(peer) ?? []) {
+          this.showProgress(`round ${round}: ${peer.name}, ${load.bytes} bytes, ${load.inFlight} in flight`);
           timed.push(await run.drive(load));
         }
       } finally {
@@ -146,13 +146,13 @@ class AppendBench {
       }
     } catch (error) {
       if (peer === quorumlog) throw error;
-      this.leaveOut(`${peer.name}, some of its loads: ${(error as Error).message}`);
+      this.skip(`${peer.name}, some of its loads: ${(error as Error).message}`);
     } finally {
       fs.rmSync(directory, { recursive: true, force: true });
     }
   }
 
-  private say(what: string): void {
+  private showProgress(what: string): void {
     if (process.stderr.isTTY) process.stderr.write(`\r\u001b[2K${what}`);
   }
 }

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
 import type { BrokerLoad, RunningBrokers } from "./broker/systems.ts";
-import { ApacheScripts, startOwn } from "./broker/systems.ts";
+import { ApacheScripts, startQuorumlog } from "./broker/systems.ts";
 import { apacheFolder, apacheOption, command } from "./support/command.ts";
 import { table } from "./support/table.ts";
 
@@ -48,7 +48,7 @@ async function measure(args: readonly string[]): Promise<number> {
       process.stderr.write(`bench broker: cannot run Apache's producer: ${missing}\n`);
       return exitUnavailable;
     }
-    const starts = [() => startOwn(directory), ...(values.alone ? [] : [() => apache.start()])];
+    const starts = [() => startQuorumlog(directory), ...(values.alone ? [] : [() => apache.start()])];
     await run(apache, loads, starts);
     return 0;
   } finally {

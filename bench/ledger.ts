@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
 import type { LedgerLoad, RunningLedgers } from "./ledger/systems.ts";
-import { ApacheLedgers, OwnLedgers } from "./ledger/systems.ts";
+import { ApacheLedgers, QuorumlogLedgers } from "./ledger/systems.ts";
 import { ApacheCluster } from "./peers/apache.ts";
 import { apacheFolder, apacheOption, command } from "./support/command.ts";
 import { table } from "./support/table.ts";
@@ -63,7 +63,7 @@ async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void>
       await system.stop();
     }
   };
-  await measure(await OwnLedgers.start());
+  await measure(await QuorumlogLedgers.start());
   const missing = apache === undefined ? "--alone" : ApacheCluster.missing(apache);
   if (missing !== undefined) process.stderr.write(`!! SKIPPED: Apache BookKeeper: ${missing}\n`);
   else {
@@ -78,7 +78,7 @@ async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void>
 }
 
 async function fill(gib: number, entryBytes: number): Promise<void> {
-  const ledgers = await OwnLedgers.start();
+  const ledgers = await QuorumlogLedgers.start();
   try {
     const memory = await ledgers.fill(gib * gibibyte, entryBytes);
     process.stdout.write(

@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { drive } from "./append/drive.ts";
 import type { BenchOperation } from "./metadata/operations.ts";
-import { Asker, operationNames } from "./metadata/operations.ts";
+import { LoadClient, operationNames } from "./metadata/operations.ts";
 import type { MetadataBenchOptions } from "./metadata/options.ts";
 import { parseOptions, usage } from "./metadata/options.ts";
 import type { MetadataReport, MetadataRow } from "./metadata/report.ts";
@@ -12,7 +12,7 @@ import type { RunningSystem } from "./metadata/systems.ts";
 import { apacheZookeeper, quorumlog, startSystem } from "./metadata/systems.ts";
 import { probeDisk } from "./support/disk-probe.ts";
 import { round } from "./support/figures.ts";
-import { persist } from "./support/processes.ts";
+import { retry } from "./support/processes.ts";
 
 const exitUsage = 64;
 /** JIT warm-up for each operation on each system, before measurement starts. */
@@ -49,11 +49,11 @@ async function run(options: MetadataBenchOptions, root: string): Promise<Metadat
   const disk = await probeDisk(root);
   const missing = options.alone ? "--alone" : apacheZookeeper.missing();
   const leftOut: string[] = [];
-  const leaveOut = (what: string): void => {
+  const skip = (what: string): void => {
     leftOut.push(what);
     process.stderr.write(`!! SKIPPED: ${what}\n`);
   };
-  if (missing !== undefined) leaveOut(`${apacheZookeeper.name}: ${missing}`);
+  if (missing !== undefined) skip(`${apacheZookeeper.name}: ${missing}`);
   const systems = missing === undefined ? [quorumlog, apacheZookeeper] : [quorumlog];
   const rows: MetadataRow[] = [];
   for (const servers of options.servers) {
@@ -63,7 +63,7 @@ async function run(options: MetadataBenchOptions, root: string): Promise<Metadat
         const directory = path.join(root, `${servers}-${systems.indexOf(system)}`);
         running.push(await startSystem(system, directory, servers));
       }
-      rows.push(...(await measure(options, servers, running, leaveOut)));
+      rows.push(...(await measure(options, servers, running, skip)));
     } finally {
       await Promise.all(running.map((system) => system.stop()));
     }
@@ -77,20 +77,21 @@ async function measure(
   { bytes, inFlight, seconds }: MetadataBenchOptions,
   servers: number,
   running: readonly RunningSystem[],
-  leaveOut: (what: string) => void,
+  skip: (what: string) => void,
 ): Promise<MetadataRow[]> {
   const rows: MetadataRow[] = [];
   const data = new Uint8Array(bytes).fill(65);
-  const askers = await Promise.all(running.map(({ port }) => Asker.open(port, data)));
+  const clients = await Promise.all(running.map(({ port }) => LoadClient.open(port, data)));
   /** @returns undefined if the connection failed, for example after a leader election on a busy machine. */
   const load = async (at: number, operation: BenchOperation, count: number, time: number) => {
     const { name, port, pids } = running[at] as RunningSystem;
-    const append = (payload: Uint8Array): Promise<void> => (askers[at] as Asker).run(operation, payload);
+    const append = (payload: Uint8Array): Promise<void> =>
+      (clients[at] as LoadClient).run(operation, payload);
     try {
       return await drive({ pids, append }, { bytes, inFlight: count, seconds: time });
     } catch (error) {
-      leaveOut(`${name}, ${servers} servers, ${operation}, ${count} in flight: ${(error as Error).message}`);
-      askers[at] = await persist(name, () => Asker.open(port, data));
+      skip(`${name}, ${servers} servers, ${operation}, ${count} in flight: ${(error as Error).message}`);
+      clients[at] = await retry(name, () => LoadClient.open(port, data));
       return undefined;
     }
   };
@@ -107,6 +108,6 @@ async function measure(
     }
   }
   if (process.stderr.isTTY) process.stderr.write("\r\u001b[2K");
-  await Promise.all(askers.map((asker) => asker.close()));
+  await Promise.all(clients.map((asker) => asker.close()));
   return rows;
 }

@@ -1,4 +1,4 @@
-import type { Row, Turns } from "./sim/measurement.ts";
+import type { AsyncMeasurement, Row } from "./sim/measurement.ts";
 import { countProcessorTime } from "./sim/measurement.ts";
 import { memory } from "./sim/memory.ts";
 import type { SimBenchOptions } from "./sim/options.ts";
@@ -31,12 +31,12 @@ export async function benchmark(args: readonly string[]): Promise<number> {
     process.stderr.write(`!! LOADED MACHINE: load average ${loadBefore}; the figures will be too low\n`);
   if (options.cpu) countProcessorTime();
   const leftOut: string[] = [];
-  const leaveOut = (what: string): void => {
+  const skip = (what: string): void => {
     leftOut.push(what);
     process.stderr.write(`!! SKIPPED: ${what}\n`);
   };
   try {
-    const rows = options.memory ? [] : await measure(args, options, leaveOut);
+    const rows = options.memory ? [] : await measure(args, options, skip);
     const { appendBytes: bytes, rounds, cpu } = options;
     const held = options.memory ? { memory: memory({ ...options, bytes }) } : {};
     const report = { machine: machineSince(loadBefore), rounds, cpu, rows, ...held, leftOut };
@@ -52,17 +52,17 @@ export async function benchmark(args: readonly string[]): Promise<number> {
 async function measure(
   args: readonly string[],
   options: SimBenchOptions,
-  leaveOut: (what: string) => void,
+  skip: (what: string) => void,
 ): Promise<Row[]> {
   const { only, peersDirectory } = options;
   if (!options.peers && only.some((letter) => letter === "b" || letter === "e"))
-    leaveOut("madsim, turmoil and raft-rs: --peers builds and measures them");
-  const others = options.peers ? peers({ ...workOf(options), sources: peersDirectory, only }, leaveOut) : [];
+    skip("madsim, turmoil and raft-rs: --peers builds and measures them");
+  const others = options.peers ? peers({ ...workOf(options), sources: peersDirectory, only }, skip) : [];
   const ours = only.map((letter) => new Remote(letter, args));
   if (only.includes("c")) ours.push(new Remote("c", [...args, "--heavy", "--seeds", heavySeeds]));
   const all = [...ours, ...others];
   try {
-    await inTurns(all, options.rounds);
+    await runInterleaved(all, options.rounds);
     const rows: Row[] = [];
     let bare: number | undefined;
     for (const letter of only) {
@@ -76,7 +76,7 @@ async function measure(
 }
 
 /** Interleaves the measurements, so that other activity on the machine affects all of them equally. */
-async function inTurns(all: readonly Turns[], rounds: number): Promise<void> {
+async function runInterleaved(all: readonly AsyncMeasurement[], rounds: number): Promise<void> {
   const clear = "\r\u001b[2K";
   for (let round = 1; round <= rounds; round++) {
     for (const one of all) {

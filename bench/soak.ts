@@ -1,5 +1,5 @@
 import * as fs from "node:fs";
-import { Interrupt } from "#cli/interrupt";
+import { Interrupt } from "#cli/command/interrupt";
 import { exitOk, exitUsage, runSoak } from "./soak/support/runner.ts";
 import type { Soak } from "./soak/support/soak.ts";
 

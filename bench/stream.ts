@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
 import { ApacheCluster } from "./peers/apache.ts";
 import type { RunningStreams, StreamLoad } from "./stream/systems.ts";
-import { ApacheStreams, JetStreams, OwnStreams } from "./stream/systems.ts";
+import { ApacheStreams, JetStreams, QuorumlogStreams } from "./stream/systems.ts";
 import { apacheFolder, apacheOption, command } from "./support/command.ts";
 import { isInstalled } from "./support/processes.ts";
 import { table } from "./support/table.ts";
@@ -67,7 +67,7 @@ async function run(loads: readonly StreamLoad[], only: readonly string[], apache
       const system = await start(directory);
       try {
         for (const load of loads) rows.push(await measured(system, load));
-        if (system instanceof OwnStreams) delay = delayText(await system.delay(quietRecords));
+        if (system instanceof QuorumlogStreams) delay = delayText(await system.delay(quietRecords));
       } finally {
         await system.stop();
       }
@@ -77,7 +77,7 @@ async function run(loads: readonly StreamLoad[], only: readonly string[], apache
       fs.rmSync(directory, { recursive: true, force: true });
     }
   };
-  await part("quorumlog", undefined, () => OwnStreams.start());
+  await part("quorumlog", undefined, () => QuorumlogStreams.start());
   await part("distributedlog", ApacheCluster.missing(apache), (directory) =>
     ApacheStreams.start(apache, directory),
   );

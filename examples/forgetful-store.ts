@@ -2,7 +2,7 @@
 // Some seeds find it:
 //   npm run sim -- --scenario dist/examples/forgetful-store.js --seeds 1..20
 import type { Scenario } from "quorumlog/sim";
-import { rehearseProgram } from "quorumlog/sim";
+import { simulateProgram } from "quorumlog/sim";
 import { plan } from "./key-value-rehearsal.ts";
 import { KeyValueStore } from "./key-value-store.ts";
 
@@ -15,7 +15,7 @@ class ForgetfulStore extends KeyValueStore {
   }
 }
 
-export const scenario: Scenario = rehearseProgram(
+export const scenario: Scenario = simulateProgram(
   { ...plan, application: () => new ForgetfulStore() },
   { name: "forgetful-store", summary: "the revision counter is missing from snapshots" },
 );

@@ -1,7 +1,7 @@
 // The key-value store in the simulator, with crashes, pauses and partitions:
 //   npm run sim -- --scenario dist/examples/key-value-rehearsal.js --seeds 1..20
 import type { ProgramPlan, Scenario } from "quorumlog/sim";
-import { rehearseProgram } from "quorumlog/sim";
+import { simulateProgram } from "quorumlog/sim";
 import { KeyValueStore } from "./key-value-store.ts";
 
 export const plan: ProgramPlan<KeyValueStore> = {
@@ -17,7 +17,7 @@ export const plan: ProgramPlan<KeyValueStore> = {
   },
 };
 
-export const scenario: Scenario = rehearseProgram(plan, {
+export const scenario: Scenario = simulateProgram(plan, {
   name: "key-value-store",
   summary: "keys are set and deleted during crashes and partitions",
 });

@@ -24,7 +24,7 @@ async function copy(stream: string): Promise<void> {
     if (copied !== shown) console.log(`${stream}: ${copied} records`);
     shown = copied;
   }, 1_000);
-  let underWay: Promise<void>[] = [];
+  let inFlight: Promise<void>[] = [];
   for await (const { txid, data } of source.read(stream)) {
     const done = target.append(stream, data, { txid }).then(
       () => {
@@ -32,10 +32,10 @@ async function copy(stream: string): Promise<void> {
       },
       (error: unknown) => stop(stream, error),
     );
-    underWay.push(done);
-    if (underWay.length < batch) continue;
-    await Promise.all(underWay);
-    underWay = [];
+    inFlight.push(done);
+    if (inFlight.length < batch) continue;
+    await Promise.all(inFlight);
+    inFlight = [];
   }
 }
 

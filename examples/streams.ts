@@ -3,16 +3,16 @@
 //   node dist/examples/streams.js                   (in another; QUORUMLOG_NAMESPACE names another namespace)
 import { StreamClient, StreamFault } from "quorumlog";
 
-const usual = "distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace";
-const client = new StreamClient({ namespace: process.env["QUORUMLOG_NAMESPACE"] ?? usual });
+const defaultNamespace = "distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace";
+const client = new StreamClient({ namespace: process.env["QUORUMLOG_NAMESPACE"] ?? defaultNamespace });
 
 try {
   await client.create("greetings");
   // Records are stored in call order, so there is no need to await each one.
-  const places = await Promise.all(
+  const positions = await Promise.all(
     Array.from({ length: 10 }, (_, n) => client.append("greetings", `greeting ${n}`)),
   );
-  const [first] = places;
+  const [first] = positions;
   if (first === undefined) throw new Error("expected ten positions");
 
   let seen = 0;

@@ -12,7 +12,7 @@ import type {
   WorkloadPort,
   WorkloadWorld,
 } from "quorumlog/sim";
-import { DiskFault, millisecond, nothingAsked, second } from "quorumlog/sim";
+import { DiskFault, millisecond, noWorkload, second } from "quorumlog/sim";
 
 /** The size of a promise on disk. It never spans two sectors, so a crash leaves all of it or nothing. */
 const lineBytes = 16;
@@ -24,7 +24,7 @@ interface Member {
 }
 
 /** What a node needs to know about the service. */
-interface Place extends Member {
+interface NodeConfig extends Member {
   readonly peers: readonly Member[];
   /** Sends promises before they are durable: the bug of `hasty-office.ts`. */
   readonly hasty?: boolean;
@@ -40,7 +40,7 @@ interface Answer {
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-function hearing(events: Partial<ConnectionEvents>): ConnectionEvents {
+function handlers(events: Partial<ConnectionEvents>): ConnectionEvents {
   const ignore = (): void => undefined;
   return { opened: ignore, frame: ignore, drained: ignore, closed: ignore, ...events };
 }
@@ -49,10 +49,10 @@ function hearing(events: Partial<ConnectionEvents>): ConnectionEvents {
 function openPromises(disk: Disk, done: (error: Error | undefined, file: DiskFile) => void): void {
   disk.open("promises", "existing", (error, file) => {
     if (!(error instanceof DiskFault && error.code === "missing")) return done(error, file);
-    disk.open("promises", "new", (failed, made) => {
-      if (failed !== undefined) return done(failed, made);
+    disk.open("promises", "new", (failed, created) => {
+      if (failed !== undefined) return done(failed, created);
       // Without this, a power loss may lose the file's directory entry.
-      disk.syncDirectory(".", (unsynced) => done(unsynced, made));
+      disk.syncDirectory(".", (unsynced) => done(unsynced, created));
     });
   });
 }
@@ -62,19 +62,23 @@ function openPromises(disk: Disk, done: (error: Error | undefined, file: DiskFil
  * promises, so no number is issued twice, and none after a higher one.
  */
 class Office {
-  private readonly place: Place;
+  private readonly config: NodeConfig;
   private readonly ports: NodePorts;
   private readonly file: DiskFile;
   private readonly peers = new Map<string, Connection>();
   /** Tickets that clients are waiting for, and the nodes that have promised them. */
-  private readonly asked = new Map<number, { readonly client: Connection; readonly by: Set<string> }>();
+  private readonly pending = new Map<number, { readonly client: Connection; readonly by: Set<string> }>();
   private lines: number;
   private promised: number;
   /** The highest number that this node has seen. */
   private highest: number;
 
-  constructor(place: Place, ports: NodePorts, disk: { readonly file: DiskFile; readonly bytes: Uint8Array }) {
-    this.place = place;
+  constructor(
+    config: NodeConfig,
+    ports: NodePorts,
+    disk: { readonly file: DiskFile; readonly bytes: Uint8Array },
+  ) {
+    this.config = config;
     this.ports = ports;
     this.file = disk.file;
     this.lines = Math.ceil(disk.bytes.length / lineBytes);
@@ -83,11 +87,12 @@ class Office {
   }
 
   open(done: (error?: Error) => void): void {
-    for (const { node, address } of this.place.peers) if (node !== this.place.node) this.dial(node, address);
+    for (const { node, address } of this.config.peers)
+      if (node !== this.config.node) this.dial(node, address);
     this.ports.network.listen(
-      this.place.address,
+      this.config.address,
       (from, service) =>
-        hearing({
+        handlers({
           frame: (frame) => {
             if (service === "client") this.ask(from);
             else this.promise(Number(decode(frame)), (answer) => from.send(encode(JSON.stringify(answer))));
@@ -103,50 +108,50 @@ class Office {
     const closed = (): void => {
       clock.at(clock.monotonic() + 50 * millisecond, () => this.dial(node, address));
     };
-    this.peers.set(node, network.connect(address, "peer-control", hearing({ frame, closed })));
+    this.peers.set(node, network.connect(address, "peer-control", handlers({ frame, closed })));
   }
 
   private ask(client: Connection): void {
     this.highest += 1;
     const ticket = this.highest;
-    this.asked.set(ticket, { client, by: new Set() });
+    this.pending.set(ticket, { client, by: new Set() });
     for (const peer of this.peers.values()) peer.send(encode(String(ticket)));
-    this.promise(ticket, (answer) => this.answered(this.place.node, answer));
+    this.promise(ticket, (answer) => this.answered(this.config.node, answer));
   }
 
-  private promise(ticket: number, tell: (answer: Answer) => void): void {
-    if (ticket <= this.promised) return tell({ ticket, kept: false, promised: this.promised });
+  private promise(ticket: number, respond: (answer: Answer) => void): void {
+    if (ticket <= this.promised) return respond({ ticket, kept: false, promised: this.promised });
     this.promised = ticket;
     const answer = { ticket, kept: true, promised: ticket };
-    const { hasty = false } = this.place;
-    if (hasty) tell(answer);
+    const { hasty = false } = this.config;
+    if (hasty) respond(answer);
     const line = encode(`${ticket}\n`.padStart(lineBytes));
     this.file.writeSynced(this.lines * lineBytes, [line], (error) => {
-      if (error === undefined && !hasty) tell(answer);
+      if (error === undefined && !hasty) respond(answer);
     });
     this.lines += 1;
   }
 
   private answered(node: string, { ticket, kept, promised }: Answer): void {
     this.highest = Math.max(this.highest, promised);
-    const asked = this.asked.get(ticket);
-    if (asked === undefined) return;
-    if (kept) asked.by.add(node);
-    if (kept && asked.by.size <= this.place.peers.length / 2) return;
-    this.asked.delete(ticket);
-    if (kept) asked.client.send(encode(String(ticket)));
+    const pending = this.pending.get(ticket);
+    if (pending === undefined) return;
+    if (kept) pending.by.add(node);
+    if (kept && pending.by.size <= this.config.peers.length / 2) return;
+    this.pending.delete(ticket);
+    if (kept) pending.client.send(encode(String(ticket)));
     // Another node was faster, so try a higher number.
-    else this.ask(asked.client);
+    else this.ask(pending.client);
   }
 }
 
-export function createNode(place: Place, ports: NodePorts): SimNode {
+export function createNode(config: NodeConfig, ports: NodePorts): SimNode {
   return {
     start: (done) =>
       openPromises(ports.disk, (error, file) => {
         if (error !== undefined) return done(error);
         file.read(0, fileBytesMax, (unread, bytes) => {
-          if (unread === undefined) new Office(place, ports, { file, bytes }).open(done);
+          if (unread === undefined) new Office(config, ports, { file, bytes }).open(done);
           else done(unread);
         });
       }),
@@ -193,7 +198,7 @@ class Customers implements WorkloadPort {
       this.acked += 1;
       next();
     };
-    const connection = network.connect(address, "client", hearing({ frame, closed: next }));
+    const connection = network.connect(address, "client", handlers({ frame, closed: next }));
     const timer = clock.at(clock.monotonic() + 200 * millisecond, next);
     connection.send(encode("a ticket, please"));
   }
@@ -227,7 +232,7 @@ export const scenario: Scenario = {
   duration: 20 * second,
   // The `recoverable` budget needs checks that apply only to quorumlog's own log.
   budget: "unrestricted",
-  workload: nothingAsked,
+  workload: noWorkload,
   faults: {
     "network.loss": [0, 0.05],
     "network.duplicate": [0, 0.05],

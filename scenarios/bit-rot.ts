@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Corrupts synced data on a minority of the voters at a time: bit flips on running and stopped nodes, loss of
@@ -15,7 +15,7 @@ export const bitRot: Scenario = {
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.01],
     "network.slow": [0, 0.02],

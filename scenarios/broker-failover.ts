@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { brokerGroups } from "#sim/broker/brokers";
 import type { Scenario } from "#sim/scenario";
-import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Brokers crash, pause or are partitioned while messages are sent, delivered, acknowledged and read. */
 export const brokerFailover: Scenario = serviceScenario({
@@ -11,7 +11,7 @@ export const brokerFailover: Scenario = serviceScenario({
   rolesMin: { broker: 1 },
   createService: brokerGroups,
   faults: {
-    ...littleFaults,
+    ...mildFaults,
     "clock.driftMax": [0, 2_000],
     "process.powerLoss": [0, 0.8],
     "process.downMax": [200 * millisecond, 4 * second],

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
 import { brokerGroups } from "#sim/broker/brokers";
 import type { Scenario } from "#sim/scenario";
-import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /**
  * Leaders are partitioned or paused, and are re-elected later with their in-memory state intact: no process
@@ -13,7 +13,7 @@ export const brokerPartition: Scenario = serviceScenario({
   roles: { broker: 3, names: 1 },
   createService: brokerGroups,
   faults: {
-    ...littleFaults,
+    ...mildFaults,
     "clock.driftMax": [0, 2_000],
     "process.pauseMax": [500 * millisecond, 5 * second],
   },

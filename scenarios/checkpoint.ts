@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Nodes write checkpoints constantly and start from them, so they participate before they have read their
@@ -13,7 +13,7 @@ export const checkpoint: Scenario = {
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.01],
     "disk.slow": [0, 0.02],

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * No two clocks agree. Wall clocks are hours apart and jump. Monotonic clocks run fast or slow, so one node's
@@ -13,7 +13,7 @@ export const clock: Scenario = {
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: { ...restlessLoad, getsPerSecond: 8, readIndexesPerSecond: 8 },
+  workload: { ...churningLoad, getsPerSecond: 8, readIndexesPerSecond: 8 },
   faults: {
     "network.latencyMax": [500, 10 * millisecond],
     "network.slow": [0, 0.05],

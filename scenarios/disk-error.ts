@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Disks return EIO for syncs, writes and reads, sometimes during a campaign, an append or a truncation. The
@@ -14,7 +14,7 @@ export const diskError: Scenario = {
   nodes: [1, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.01],
     "network.slow": [0, 0.02],

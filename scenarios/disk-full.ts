@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad, restlessLoad } from "#sim/workload/loads";
+import { churningLoad, standardLoad } from "#sim/workload/loads";
 
 /**
  * One disk, a majority or all fill up and are freed again. A full leader transfers leadership. With a
@@ -15,8 +15,8 @@ export const diskFull: Scenario = {
   budget: "recoverable",
   // Segments roll about once per second, so that a full disk has an effect.
   workload: {
-    ...restlessLoad,
-    appendsPerSecond: ordinaryLoad.appendsPerSecond,
+    ...churningLoad,
+    appendsPerSecond: standardLoad.appendsPerSecond,
     payloadBytesMin: 64,
     payloadBytesMax: 2_000,
   },

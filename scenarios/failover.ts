@@ -1,6 +1,6 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * The leader crashes repeatedly, sometimes during an election or its first append, on a network that loses,
@@ -12,7 +12,7 @@ export const failover: Scenario = {
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "network.slow": [0, 0.02],

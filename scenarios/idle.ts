@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 /**
  * The load is light and stops for seconds at a time. The group must keep its leader, transfer leadership and
@@ -14,7 +14,7 @@ export const idle: Scenario = {
   groups: [1, 2],
   duration: 60 * second,
   budget: "recoverable",
-  workload: { ...ordinaryLoad, clients: 2, appendsPerSecond: 6, transferEvery: 4 * second },
+  workload: { ...standardLoad, clients: 2, appendsPerSecond: 6, transferEvery: 4 * second },
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "disk.syncMax": [1 * millisecond, 10 * millisecond],

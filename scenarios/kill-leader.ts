@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 /**
  * The smallest scenario: while clients append and read, the leader is killed once and later restarts. The
@@ -13,7 +13,7 @@ export const killLeader: Scenario = {
   nodes: [3],
   duration: 60 * second,
   budget: "recoverable",
-  workload: ordinaryLoad,
+  workload: standardLoad,
   faults: { "process.downMin": 1 * second, "process.downMax": 10 * second, "operator.majorityFirst": 1 },
   reaches: ["retry-deduplicated"],
   disturbances: {

@@ -1,8 +1,8 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { lostDisk, strikeBetweenLists } from "#sim/nemesis/lost-disk";
+import { faultDuringMembershipChange, lostDisk } from "#sim/nemesis/lost-disk";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
-import { faultsOfChange } from "./support/changing-members.ts";
+import { churningLoad } from "#sim/workload/loads";
+import { membershipFaults } from "./support/changing-members.ts";
 
 /**
  * Voters permanently lose their disks one after another, each as soon as the previous one has its vote back,
@@ -15,9 +15,9 @@ export const lostDisks: Scenario = {
   nodes: [3, 5],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
-    ...faultsOfChange,
+    ...membershipFaults,
     "process.downMax": [100 * millisecond, 2 * second],
     "log.keepBytes": { oneIn: 2, low: 8 * kibibyte, high: 128 * kibibyte },
   },
@@ -36,6 +36,6 @@ export const lostDisks: Scenario = {
   },
   nemesis(world) {
     lostDisk(world, { first: 3 * second, min: 2 * second, max: 7 * second });
-    strikeBetweenLists(world);
+    faultDuringMembershipChange(world);
   },
 };

@@ -1,9 +1,9 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { changeMembers } from "#sim/nemesis/change-members";
-import { strikeBetweenLists } from "#sim/nemesis/lost-disk";
+import { faultDuringMembershipChange } from "#sim/nemesis/lost-disk";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
-import { faultsOfChange } from "./support/changing-members.ts";
+import { churningLoad } from "#sim/workload/loads";
+import { membershipFaults } from "./support/changing-members.ts";
 
 const first = 3;
 
@@ -18,9 +18,9 @@ export const members: Scenario = {
   joiners: 2,
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
-    ...faultsOfChange,
+    ...membershipFaults,
     "process.downMax": [500 * millisecond, 12 * second],
     "log.keepBytes": { oneIn: 1, low: 8 * kibibyte, high: 128 * kibibyte },
   },
@@ -38,6 +38,6 @@ export const members: Scenario = {
   },
   nemesis(world) {
     changeMembers(world, { first: 2 * second, min: 1 * second, max: 5 * second }, first);
-    strikeBetweenLists(world);
+    faultDuringMembershipChange(world);
   },
 };

@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { metadataClients } from "#sim/metadata/participants";
 import type { Scenario } from "#sim/scenario";
-import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /**
  * Metadata servers fail and restart while clients use sessions, watches, and ephemeral and sequential znodes.
@@ -13,7 +13,7 @@ export const metadata: Scenario = serviceScenario({
   rolesMin: { server: 1 },
   createService: metadataClients,
   faults: {
-    ...littleFaults,
+    ...mildFaults,
     "clock.skewMax": [0, 3_600 * second],
     "process.powerLoss": [0, 0.8],
     "process.downMax": [200 * millisecond, 8 * second],

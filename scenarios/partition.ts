@@ -1,6 +1,6 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * The network partitions and heals: in halves, in one direction, with the old leader in a minority, in a
@@ -14,7 +14,7 @@ export const partitions: Scenario = {
   groups: 2,
   duration: 60 * second,
   budget: "recoverable",
-  workload: { ...restlessLoad, clients: 3, appendsPerSecond: 24, getsPerSecond: 3, readIndexesPerSecond: 6 },
+  workload: { ...churningLoad, clients: 3, appendsPerSecond: 24, getsPerSecond: 3, readIndexesPerSecond: 6 },
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
     "network.slow": [0, 0.05],

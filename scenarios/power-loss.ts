@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * All nodes repeatedly lose power at almost the same time, and with it everything unsynced: entries, votes,
@@ -14,7 +14,7 @@ export const powerLoss: Scenario = {
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.02],
     "network.slow": [0, 0.02],

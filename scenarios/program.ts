@@ -1,7 +1,7 @@
 import { crc32c } from "#core/base/crc32c";
 import { second } from "#core/base/units";
 import type { Application, Command } from "#core/commitlog/application";
-import { rehearseProgram } from "#sim/program/rehearse-program";
+import { simulateProgram } from "#sim/program/simulate-program";
 import type { Scenario } from "#sim/scenario";
 
 /**
@@ -15,15 +15,15 @@ class Chain implements Application {
   apply({ body }: Command): Uint8Array {
     this.count += 1;
     this.checksum = crc32c(body, 0, body.length, this.checksum);
-    return this.told();
+    return this.encodeState();
   }
 
-  private told(): Uint8Array {
+  private encodeState(): Uint8Array {
     return new TextEncoder().encode(`${this.count} ${this.checksum}`);
   }
 
   *snapshot(): Iterator<Uint8Array> {
-    yield this.told();
+    yield this.encodeState();
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
@@ -39,7 +39,7 @@ class Chain implements Application {
  * Nodes that run a program crash and are partitioned, and some restart from a snapshot. Every command must
  * always have the same outcome.
  */
-export const program: Scenario = rehearseProgram(
+export const program: Scenario = simulateProgram(
   {
     application: () => new Chain(),
     command: (draw) => new Uint8Array(20 + draw(80)).fill(draw(256)),

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Nodes are switched to read-only under load, or started that way, and switched back. Sometimes all of them
@@ -13,7 +13,7 @@ export const readonly: Scenario = {
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "disk.syncMax": [1 * millisecond, 10 * millisecond],

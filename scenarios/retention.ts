@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Each log retains only its latest entries, so snapshots are taken and segments deleted constantly. Nodes
@@ -12,7 +12,7 @@ export const retention: Scenario = {
   nodes: [1, 2, 3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: { ...restlessLoad, payloadBytesMin: 64, payloadBytesMax: 1_500 },
+  workload: { ...churningLoad, payloadBytesMin: 64, payloadBytesMax: 1_500 },
   faults: {
     "network.latencyMax": [500, 8 * millisecond],
     "network.loss": [0, 0.02],

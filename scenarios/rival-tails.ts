@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 /**
  * Two leaders take turns appending unreplicated entries, so the first has a suffix of several terms that
@@ -14,7 +14,7 @@ export const rivalTails: Scenario = {
   nodes: [3],
   duration: 60 * second,
   budget: "recoverable",
-  workload: ordinaryLoad,
+  workload: standardLoad,
   faults: {
     "network.slow": [0, 0.05],
     "disk.slow": [0, 0.1],

@@ -2,7 +2,7 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { streams } from "#sim/stream/streams";
 import { machineFails } from "./support/machine-fails.ts";
-import { littleFaults, serviceScenario } from "./support/service-scenario.ts";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /**
  * Write proxies crash or pause under load, and others take over their streams. Bookies, writers and readers
@@ -15,7 +15,7 @@ export const streamFailover: Scenario = serviceScenario({
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
   createService: streams,
   faults: {
-    ...littleFaults,
+    ...mildFaults,
     "clock.jumpMax": [1 * second, 600 * second],
     "process.powerLoss": [0, 0.6],
     "process.downMax": [200 * millisecond, 5 * second],

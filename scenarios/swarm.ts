@@ -2,7 +2,7 @@ import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import { situationNames } from "#sim/log/situations";
 import type { Sometimes } from "#sim/nemesis/plan";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { ledger } from "./ledger.ts";
@@ -47,7 +47,7 @@ export const swarm: Scenario = {
   ],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
     "network.slow": [0, 0.03],

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
-import { restlessLoad } from "#sim/workload/loads";
+import { churningLoad } from "#sim/workload/loads";
 
 /**
  * A voter's directory is wiped. It restarts empty with a new directory id and receives entries again, but
@@ -14,7 +14,7 @@ export const wiped: Scenario = {
   nodes: [3, 5, 7],
   duration: 60 * second,
   budget: "recoverable",
-  workload: restlessLoad,
+  workload: churningLoad,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "network.loss": [0, 0.02],

@@ -9,7 +9,7 @@ const commands: { readonly [entry: string]: readonly string[] } = {
   "src/cli/mq.ts": [],
   "src/cli/log/log.ts": ["cli-table3", "commander"],
   "src/cli/mq/admin.ts": [],
-  "src/cli/mq/name-service.ts": ["pino", "properties-file/parser"],
+  "src/cli/mq/name-server.ts": ["pino", "properties-file/parser"],
   "src/cli/dlog/bookie.ts": ["node-zookeeper-client", "pino", "prom-client", "properties-file/parser"],
   "src/cli/dlog/tool.ts": ["cli-table3", "node-zookeeper-client"],
   "src/cli/dlog/zkshell.ts": ["node-zookeeper-client"],

@@ -1,4 +1,4 @@
-import type { Load, Timed } from "../peers/peer.ts";
+import type { Load, LoadResult } from "../peers/peer.ts";
 import { quantile, round } from "../support/figures.ts";
 import { cpuSecondsOf } from "../support/process-stats.ts";
 
@@ -6,7 +6,7 @@ import { cpuSecondsOf } from "../support/process-stats.ts";
 const settleMsMax = 1_000;
 
 /** A system for which this process generates the load. */
-export interface Driven {
+export interface LoadTarget {
   /** Its processes, the leader first. */
   readonly pids: readonly number[];
   /** @param worker zero-based index of the concurrent appender. */
@@ -22,7 +22,7 @@ interface Sample {
   readonly syncs: number;
 }
 
-async function sample({ pids, syncs }: Driven): Promise<Sample> {
+async function sample({ pids, syncs }: LoadTarget): Promise<Sample> {
   const synced = (await syncs?.()) ?? 0;
   const { user, system } = process.cpuUsage();
   const cpu = pids.map((pid) => cpuSecondsOf(pid) ?? 0);
@@ -30,7 +30,7 @@ async function sample({ pids, syncs }: Driven): Promise<Sample> {
 }
 
 /** Keeps `inFlight` appends in flight and measures them, after a warm-up of up to one second. */
-export async function drive(driven: Driven, { bytes, inFlight, seconds }: Load): Promise<Timed> {
+export async function drive(driven: LoadTarget, { bytes, inFlight, seconds }: Load): Promise<LoadResult> {
   const payload = new Uint8Array(bytes).fill(65);
   const latencies: number[] = [];
   let counting = false;
@@ -61,7 +61,7 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-function timedOf(latencies: number[], before: Sample, after: Sample, tellsSyncs: boolean): Timed {
+function timedOf(latencies: number[], before: Sample, after: Sample, reportsSyncs: boolean): LoadResult {
   latencies.sort((a, b) => a - b);
   const seconds = (after.at - before.at) / 1_000;
   const count = latencies.length;
@@ -74,7 +74,7 @@ function timedOf(latencies: number[], before: Sample, after: Sample, tellsSyncs:
     p99Ms: round(quantile(latencies, 0.99)),
     nodeCpuMicros: after.cpu.map((cpu, at) => micros(cpu - (before.cpu[at] ?? 0))),
     loadCpuMicros: micros(after.own - before.own),
-    ...(tellsSyncs
+    ...(reportsSyncs
       ? {
           syncsPerSecond: Math.round(syncs / seconds),
           appendsPerSync: Math.round((count * 10) / Math.max(syncs, 1)) / 10,

@@ -1,10 +1,10 @@
-import type { Load, Peer, Timed } from "../peers/peer.ts";
+import type { Load, LoadResult, Peer } from "../peers/peer.ts";
 import type { DiskProbe } from "../support/disk-probe.ts";
 import { median } from "../support/figures.ts";
 import { table } from "../support/table.ts";
 
 /** One system under one load. Each value is the median over all rounds. */
-export interface Cell extends Load, Timed {
+export interface Cell extends Load, LoadResult {
   readonly name: string;
   readonly note: string;
 }
@@ -35,8 +35,8 @@ export interface AppendReport {
   readonly processors: number;
 }
 
-export function cellOf({ name, note }: Peer, load: Load, timed: readonly Timed[]): Cell {
-  const of = (figure: (one: Timed) => number | undefined): number =>
+export function cellOf({ name, note }: Peer, load: Load, timed: readonly LoadResult[]): Cell {
+  const of = (figure: (one: LoadResult) => number | undefined): number =>
     median(timed.flatMap((one) => figure(one) ?? []));
   const processes = timed[0]?.nodeCpuMicros.length ?? 0;
   return {

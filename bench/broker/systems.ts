@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { promisify } from "node:util";
 import { isInstalled } from "../support/processes.ts";
-import { OwnGroup } from "./own-group.ts";
+import { LocalBrokerGroup } from "./local-broker-group.ts";
 
 const run = promisify(execFile);
 
@@ -53,8 +53,8 @@ export class ApacheScripts {
   }
 
   async load(nameService: string, { seconds, inFlight, bytes }: BrokerLoad): Promise<BrokerFigures> {
-    const said = await this.run(nameService, "load", `${seconds}`, `${inFlight}`, `${bytes}`);
-    return JSON.parse(said.slice(said.lastIndexOf('{"system'))) as BrokerFigures;
+    const stdout = await this.run(nameService, "load", `${seconds}`, `${inFlight}`, `${bytes}`);
+    return JSON.parse(stdout.slice(stdout.lastIndexOf('{"system'))) as BrokerFigures;
   }
 
   async start(): Promise<RunningBrokers> {
@@ -72,8 +72,8 @@ export class ApacheScripts {
  * Starts quorumlog's brokers and creates the topic that Apache's producer writes to. @param directory where
  * they store their data.
  */
-export async function startOwn(directory: string): Promise<RunningBrokers> {
-  const group = await OwnGroup.start(directory);
+export async function startQuorumlog(directory: string): Promise<RunningBrokers> {
+  const group = await LocalBrokerGroup.start(directory);
   await group.createTopic("BenchTopic");
   return { name: "quorumlog", nameService: group.nameService, stop: () => group.stop() };
 }

@@ -1,6 +1,6 @@
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import type { LedgerEntry } from "#prod/ledger/ledger-options";
-import type { ReadLedger } from "#prod/ledger/read-ledger";
+import type { ReadHandle } from "#prod/ledger/read-handle";
 import { drive } from "../append/drive.ts";
 import { ApacheCluster } from "../peers/apache.ts";
 import type { DlogLocal } from "../support/dlog-local.ts";
@@ -39,7 +39,7 @@ const readsMax = 200_000;
 const randomReads = 3_000;
 
 /** The bookies of `dlog local`. */
-export class OwnLedgers implements RunningLedgers {
+export class QuorumlogLedgers implements RunningLedgers {
   readonly name = "quorumlog";
   private readonly local: DlogLocal;
   private readonly client: LedgerClient;
@@ -49,8 +49,8 @@ export class OwnLedgers implements RunningLedgers {
     this.client = new LedgerClient({ zkServers: local.servers, ledgersRoot: local.ledgersRoot });
   }
 
-  static async start(): Promise<OwnLedgers> {
-    return new OwnLedgers(await startDlogLocal());
+  static async start(): Promise<QuorumlogLedgers> {
+    return new QuorumlogLedgers(await startDlogLocal());
   }
 
   async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
@@ -62,7 +62,7 @@ export class OwnLedgers implements RunningLedgers {
     const reader = await this.client.open(ledger.ledgerId);
     const count = Math.min(last + 1, readsMax);
     const inOrder = await secondsOf(() => readAll(reader.read({ to: count - 1 })));
-    const anywhere = await secondsOf(() => readAnywhere(reader, count));
+    const anywhere = await secondsOf(() => readRandomly(reader, count));
     const readsPerSecond = Math.round(count / inOrder);
     return {
       perSecond,
@@ -105,7 +105,7 @@ async function readAll(entries: AsyncIterable<LedgerEntry>): Promise<void> {
     if (entryId !== next++) throw new Error(`expected entry ${next - 1}, got ${entryId}`);
 }
 
-async function readAnywhere(reader: ReadLedger, count: number): Promise<void> {
+async function readRandomly(reader: ReadHandle, count: number): Promise<void> {
   for (let read = 0; read < randomReads; read++) await reader.get(Math.floor(Math.random() * count));
 }
 
@@ -125,8 +125,8 @@ export class ApacheLedgers implements RunningLedgers {
   async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
     const uri = `zk+hierarchical://${this.cluster.servers}/ledgers`;
     const numbers = [seconds, inFlight, bytes].map(String);
-    const said = await this.cluster.run("java.sh", "LedgerLoad.java", uri, ...numbers);
-    const figures = JSON.parse(said) as { readonly [name: string]: number };
+    const stdout = await this.cluster.run("java.sh", "LedgerLoad.java", uri, ...numbers);
+    const figures = JSON.parse(stdout) as { readonly [name: string]: number };
     const figure = (name: string): number => figures[name] ?? Number.NaN;
     return {
       perSecond: figure("acked_per_s"),

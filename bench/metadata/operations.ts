@@ -20,7 +20,7 @@ export const operationNames = ["get", "set", "create", "multi"] as const;
 export type BenchOperation = (typeof operationNames)[number];
 
 /** A connection that sends the same kind of request repeatedly. */
-export class Asker {
+export class LoadClient {
   private readonly client: PlainClient;
   private count = 0;
   /** Prefix of the znodes that this connection creates, unique among connections. */
@@ -31,13 +31,13 @@ export class Asker {
   }
 
   /** Connects, and creates the znodes if they do not exist yet. */
-  static async open(port: number, data: Uint8Array): Promise<Asker> {
+  static async open(port: number, data: Uint8Array): Promise<LoadClient> {
     const { client } = await PlainClient.connect({ port, timeOut });
-    const asker = new Asker(client);
+    const loadClient = new LoadClient(client);
     // Keep the session alive while the other system is being measured.
     const alive = setInterval(
       () =>
-        client.ask(
+        client.request(
           operations.ping,
           () => undefined,
           () => undefined,
@@ -47,19 +47,23 @@ export class Asker {
     void client.ended.then(() => clearInterval(alive));
     const paths = [root, ...Array.from({ length: nodes }, (_, at) => `${root}/n${at}`)];
     const create = (path: string): Promise<void> =>
-      asker.ask(
+      loadClient.request(
         operations.create,
         (w) => createRequest.put(w, { path, data, acl: openAcl, flags: 0 }),
         errors.nodeExists,
       );
     await Promise.all(paths.map(create));
-    return asker;
+    return loadClient;
   }
 
-  private ask(type: number, put: (w: ByteWriter) => void, alsoFine: number = errors.ok): Promise<void> {
+  private request(
+    type: number,
+    put: (w: ByteWriter) => void,
+    toleratedError: number = errors.ok,
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.client.ask(type, put, (reply) => {
-        if (reply?.err === errors.ok || reply?.err === alsoFine) resolve();
+      this.client.request(type, put, (reply) => {
+        if (reply?.err === errors.ok || reply?.err === toleratedError) resolve();
         else reject(new Error(reply === undefined ? "the connection closed" : `error ${reply.err}`));
       });
     });
@@ -70,17 +74,17 @@ export class Asker {
     const path = `${root}/n${this.count % nodes}`;
     switch (operation) {
       case "get":
-        return this.ask(operations.getData, (w) => pathWatch.put(w, { path, watch: false }));
+        return this.request(operations.getData, (w) => pathWatch.put(w, { path, watch: false }));
       case "set":
-        return this.ask(operations.setData, (w) => setDataRequest.put(w, { path, data, version: -1 }));
+        return this.request(operations.setData, (w) => setDataRequest.put(w, { path, data, version: -1 }));
       case "create": {
         const created = `${root}/${this.name}-${this.count}`;
-        return this.ask(operations.create, (w) =>
+        return this.request(operations.create, (w) =>
           createRequest.put(w, { path: created, data, acl: openAcl, flags: 0 }),
         );
       }
       case "multi":
-        return this.ask(operations.multi, (w) => {
+        return this.request(operations.multi, (w) => {
           multiHeader.put(w, { type: operations.check, done: false, err: -1 });
           pathVersion.put(w, { path: root, version: 0 });
           for (const one of [path, `${root}/n${(this.count + 1) % nodes}`]) {
@@ -93,6 +97,6 @@ export class Asker {
   }
 
   close(): Promise<void> {
-    return this.client.leave();
+    return this.client.disconnect();
   }
 }

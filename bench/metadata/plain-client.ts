@@ -10,7 +10,7 @@ export interface Reply extends ReplyHeader {
 }
 
 /** Receives the reply, or undefined if the connection closed first. */
-export type Answered = (reply: Reply | undefined) => void;
+export type ReplyCallback = (reply: Reply | undefined) => void;
 
 export interface PlainClientOptions {
   readonly port: number;
@@ -28,9 +28,9 @@ export class PlainClient {
   readonly ended: Promise<void>;
   private readonly socket: net.Socket;
   private readonly options: PlainClientOptions;
-  private readonly waiting: Answered[] = [];
+  private readonly waiting: ReplyCallback[] = [];
   private readonly w = new ByteWriter();
-  private greeted: ((frame: ByteReader | undefined) => void) | undefined;
+  private onHandshake: ((frame: ByteReader | undefined) => void) | undefined;
   private rest: Buffer = Buffer.alloc(0);
   private xid = 0;
   private corked = false;
@@ -42,8 +42,8 @@ export class PlainClient {
     this.socket.on("error", () => undefined);
     this.ended = new Promise((resolve) => {
       this.socket.once("close", () => {
-        this.greeted?.(undefined);
-        for (const answered of this.waiting.splice(0)) answered(undefined);
+        this.onHandshake?.(undefined);
+        for (const onReply of this.waiting.splice(0)) onReply(undefined);
         resolve();
       });
     });
@@ -56,7 +56,7 @@ export class PlainClient {
   }> {
     const client = new PlainClient(options);
     const answer = new Promise<ByteReader | undefined>((resolve) => {
-      client.greeted = resolve;
+      client.onHandshake = resolve;
     });
     const { timeOut, session = newSession } = options;
     const { sessionId, passwd } = session;
@@ -68,12 +68,12 @@ export class PlainClient {
     return { client, session: connectResponse.get(frame) };
   }
 
-  ask(type: number, put: (w: ByteWriter) => void, answered: Answered): void {
-    if (this.socket.destroyed) return answered(undefined);
+  request(type: number, put: (w: ByteWriter) => void, onReply: ReplyCallback): void {
+    if (this.socket.destroyed) return onReply(undefined);
     this.xid += 1;
     this.w.u32(this.xid).u32(type);
     put(this.w);
-    this.waiting.push(answered);
+    this.waiting.push(onReply);
     this.send();
   }
 
@@ -104,10 +104,10 @@ export class PlainClient {
   }
 
   private frame(body: ByteReader): void {
-    const { greeted } = this;
-    if (greeted !== undefined) {
-      this.greeted = undefined;
-      greeted(body);
+    const { onHandshake } = this;
+    if (onHandshake !== undefined) {
+      this.onHandshake = undefined;
+      onHandshake(body);
       return;
     }
     const header = replyHeader.get(body);
@@ -122,7 +122,7 @@ export class PlainClient {
   }
 
   /** Closes the connection without closing the session, and waits until the server has closed its side. */
-  async leave(): Promise<void> {
+  async disconnect(): Promise<void> {
     this.socket.end();
     await this.ended;
   }

@@ -1,10 +1,10 @@
-import type { Timed } from "../peers/peer.ts";
+import type { LoadResult } from "../peers/peer.ts";
 import type { DiskProbe } from "../support/disk-probe.ts";
 import { table } from "../support/table.ts";
 import type { BenchOperation } from "./operations.ts";
 
 /** One system under one load. */
-export interface MetadataRow extends Timed {
+export interface MetadataRow extends LoadResult {
   readonly servers: number;
   readonly operation: BenchOperation;
   readonly inFlight: number;

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { Children, freePorts, persist } from "../support/processes.ts";
+import { Children, freePorts, retry } from "../support/processes.ts";
 
 const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
 /** Where Debian's package puts the classes. */
@@ -72,7 +72,7 @@ export async function startSystem(
   }
   const stop = (): Promise<void> => children.stop();
   try {
-    const leader = await persist(name, () => leaderOf(clientPorts), 60_000);
+    const leader = await retry(name, () => leaderOf(clientPorts), 60_000);
     const { pids } = children;
     const followers = pids.filter((_, at) => at !== leader);
     return { name, port: clientPorts[leader] ?? 0, pids: [pids[leader] ?? 0, ...followers], stop };

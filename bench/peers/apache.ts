@@ -62,10 +62,10 @@ export class ApacheCluster {
     return new Promise((resolve, reject) => {
       child.once("error", reject);
       child.once("exit", (code, signal) => {
-        const said = fs.readFileSync(output, "utf8");
-        if (code === 0) return resolve(said);
+        const stdout = fs.readFileSync(output, "utf8");
+        if (code === 0) return resolve(stdout);
         const errors = fs.readFileSync(`${output}-errors`, "utf8").slice(-500);
-        reject(new Error(`${script} ${args.join(" ")} exited with ${code ?? signal}: ${said}${errors}`));
+        reject(new Error(`${script} ${args.join(" ")} exited with ${code ?? signal}: ${stdout}${errors}`));
       });
     });
   }

@@ -3,8 +3,8 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { cpuSecondsOf } from "../support/process-stats.ts";
-import { Children, freePorts, isInstalled, persist } from "../support/processes.ts";
-import type { Load, Peer, PeerRun, Timed } from "./peer.ts";
+import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
+import type { Load, LoadResult, Peer, PeerRun } from "./peer.ts";
 
 const group = "bench";
 const sampleMs = 100;
@@ -52,14 +52,14 @@ async function start(sources: string, classPath: string, directory: string): Pro
     const program = path.join(sources, "DledgerNode.java");
     children.start("java", ["-Xmx512m", ...java, program, group, `n${at}`, peers, directory], "ignore");
   }
-  const load = (of: Load): Promise<Timed> => {
+  const load = (of: Load): Promise<LoadResult> => {
     const program = path.join(sources, "DledgerLoad.java");
     const what = [of.seconds, of.inFlight, of.bytes].map(String);
     return run(["-Xmx1g", ...java, program, group, peers, ...what], of.seconds, children.pids);
   };
   try {
     // DLedger's client fails if there is no leader, and the first election takes a while.
-    await persist("DLedger", () => load({ bytes: 128, inFlight: 1, seconds: 1 }), 40_000);
+    await retry("DLedger", () => load({ bytes: 128, inFlight: 1, seconds: 1 }), 40_000);
   } catch (error) {
     await children.stop();
     throw error;
@@ -68,7 +68,7 @@ async function start(sources: string, classPath: string, directory: string): Pro
 }
 
 /** Runs the client. Returns its results, with the CPU time used during its last `seconds` seconds. */
-async function run(args: readonly string[], seconds: number, pids: readonly number[]): Promise<Timed> {
+async function run(args: readonly string[], seconds: number, pids: readonly number[]): Promise<LoadResult> {
   const child = spawn("java", [...args], { stdio: ["ignore", "pipe", "ignore"] });
   const all = [...pids, child.pid ?? 0];
   const samples: number[][] = [];
@@ -77,15 +77,15 @@ async function run(args: readonly string[], seconds: number, pids: readonly numb
   child.stdout.on("data", (bytes: Buffer) => (text += bytes.toString()));
   await new Promise((resolve) => child.once("close", resolve));
   clearInterval(timer);
-  const told = JSON.parse(text) as { acked_per_s: number; p50_ms: number; p99_ms: number };
+  const reported = JSON.parse(text) as { acked_per_s: number; p50_ms: number; p99_ms: number };
   const last = samples.at(-1) ?? [];
   const first = samples.at(-1 - Math.round((seconds * 1_000) / sampleMs)) ?? last;
-  const appends = Math.max(1, told.acked_per_s * seconds);
+  const appends = Math.max(1, reported.acked_per_s * seconds);
   const micros = last.map((cpu, at) => Math.round(((cpu - (first[at] ?? 0)) * 1_000_000) / appends));
   return {
-    perSecond: told.acked_per_s,
-    p50Ms: told.p50_ms,
-    p99Ms: told.p99_ms,
+    perSecond: reported.acked_per_s,
+    p50Ms: reported.p50_ms,
+    p99Ms: reported.p99_ms,
     nodeCpuMicros: micros.slice(0, -1),
     loadCpuMicros: micros.at(-1) ?? 0,
   };

@@ -1,7 +1,7 @@
 import * as path from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { drive } from "../append/drive.ts";
-import { Children, freePorts, isInstalled, persist } from "../support/processes.ts";
+import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
 /** A three-member etcd cluster. Each append is a put of a new key. */
@@ -41,14 +41,14 @@ async function start(directory: string): Promise<PeerRun> {
     return children.stop();
   };
   try {
-    const leader = await persist("etcd", () => leaderOf(clients));
+    const leader = await retry("etcd", () => leaderOf(clients));
     let keys = 0;
     const append = (payload: Uint8Array): Promise<Buffer> => {
       keys += 1;
       const key = Buffer.from(`k${keys}`);
       return call(clients[leader] as Client, "/etcdserverpb.KV/Put", putRequest(key, payload));
     };
-    await persist("etcd", () => append(Buffer.from("first")));
+    await retry("etcd", () => append(Buffer.from("first")));
     const { pids } = children;
     const leaderFirst = [pids[leader] ?? 0, ...pids.filter((_, at) => at !== leader)];
     return { drive: (load) => drive({ pids: leaderFirst, append }, load), stop };

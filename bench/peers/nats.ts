@@ -4,7 +4,7 @@ import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
 import { drive } from "../append/drive.ts";
-import { Children, freePorts, isInstalled, persist } from "../support/processes.ts";
+import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
 /**
@@ -18,7 +18,7 @@ export function nats(program: string, always: boolean): Peer {
     note: always ? "synced (sync_interval: always)" : "before it is synced (sync_interval 2 min)",
     missing: () => {
       if (!isInstalled(program)) return `${program} is not installed (Debian: nats-server)`;
-      return always ? refusesAlways(program) : undefined;
+      return always ? checkSyncAlways(program) : undefined;
     },
     start: (directory) => startNats({ program, always, directory, streams: ["bench"] }),
   };
@@ -26,10 +26,10 @@ export function nats(program: string, always: boolean): Peer {
 
 const replyTimeoutMs = 10_000;
 /** Time limit for creating all streams. */
-const makeMsMax = 60_000;
+const createMsMax = 60_000;
 
 /** Servers before 2.10 do not support the setting. */
-function refusesAlways(program: string): string | undefined {
+function checkSyncAlways(program: string): string | undefined {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-nats-"));
   try {
     const file = path.join(directory, "try.conf");
@@ -84,16 +84,18 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
     return children.stop();
   };
   try {
-    const first = await persist("nats-server", () => NatsClient.connect(ports[0] ?? 0));
+    const first = await retry("nats-server", () => NatsClient.connect(ports[0] ?? 0));
     client = first;
     const leaders: number[] = [];
-    const until = performance.now() + makeMsMax;
+    const until = performance.now() + createMsMax;
     // Create streams in small batches: three servers on one machine time out if they elect a hundred leaders
     // at once.
     for (let at = 0; at < streams.length; at += 5) {
       if (performance.now() > until)
-        throw new Error(`only ${at} streams were created in ${makeMsMax / 1_000} s`);
-      leaders.push(...(await Promise.all(streams.slice(at, at + 5).map((name) => makeStream(first, name)))));
+        throw new Error(`only ${at} streams were created in ${createMsMax / 1_000} s`);
+      leaders.push(
+        ...(await Promise.all(streams.slice(at, at + 5).map((name) => createStream(first, name)))),
+      );
     }
     const [leader = 0] = leaders;
     first.close();
@@ -101,8 +103,8 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
     const own = await NatsClient.connect(ports[leader] ?? 0);
     client = own;
     const append = async (payload: Uint8Array, worker: number): Promise<void> =>
-      refuseFault(await own.request(streams[worker % streams.length] ?? "", payload));
-    await Promise.all(streams.map((_, at) => persist("JetStream", () => append(Buffer.from("first"), at))));
+      throwOnError(await own.request(streams[worker % streams.length] ?? "", payload));
+    await Promise.all(streams.map((_, at) => retry("JetStream", () => append(Buffer.from("first"), at))));
     const { pids } = children;
     const leaderFirst = [pids[leader] ?? 0, ...pids.filter((_, at) => at !== leader)];
     return { drive: (load) => drive({ pids: leaderFirst, append }, load), stop };
@@ -113,7 +115,7 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
 }
 
 /** @returns the index of the stream's leader. */
-async function makeStream(client: NatsClient, name: string): Promise<number> {
+async function createStream(client: NatsClient, name: string): Promise<number> {
   const stream = {
     name,
     subjects: [name],
@@ -121,10 +123,10 @@ async function makeStream(client: NatsClient, name: string): Promise<number> {
     storage: "file",
     retention: "limits",
   };
-  await persist("JetStream", async () =>
-    refuseFault(await client.request(`$JS.API.STREAM.CREATE.${name}`, Buffer.from(JSON.stringify(stream)))),
+  await retry("JetStream", async () =>
+    throwOnError(await client.request(`$JS.API.STREAM.CREATE.${name}`, Buffer.from(JSON.stringify(stream)))),
   );
-  return persist("JetStream", async () => {
+  return retry("JetStream", async () => {
     const answer = await client.request(`$JS.API.STREAM.INFO.${name}`, Buffer.alloc(0));
     const info = JSON.parse(answer) as { cluster?: { leader?: string } };
     const at = Number(info.cluster?.leader?.slice(1));
@@ -133,7 +135,7 @@ async function makeStream(client: NatsClient, name: string): Promise<number> {
   });
 }
 
-function refuseFault(answer: string): void {
+function throwOnError(answer: string): void {
   if (/"error"/.test(answer)) throw new Error(answer);
 }
 

@@ -6,7 +6,7 @@ export interface Load {
 }
 
 /** The measurements for one load. */
-export interface Timed {
+export interface LoadResult {
   readonly perSecond: number;
   readonly p50Ms: number;
   /** Absent if the load generator does not report it. */
@@ -32,6 +32,6 @@ export interface Peer {
 }
 
 export interface PeerRun {
-  drive(load: Load): Promise<Timed>;
+  drive(load: Load): Promise<LoadResult>;
   stop(): Promise<void>;
 }

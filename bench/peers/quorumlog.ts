@@ -4,7 +4,7 @@ import { drive } from "../append/drive.ts";
 import type { ClusterOptions } from "../support/cluster.ts";
 import { LocalCluster } from "../support/cluster.ts";
 import type { OtherBuild } from "../support/other-build.ts";
-import { persist } from "../support/processes.ts";
+import { retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
 /** quorumlog itself, behind the same interface as the others. */
@@ -16,7 +16,7 @@ export const quorumlog: Peer = {
 };
 
 /** quorumlog with TLS on all connections. */
-export const quorumlogSecured: Peer = {
+export const quorumlogWithTls: Peer = {
   ...quorumlog,
   name: "quorumlog, TLS",
   start: (directory) => start({ directory, secured: true }),
@@ -28,7 +28,7 @@ export function quorumlogOf(build: OtherBuild, name: string): Peer {
 }
 
 /** quorumlog with size-based retention, so that segment files are recycled. */
-export function quorumlogKeeping(bytes: string): Peer {
+export function quorumlogWithRetention(bytes: string): Peer {
   const flags = ["--retention-bytes", bytes];
   return {
     ...quorumlog,
@@ -51,7 +51,7 @@ async function start({ build, ...options }: StartOptions): Promise<PeerRun> {
     await cluster.stop();
   };
   try {
-    await persist("quorumlog", () => client.append("first"));
+    await retry("quorumlog", () => client.append("first"));
     const leader = await cluster.leader();
     const followers = cluster.nodes.filter((node) => node !== leader);
     const driven = {

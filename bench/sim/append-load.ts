@@ -40,7 +40,7 @@ export class AppendLoad implements WorkloadPort {
   }
 
   /** Appends until a total of `target` entries is acknowledged. */
-  goOn(target: number): void {
+  appendUntil(target: number): void {
     this.target = target;
     this.fill();
   }

@@ -6,11 +6,11 @@ import type { Message } from "#core/raft/message";
 import { EventHeap } from "#sim/world/event-heap";
 import { frameDigest, TraceHash } from "#sim/world/trace-hash";
 import type { Measurement, Row } from "./measurement.ts";
-import { Shortest, timed } from "./measurement.ts";
+import { BestTime, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
 /** As many pending events as in the ping-pong: five nodes, with eight messages in flight per pair. */
-const waiting = 160;
+const pendingEvents = 160;
 
 const recordsRounds = 3;
 
@@ -28,8 +28,8 @@ type Codec = (n: number) => Uint8Array;
 function bareLoop(events: number, codec: Codec): string {
   const heap = new EventHeap<Tick>();
   const hash = new TraceHash();
-  for (let n = 0; n < waiting; n++) heap.push(n * 37, n, { node: `n${n % 5}` as NodeId });
-  for (let n = waiting; n < events + waiting; n++) {
+  for (let n = 0; n < pendingEvents; n++) heap.push(n * 37, n, { node: `n${n % 5}` as NodeId });
+  for (let n = pendingEvents; n < events + pendingEvents; n++) {
     const now = heap.nextTime();
     const tick = heap.pop();
     if (tick === undefined) throw new Error("the heap lost an event");
@@ -77,7 +77,7 @@ function recordsCodec(): Codec {
 export class BareLoop implements Measurement {
   readonly letter = "a";
   private readonly events: number;
-  private readonly small = new Shortest();
+  private readonly small = new BestTime();
 
   constructor(events: number) {
     this.events = events;
@@ -94,7 +94,7 @@ export class BareLoop implements Measurement {
   rows(): Row[] {
     const unit = "events/s";
     // Run this after all rounds with small messages: JIT-compiled code that has seen both kinds is slower.
-    const records = new Shortest();
+    const records = new BestTime();
     for (let n = 0; n < recordsRounds; n++) timed(records, () => bareLoop(this.events, recordsCodec()));
     const value = records.perSecond(this.events);
     return [

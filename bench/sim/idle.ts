@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
 import type { Scenario, WorkloadPort } from "#sim/scenario";
-import { nothingAsked } from "#sim/workload/loads";
+import { noWorkload } from "#sim/workload/loads";
 import type { Measurement, Row } from "./measurement.ts";
 import { atLeast } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
@@ -25,7 +25,7 @@ function idleScenario(seconds: number): Scenario {
     duration: seconds * second,
     // There are no requests, so no progress can be expected.
     budget: "unrestricted",
-    workload: nothingAsked,
+    workload: noWorkload,
     faults: {},
     nemesis() {},
   };

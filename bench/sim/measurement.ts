@@ -30,7 +30,7 @@ export interface Measurement {
 }
 
 /** A measurement that runs in another process: a quorumlog worker or a third-party program. */
-export interface Turns {
+export interface AsyncMeasurement {
   readonly letter: Letter;
   round(): Promise<void>;
   rows(bare: number | undefined): Promise<readonly Row[]>;
@@ -38,7 +38,7 @@ export interface Turns {
 }
 
 /** The shortest of several timings of the same work. */
-export class Shortest {
+export class BestTime {
   ms: number = Number.POSITIVE_INFINITY;
 
   take(ms: number): void {
@@ -69,7 +69,7 @@ export function clockMs(): number {
 }
 
 /** Runs `work` and records how long it took. */
-export function timed<T>(shortest: Shortest, work: () => T): T {
+export function timed<T>(shortest: BestTime, work: () => T): T {
   const begun = clockMs();
   const result = work();
   shortest.take(clockMs() - begun);

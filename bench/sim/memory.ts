@@ -6,7 +6,7 @@ import { simulatedLimits } from "#sim/log/core-node";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { SimRun } from "#sim/run";
 import type { NodeSpec, Scenario, SimNode } from "#sim/scenario";
-import { nothingAsked } from "#sim/workload/loads";
+import { noWorkload } from "#sim/workload/loads";
 import { chunkBytes } from "#sim/world/chunks";
 import { collectGarbage } from "../support/garbage.ts";
 import { AppendLoad } from "./append-load.ts";
@@ -72,7 +72,7 @@ class MemoryRun {
       // The benchmark abandons the run long before this.
       duration: 1_000 * hour,
       budget: "recoverable",
-      workload: nothingAsked,
+      workload: noWorkload,
       faults: {},
       nemesis: (world) => {
         this.nemesis = world;
@@ -105,7 +105,7 @@ class MemoryRun {
     const { load } = this;
     for (let part = 1; part <= samplesPerHalf; part++) {
       const target = from + Math.floor(((to - from) * part) / samplesPerHalf);
-      load?.goOn(target);
+      load?.appendUntil(target);
       this.until(() => (load?.acked ?? 0) >= target);
       this.sample(when);
     }
@@ -150,7 +150,7 @@ class MemoryRun {
     const [first] = cluster.nodes;
     let bytes = first === undefined ? 0 : cluster.diskOf(first).contents.storedBytes;
     for (const node of cluster.nodes)
-      for (const file of cluster.diskOf(node).tree.files()) bytes += file.looseChunkCount * chunkBytes;
+      for (const file of cluster.diskOf(node).tree.files()) bytes += file.unpackedChunkCount * chunkBytes;
     return bytes;
   }
 }

@@ -73,7 +73,7 @@ export function parseOptions(args: readonly string[]): SimBenchOptions {
   });
   const { short } = values;
   const count = (name: "rounds" | "seeds", usual: number, least: number): number =>
-    values[name] === undefined ? (short ? least : usual) : whole(name, values[name]);
+    values[name] === undefined ? (short ? least : usual) : positiveInteger(name, values[name]);
   const gib = Number(values.gib);
   if (!(gib > 0 && gib <= gibMax))
     throw new Error(`--gib is ${values.gib}; expected more than 0 and at most ${gibMax}`);
@@ -96,7 +96,7 @@ export function parseOptions(args: readonly string[]): SimBenchOptions {
   };
 }
 
-function whole(name: string, text: string): number {
+function positiveInteger(name: string, text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1)
     throw new Error(`--${name} is ${text}; expected an integer of at least 1`);
@@ -104,7 +104,7 @@ function whole(name: string, text: string): number {
 }
 
 function inRange(name: string, text: string, low: number, high: number): number {
-  const value = whole(name, text);
+  const value = positiveInteger(name, text);
   if (value < low || value > high) throw new Error(`--${name} is ${text}; expected ${low} to ${high}`);
   return value;
 }

@@ -3,8 +3,8 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { isInstalled } from "../support/processes.ts";
-import type { Letter, Row, Turns } from "./measurement.ts";
-import { countsProcessorTime, Shortest, shareOf } from "./measurement.ts";
+import type { AsyncMeasurement, Letter, Row } from "./measurement.ts";
+import { BestTime, countsProcessorTime, shareOf } from "./measurement.ts";
 import { pingPongInFlight, pingPongNodes } from "./ping-pong.ts";
 import { raftBatch, raftNodes } from "./raft-core.ts";
 
@@ -78,11 +78,11 @@ function cacheDirectory(): string {
 /**
  * A third-party program. It reports its own wall time. Its CPU time includes a few milliseconds of startup.
  */
-class PeerProgram implements Turns {
+class PeerProgram implements AsyncMeasurement {
   readonly letter: Letter;
   private readonly binary: string;
   private readonly mode: Mode;
-  private readonly shortest = new Shortest();
+  private readonly shortest = new BestTime();
   private counts: readonly number[] = [];
 
   constructor(letter: Letter, binary: string, mode: Mode) {
@@ -166,17 +166,17 @@ export interface PeerWork {
  * Builds the available programs. @returns their measurements. Those that cannot be built are reported to
  * `skip`.
  */
-export function peers(work: PeerWork, leaveOut: (what: string) => void): Turns[] {
+export function peers(work: PeerWork, skip: (what: string) => void): AsyncMeasurement[] {
   const wanted = programs(work.messages, work.proposals).filter(({ letter }) => work.only.includes(letter));
   if (!isInstalled("cargo")) {
-    for (const { name } of wanted) leaveOut(`${name}: cargo is not installed`);
+    for (const { name } of wanted) skip(`${name}: cargo is not installed`);
     return [];
   }
   return wanted.flatMap((program) => {
     const built = build(program, work.sources);
     if ("binary" in built)
       return program.modes.map((mode) => new PeerProgram(program.letter, built.binary, mode));
-    leaveOut(`${program.name}: ${built.missing}`);
+    skip(`${program.name}: ${built.missing}`);
     return [];
   });
 }

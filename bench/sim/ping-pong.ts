@@ -6,7 +6,7 @@ import { calmSettings } from "#sim/settings";
 import type { SimProcess } from "#sim/world/process";
 import { World } from "#sim/world/world";
 import type { Measurement, Row } from "./measurement.ts";
-import { atLeast, Shortest, shareOf, timed } from "./measurement.ts";
+import { atLeast, BestTime, shareOf, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
 export const pingPongNodes = 5;
@@ -44,7 +44,7 @@ class Tally {
 }
 
 /** Replies to every request with the next number. */
-class Answering implements ConnectionEvents {
+class Responder implements ConnectionEvents {
   private readonly writer = new ByteWriter();
   private readonly connection: Connection;
   private readonly tally: Tally;
@@ -66,7 +66,7 @@ class Answering implements ConnectionEvents {
 }
 
 /** Sends the next request when the expected reply arrives. Ignores duplicate and late replies. */
-class Calling implements ConnectionEvents {
+class Requester implements ConnectionEvents {
   private readonly writer = new ByteWriter();
   private readonly counts = new Float64Array(pingPongInFlight);
   private readonly calledAt = new Float64Array(pingPongInFlight);
@@ -121,17 +121,17 @@ export function pingPong(messages: number): string {
     const process = world.process(`n${i}`);
     world.begin(process);
     const address = `10.0.0.${i + 1}:9000`;
-    world.network.place(address, process);
+    world.network.assignAddress(address, process);
     world.networkPort(process).listen(
       address,
-      (connection) => new Answering(connection, tally),
+      (connection) => new Responder(connection, tally),
       () => {},
     );
     return { process, address };
   });
   for (const { process } of players) {
     for (const { process: other, address } of players)
-      if (other !== process) new Calling(world, process, address, tally);
+      if (other !== process) new Requester(world, process, address, tally);
   }
   world.scheduler.run(Number.POSITIVE_INFINITY);
   if (tally.delivered < messages) throw new Error("the ping-pong stalled");
@@ -142,7 +142,7 @@ export function pingPong(messages: number): string {
 export class PingPong implements Measurement {
   readonly letter = "b";
   private readonly messages: number;
-  private readonly shortest = new Shortest();
+  private readonly shortest = new BestTime();
   private hash = "";
 
   constructor(messages: number) {

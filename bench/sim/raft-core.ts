@@ -9,7 +9,7 @@ import type { RaftConfig } from "#core/raft/config";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import { Raft } from "#core/raft/raft";
 import type { Measurement, Row } from "./measurement.ts";
-import { Shortest, shareOf, timed } from "./measurement.ts";
+import { BestTime, shareOf, timed } from "./measurement.ts";
 
 export const raftNodes = 3;
 export const raftBatch = 64;
@@ -83,7 +83,7 @@ class MemoryGroup {
     for (let request = 0; request < count; request++)
       leader.raft.step({ type: "propose", now, request, contents, more: grouped }, out);
     if (grouped) leader.raft.step({ type: "flush", now }, out);
-    this.carryOut(leader, out);
+    this.execute(leader, out);
   }
 
   /** Delivers messages, including the resulting ones, until the queue is empty. */
@@ -110,10 +110,10 @@ class MemoryGroup {
   private step(core: Core, event: RaftEvent): void {
     const out: Effect[] = [];
     core.raft.step(event, out);
-    this.carryOut(core, out);
+    this.execute(core, out);
   }
 
-  private carryOut(core: Core, effects: readonly Effect[]): void {
+  private execute(core: Core, effects: readonly Effect[]): void {
     let index = -1;
     let saved = false;
     for (const effect of effects) {
@@ -167,7 +167,7 @@ export class RaftCore implements Measurement {
   private readonly modes = [false, true].map((grouped) => ({
     grouped,
     messages: 0,
-    shortest: new Shortest(),
+    shortest: new BestTime(),
   }));
 
   constructor(proposals: number) {

@@ -2,19 +2,19 @@ import type { ChildProcess } from "node:child_process";
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { Letter, Row, Turns } from "./measurement.ts";
+import type { AsyncMeasurement, Letter, Row } from "./measurement.ts";
 
-export type Question = { readonly ask: "round" } | { readonly ask: "rows"; readonly bare?: number };
-export type Answer = { readonly rows: readonly Row[] } | { readonly error: string };
+export type WorkerRequest = { readonly ask: "round" } | { readonly ask: "rows"; readonly bare?: number };
+export type WorkerResponse = { readonly rows: readonly Row[] } | { readonly error: string };
 
 /**
  * Runs a measurement in its own process, so that one measurement cannot deoptimize another's code. The
  * process works only on request, so one CPU is in use at a time.
  */
-export class Remote implements Turns {
+export class Remote implements AsyncMeasurement {
   readonly letter: Letter;
   private readonly child: ChildProcess;
-  private readonly ended: Promise<Answer[]>;
+  private readonly ended: Promise<WorkerResponse[]>;
 
   constructor(letter: Letter, args: readonly string[]) {
     this.letter = letter;
@@ -36,9 +36,9 @@ export class Remote implements Turns {
     this.child.kill("SIGKILL");
   }
 
-  private async ask(question: Question): Promise<readonly Row[]> {
-    this.child.send(question);
-    const [answer] = (await Promise.race([once(this.child, "message"), this.ended])) as [Answer];
+  private async ask(request: WorkerRequest): Promise<readonly Row[]> {
+    this.child.send(request);
+    const [answer] = (await Promise.race([once(this.child, "message"), this.ended])) as [WorkerResponse];
     if ("error" in answer) throw new Error(`(${this.letter}): ${answer.error}`);
     return answer.rows;
   }

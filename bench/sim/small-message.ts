@@ -1,7 +1,7 @@
 import type { GroupId } from "#core/base/brand";
 import type { ByteWriter } from "#core/base/bytes";
 import { ByteReader } from "#core/base/bytes";
-import { beginFrame, readFrameHeader } from "#core/node/peer-frame";
+import { beginFrame, readFrameHeader } from "#core/node/peers/peer-frame";
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
 import type { AppendEntries } from "#core/raft/message";
 

@@ -1,7 +1,7 @@
 import type { Letter } from "./measurement.ts";
 import { countProcessorTime } from "./measurement.ts";
 import { parseOptions } from "./options.ts";
-import type { Answer, Question } from "./remote.ts";
+import type { WorkerRequest, WorkerResponse } from "./remote.ts";
 import { measurementOf } from "./work.ts";
 
 /** Started by `Remote` with a letter and the benchmark's own arguments. */
@@ -10,7 +10,7 @@ const options = parseOptions(args);
 if (options.cpu) countProcessorTime();
 const measurement = measurementOf(letter as Letter, options);
 
-function answer(question: Question): Answer {
+function answer(question: WorkerRequest): WorkerResponse {
   try {
     if (question.ask === "rows") return { rows: measurement.rows(question.bare) };
     measurement.round();
@@ -20,5 +20,5 @@ function answer(question: Question): Answer {
   }
 }
 
-process.on("message", (question) => process.send?.(answer(question as Question)));
+process.on("message", (question) => process.send?.(answer(question as WorkerRequest)));
 process.on("disconnect", () => process.exit());

@@ -2,13 +2,20 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { LocalCluster } from "../support/cluster.ts";
-import { persist } from "../support/processes.ts";
+import { retry } from "../support/processes.ts";
 import { AckLoad } from "./nodes/ack-load.ts";
-import { rudeCalls } from "./nodes/grpc-pressure.ts";
-import type { Pressed } from "./nodes/pressure.ts";
-import { idle, neverConsumed, neverReading, nothing, press, stoppedFollower } from "./nodes/pressure.ts";
+import { stalledCalls } from "./nodes/grpc-pressure.ts";
+import type { PressureResult } from "./nodes/pressure.ts";
+import {
+  applyPressure,
+  idle,
+  neverConsumed,
+  neverReading,
+  nothing,
+  stoppedFollower,
+} from "./nodes/pressure.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 /**
  * The memory bound in docs/OPERATIONS.md for a node with default limits and this many misbehaving clients.
@@ -24,7 +31,7 @@ export const soak: Soak = {
   summary:
     "A paused follower, clients that never read, stalled gRPC calls, unconsumed tails, 2,000 idle connections: memory stays bounded and other clients make progress.",
   usage: "[--seconds N] [--connections N] [--in-flight N]",
-  explained: [
+  optionHelp: [
     "--seconds N        duration of each kind of pressure (60; --short 3), at least 1",
     "--connections N    idle connections (2000; --short 100), at least 1",
     "--in-flight N      appends in flight (256), at least 1",
@@ -38,9 +45,9 @@ export const soak: Soak = {
 };
 
 async function run({ values, short, progress, onStop }: SoakContext): Promise<SoakResult> {
-  const seconds = wholeNumber(values, "seconds", short ? 3 : 60, 1);
-  const connections = wholeNumber(values, "connections", short ? 100 : 2_000, 1);
-  const inFlight = wholeNumber(values, "in-flight", 256, 1);
+  const seconds = integerOption(values, "seconds", short ? 3 : 60, 1);
+  const connections = integerOption(values, "connections", short ? 100 : 2_000, 1);
+  const inFlight = integerOption(values, "in-flight", 256, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-backpressure-"));
   const cluster = await LocalCluster.start({ directory });
   const load = new AckLoad(cluster.peers, inFlight, 1_024);
@@ -54,14 +61,14 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
       nothing(),
       stoppedFollower(cluster, leader),
       neverReading(address, readersMax),
-      rudeCalls(address, large.index, callersMax),
+      stalledCalls(address, large.index, callersMax),
       neverConsumed(load.client, 16),
       idle([address], connections),
     ];
-    const pressed: Pressed[] = [];
+    const pressed: PressureResult[] = [];
     for (const pressure of pressures)
-      pressed.push(await press(pressure, { cluster, load, seconds, progress }));
-    const still = await persist("the leader", () => cluster.leader());
+      pressed.push(await applyPressure(pressure, { cluster, load, seconds, progress }));
+    const still = await retry("the leader", () => cluster.leader());
     return resultOf(pressed, { seconds, inFlight, moved: still !== leader, faults: [...load.faults] });
   } finally {
     await load.stop();
@@ -75,16 +82,16 @@ function addressOf(cluster: LocalCluster, id: string): string {
   return found?.slice(id.length + 1) ?? "";
 }
 
-interface Circumstances {
+interface RunConditions {
   readonly seconds: number;
   readonly inFlight: number;
   readonly moved: boolean;
   readonly faults: readonly (readonly [string, number])[];
 }
 
-function resultOf(pressed: readonly Pressed[], circumstances: Circumstances): SoakResult {
+function resultOf(pressed: readonly PressureResult[], circumstances: RunConditions): SoakResult {
   const failures: SoakFailure[] = [];
-  const fail = (what: string, one: Pressed): void => {
+  const fail = (what: string, one: PressureResult): void => {
     failures.push({ what, replay: "npm run soak -- backpressure", details: { ...one } });
   };
   for (const one of pressed) {

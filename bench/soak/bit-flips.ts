@@ -34,7 +34,8 @@ async function run({ short, progress }: SoakContext): Promise<SoakResult> {
     const perRegion = of === "flip" ? shortSettings.flips : shortSettings.truncations;
     const all = of === "flip" ? segmentBytes * 8 : segmentBytes;
     progress.begin(name, short ? perRegion * regions.length : all);
-    for (const _ of make(made, settings, tally)) if (progress.step(tally.changes)) await progress.breathe();
+    for (const _ of make(made, settings, tally))
+      if (progress.step(tally.changes)) await progress.yieldToEventLoop();
     tallies.push({ name, tally });
   }
   return resultOf(tallies);
@@ -64,7 +65,7 @@ function resultOf(parts: readonly Part[]): SoakResult {
     rows,
     notes: notes(parts),
     figures: Object.fromEntries(parts.map(({ name, tally }) => [name, figuresOf(tally)])),
-    failures: parts.flatMap(({ tally }) => tally.failures.map(told)),
+    failures: parts.flatMap(({ tally }) => tally.failures.map(toSoakFailure)),
   };
 }
 
@@ -90,6 +91,6 @@ function figuresOf(tally: ChangeTally): object {
   return { changes, ...counts, mended, lostProven, byRegion };
 }
 
-function told({ change, region, what }: ChangeFailure): SoakFailure {
+function toSoakFailure({ change, region, what }: ChangeFailure): SoakFailure {
   return { what: `${region}: ${what}`, replay: "npm run soak -- bit-flips", details: { change } };
 }

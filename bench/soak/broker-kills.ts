@@ -2,25 +2,25 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { OwnGroup } from "../broker/own-group.ts";
-import { persist } from "../support/processes.ts";
+import { LocalBrokerGroup } from "../broker/local-broker-group.ts";
+import { retry } from "../support/processes.ts";
 import { BrokerSender } from "./nodes/broker-sender.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 /** Time limit after the kill, both for the next acknowledged send and for the name server update. */
 const limitMs = 2_000;
 const long = 20;
 const short = 3;
 /** Delay between the group's recovery and the next kill. */
-const calmMs = 500;
+const settleMs = 500;
 const topic = "kills";
 const replay = "npm run soak -- broker-kills";
 
 export const soak: Soak = {
   summary: "Kills the leader of a broker group: the next send through the proxy is acknowledged within 2 s.",
   usage: "[--kills N]",
-  explained: [`--kills N          times to kill the leader (${long}; --short ${short}), at least 1`],
+  optionHelp: [`--kills N          times to kill the leader (${long}; --short ${short}), at least 1`],
   options: { kills: { type: "string" } },
   run,
 };
@@ -32,7 +32,7 @@ interface Kill {
   readonly shownMs: number;
 }
 
-async function killLeader(group: OwnGroup, sender: BrokerSender): Promise<Kill> {
+async function killLeader(group: LocalBrokerGroup, sender: BrokerSender): Promise<Kill> {
   const leader = await group.leader();
   await sender.send();
   const killedAt = performance.now();
@@ -42,30 +42,30 @@ async function killLeader(group: OwnGroup, sender: BrokerSender): Promise<Kill> 
     while ((await group.leader().catch(() => leader)) === leader) await pause(10);
     return since();
   };
-  const acknowledged = persist("waiting for a message to be acknowledged", () => sender.send()).then(since);
+  const acknowledged = retry("waiting for a message to be acknowledged", () => sender.send()).then(since);
   const [sendMs, shownMs] = await Promise.all([acknowledged, shown()]);
   await group.restart(leader);
-  await pause(calmMs);
+  await pause(settleMs);
   return { sendMs, shownMs };
 }
 
 async function run({ values, short: brief, progress, onStop }: SoakContext): Promise<SoakResult> {
-  const count = wholeNumber(values, "kills", brief ? short : long, 1);
+  const count = integerOption(values, "kills", brief ? short : long, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-kills-"));
-  const group = await OwnGroup.start(directory);
+  const group = await LocalBrokerGroup.start(directory);
   onStop(() => void group.stop());
   const kills: Kill[] = [];
   let sender: BrokerSender | undefined;
   try {
     await group.createTopic(topic);
-    const begun = new BrokerSender(await group.startEndpoint(), topic);
+    const begun = new BrokerSender(await group.startProxy(), topic);
     sender = begun;
-    await persist("waiting for the proxy to accept messages", () => begun.send());
+    await retry("waiting for the proxy to accept messages", () => begun.send());
     progress.begin("SIGKILL of the leader", count);
     while (kills.length < count) {
       kills.push(await killLeader(group, begun));
       progress.step(kills.length);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
   } finally {
     sender?.stop();

@@ -4,7 +4,7 @@ import type { CrashScript } from "./crash/scripts.ts";
 import { crashScripts } from "./crash/scripts.ts";
 import { count } from "./support/progress.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { oneNamed, wholeNumber } from "./support/soak.ts";
+import { integerOption, selectByName } from "./support/soak.ts";
 
 /** The minimum number of distinct states that a full run must cover. */
 const statesWanted = 10_000;
@@ -34,7 +34,7 @@ export const soak: Soak = {
   summary:
     "Crashes appends, rolls, truncations and term changes at every disk call, with every legal subset of unsynced writes, and recovers each state.",
   usage: "[--script NAME] [--seed N] [--subsets N]",
-  explained: [
+  optionHelp: [
     `--script NAME      run only this script (all; --short: some): ${crashScripts.map(({ name }) => name).join(", ")}`,
     "--seed N           seed for sampling (1), at least 0",
     `--subsets N        test a crash exhaustively up to this many states (${longSettings.subsetsMax}; --short ${shortSettings.subsetsMax}), at least 2`,
@@ -45,19 +45,20 @@ export const soak: Soak = {
 
 async function run({ values, short, progress }: SoakContext): Promise<SoakResult> {
   const named = values["script"] !== undefined;
-  const scripts = oneNamed(values, "script", short && !named ? shortScripts : crashScripts);
+  const scripts = selectByName(values, "script", short && !named ? shortScripts : crashScripts);
   const base = short ? shortSettings : { ...longSettings, seed: 1 };
   const settings: CrashSettings = {
     ...base,
-    seed: wholeNumber(values, "seed", base.seed),
-    subsetsMax: wholeNumber(values, "subsets", base.subsetsMax, 2),
+    seed: integerOption(values, "seed", base.seed),
+    subsetsMax: integerOption(values, "subsets", base.subsetsMax, 2),
   };
   const tallies = new Map<CrashScript, CrashTally>();
   progress.begin("scripts", scripts.length);
   for (const [at, script] of scripts.entries()) {
     const tally = new CrashTally();
     tallies.set(script, tally);
-    for (const _ of crashScript(script, settings, tally)) if (progress.step(at)) await progress.breathe();
+    for (const _ of crashScript(script, settings, tally))
+      if (progress.step(at)) await progress.yieldToEventLoop();
   }
   return resultOf(tallies, settings, { all: !short && scripts.length === crashScripts.length });
 }
@@ -74,7 +75,7 @@ function resultOf(
     const { disks, met, opened, whole, sampled, failures } = merged(of);
     return [kind, of.length, met, disks.size, opened, whole, sampled, failures.length];
   });
-  const failures = whole.failures.map((failure) => told(failure, settings));
+  const failures = whole.failures.map((failure) => toSoakFailure(failure, settings));
   const few = all && whole.disks.size < statesWanted;
   if (few) {
     failures.push({
@@ -115,7 +116,7 @@ function merged(tallies: readonly CrashTally[]): CrashTally {
   return sum;
 }
 
-function told(
+function toSoakFailure(
   { script, what, ...where }: CrashTally["failures"][number],
   settings: CrashSettings,
 ): SoakFailure {

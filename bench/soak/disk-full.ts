@@ -6,13 +6,13 @@ import { LocalCluster } from "../support/cluster.ts";
 import { SmallDisk } from "../support/small-disk.ts";
 import { DiskFullRun } from "./nodes/disk-full-run.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 export const soak: Soak = {
   summary:
     "Fills one node's file system, then a majority's, and frees them: leadership is transferred, appends fail with disk-full, and service resumes automatically.",
   usage: "[--mebibytes N]",
-  explained: [
+  optionHelp: [
     "--mebibytes N      size of the smaller disk; the other is twice as large (64; --short 24), at least 16",
   ],
   options: { mebibytes: { type: "string" } },
@@ -25,7 +25,7 @@ const flags = ["segment-bytes 4194304", "reserve-bytes 1048576", "uncommitted-by
 );
 
 async function run({ values, short, progress, onStop }: SoakContext): Promise<SoakResult> {
-  const mebibytes = wholeNumber(values, "mebibytes", short ? 24 : 64, 16);
+  const mebibytes = integerOption(values, "mebibytes", short ? 24 : 64, 16);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-disk-full-"));
   const disks = ["n0", "n1"].map((id) => new SmallDisk(path.join(directory, id)));
   let cluster: LocalCluster | undefined;
@@ -44,9 +44,9 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
     return {
       title: `A node on a file system of ${mebibytes} MiB (tmpfs), another on ${2 * mebibytes} MiB`,
       columns: ["what", "how"],
-      rows: test.told,
+      rows: test.timeline,
       notes: ["Appends fill a disk, and growing the file system frees it. No process is restarted."],
-      figures: { mebibytes, told: Object.fromEntries(test.told) },
+      figures: { mebibytes, told: Object.fromEntries(test.timeline) },
       failures: test.failures,
     };
   } finally {

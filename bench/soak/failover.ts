@@ -6,7 +6,7 @@ import { quantile } from "../support/figures.ts";
 import { FailoverRun } from "./nodes/failover-run.ts";
 import type { Failover } from "./nodes/timeline.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 /** Limits for the time to the next acknowledged append, in milliseconds. */
 const limits = { kill: { median: 400, max: 1_500 }, stop: { median: 1_000, max: 2_000 } };
@@ -17,7 +17,7 @@ export const soak: Soak = {
   summary:
     "Kills and pauses the leader under load: the next append is acknowledged within the limits, and no election occurs without a fault.",
   usage: "[--kills N] [--stops N] [--seconds N] [--in-flight N]",
-  explained: [
+  optionHelp: [
     `--kills N          times to kill the leader (${long.kills}; --short ${short.kills}), at least 0`,
     `--stops N          times to pause the leader with SIGSTOP (${long.stops}; --short ${short.stops}), at least 0`,
     `--seconds N        fault-free period in which no election may occur (${long.seconds}; --short ${short.seconds}), at least 0`,
@@ -34,10 +34,10 @@ export const soak: Soak = {
 
 async function run({ values, short: brief, progress, onStop }: SoakContext): Promise<SoakResult> {
   const usual = brief ? short : long;
-  const kills = wholeNumber(values, "kills", usual.kills);
-  const stops = wholeNumber(values, "stops", usual.stops);
-  const seconds = wholeNumber(values, "seconds", usual.seconds);
-  const inFlight = wholeNumber(values, "in-flight", 64, 1);
+  const kills = integerOption(values, "kills", usual.kills);
+  const stops = integerOption(values, "stops", usual.stops);
+  const seconds = integerOption(values, "seconds", usual.seconds);
+  const inFlight = integerOption(values, "in-flight", 64, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-failover-"));
   const cluster = await LocalCluster.start({ directory, logLevel: "info" });
   const test = new FailoverRun(cluster, { inFlight, progress });

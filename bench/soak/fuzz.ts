@@ -4,7 +4,7 @@ import type { FuzzFailure, FuzzTally } from "./fuzz/feed.ts";
 import { feedWatched } from "./fuzz/watched.ts";
 import { count } from "./support/progress.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { oneNamed, wholeNumber } from "./support/soak.ts";
+import { integerOption, selectByName } from "./support/soak.ts";
 
 const inputsLong = 1_000_000;
 /** What `--short` and `npm test` do. */
@@ -14,7 +14,7 @@ export const soak: Soak = {
   summary:
     "Feeds every decoder random, mutated and spliced inputs: each returns a value or throws a typed error, in bounded time and memory.",
   usage: "[--decoder NAME] [--inputs N] [--seed N] [--from N]",
-  explained: [
+  optionHelp: [
     `--decoder NAME     this one only (all): ${allDecoders("")
       .map(({ name }) => name)
       .join(", ")}`,
@@ -34,10 +34,10 @@ export const soak: Soak = {
 async function run({ values, short, progress }: SoakContext): Promise<SoakResult> {
   const folder = scratchFolder();
   try {
-    const decoders = oneNamed(values, "decoder", allDecoders(folder));
-    const inputs = wholeNumber(values, "inputs", short ? inputsShort : inputsLong, 1);
-    const from = wholeNumber(values, "from", 0);
-    const seed = wholeNumber(values, "seed", 1);
+    const decoders = selectByName(values, "decoder", allDecoders(folder));
+    const inputs = integerOption(values, "inputs", short ? inputsShort : inputsLong, 1);
+    const from = integerOption(values, "from", 0);
+    const seed = integerOption(values, "seed", 1);
     const tallies: FuzzTally[] = [];
     for (const decoder of decoders) {
       progress.begin(decoder.name, inputs);
@@ -82,12 +82,12 @@ function resultOf(tallies: readonly FuzzTally[], seed: number): SoakResult {
       inputs,
       decoders: tallies.map(({ failures, ...figures }) => ({ ...figures, failed: failures.length })),
     },
-    failures: tallies.flatMap((tally) => tally.failures.map(told)),
+    failures: tallies.flatMap((tally) => tally.failures.map(toSoakFailure)),
   };
 }
 
 /** Converts a failure, adding the command that replays its input. */
-export function told({ what, decoder, seed, input, ...details }: FuzzFailure): SoakFailure {
+export function toSoakFailure({ what, decoder, seed, input, ...details }: FuzzFailure): SoakFailure {
   return {
     what: `${decoder}: ${what}`,
     replay: `npm run soak -- fuzz --decoder ${decoder} --seed ${seed} --from ${input} --inputs 1`,

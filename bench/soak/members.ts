@@ -1,8 +1,8 @@
-import { agreement } from "./nodes/agreement.ts";
+import { waitForConvergence } from "./nodes/convergence.ts";
 import { MembersRun } from "./nodes/members-run.ts";
 import { onCluster } from "./nodes/on-cluster.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 const stallMsMax = { planned: 300, killed: 1_500 };
 /** For 256 MiB of log, and in proportion for a longer one. */
@@ -14,7 +14,7 @@ export const soak: Soak = {
   summary:
     "Wipes one node's disk, kills other nodes, and resizes the group from three nodes to five and back, under load: nodes become voters and appends continue.",
   usage: "[--rate N] [--mebibytes N] [--entry-bytes N] [--dir DIR]",
-  explained: [
+  optionHelp: [
     `--rate N           appends per second (${usual.perSecond}; --short ${short.perSecond}), at least 1`,
     `--mebibytes N      log size before the first step (${usual.mebibytes}; --short ${short.mebibytes}), at least 1`,
     "--entry-bytes N    entry size (1024), at least 8",
@@ -32,11 +32,11 @@ export const soak: Soak = {
 async function run(context: SoakContext): Promise<SoakResult> {
   const { values, short: brief, progress } = context;
   const defaults = brief ? short : usual;
-  const mebibytes = wholeNumber(values, "mebibytes", defaults.mebibytes, 1);
-  const perSecond = wholeNumber(values, "rate", defaults.perSecond, 1);
-  const entryBytes = wholeNumber(values, "entry-bytes", 1_024, 8);
+  const mebibytes = integerOption(values, "mebibytes", defaults.mebibytes, 1);
+  const perSecond = integerOption(values, "rate", defaults.perSecond, 1);
+  const entryBytes = integerOption(values, "entry-bytes", 1_024, 8);
   return onCluster(context, { name: "members" }, async (cluster) => {
-    await agreement(cluster);
+    await waitForConvergence(cluster);
     const test = new MembersRun(cluster, { perSecond, entryBytes, mebibytes, progress });
     try {
       await test.run();

@@ -1,8 +1,8 @@
 import { onCluster } from "./nodes/on-cluster.ts";
-import type { FillReport, RestartReport, RotReport } from "./nodes/restart-run.ts";
-import { fill, restart, rot } from "./nodes/restart-run.ts";
+import type { CorruptionReport, FillReport, RestartReport } from "./nodes/restart-run.ts";
+import { corruptAndRepair, fill, restart } from "./nodes/restart-run.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 const mebibyte = 1_024 * 1_024;
 /** The limit applies regardless of the log size. */
@@ -17,7 +17,7 @@ export const soak: Soak = {
   summary:
     "Restarts a node with 2 GiB of log: it is ready in 1 s, stays below 250 MiB, and detects corruption in the part that recovery skipped.",
   usage: "[--mebibytes N] [--entry-bytes N] [--in-flight N] [--dir DIR]",
-  explained: [
+  optionHelp: [
     `--mebibytes N      log size (${mebibytesLong}; --short ${mebibytesShort}), at least 1`,
     "--entry-bytes N    entry size (4096), at least 16",
     "--in-flight N      appends in flight (128), at least 1",
@@ -34,15 +34,15 @@ export const soak: Soak = {
 
 async function run(context: SoakContext): Promise<SoakResult> {
   const { values, short, progress } = context;
-  const mebibytes = wholeNumber(values, "mebibytes", short ? mebibytesShort : mebibytesLong, 1);
-  const entryBytes = wholeNumber(values, "entry-bytes", 4_096, 16);
-  const inFlight = wholeNumber(values, "in-flight", 128, 1);
+  const mebibytes = integerOption(values, "mebibytes", short ? mebibytesShort : mebibytesLong, 1);
+  const entryBytes = integerOption(values, "entry-bytes", 4_096, 16);
+  const inFlight = integerOption(values, "in-flight", 128, 1);
   return onCluster(context, { name: "restart" }, async (cluster) => {
     const appends = Math.ceil((mebibytes * mebibyte) / entryBytes);
     const filled = await fill(cluster, { appends, entryBytes, inFlight }, progress);
     const restarted: RestartReport[] = [];
     for (const signal of ["SIGTERM", "SIGKILL"] as const) restarted.push(await restart(cluster, signal));
-    const rotted = await rot(cluster);
+    const rotted = await corruptAndRepair(cluster);
     return resultOf({ filled, restarted, rotted }, { mebibytes, entryBytes });
   });
 }
@@ -50,7 +50,7 @@ async function run(context: SoakContext): Promise<SoakResult> {
 interface Reports {
   readonly filled: FillReport;
   readonly restarted: readonly RestartReport[];
-  readonly rotted: RotReport;
+  readonly rotted: CorruptionReport;
 }
 
 function resultOf(

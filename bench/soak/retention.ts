@@ -1,9 +1,9 @@
-import { agreement } from "./nodes/agreement.ts";
+import { waitForConvergence } from "./nodes/convergence.ts";
 import { onCluster } from "./nodes/on-cluster.ts";
 import type { Second } from "./nodes/retention-run.ts";
 import { RetentionRun } from "./nodes/retention-run.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 const mebibyte = 1_024 * 1_024;
 const stallMsMax = 300;
@@ -11,7 +11,7 @@ const stallMsMax = 300;
  * Overhead beyond the retained size: partial segments, the preallocated segment, and appends between
  * retention checks.
  */
-const besideMiB = 6 * 64;
+const overheadMiB = 6 * 64;
 const long = { seconds: 600, mebibytes: 256, perSecond: 5_000 };
 const short = { seconds: 30, mebibytes: 16, perSecond: 5_000 };
 
@@ -19,7 +19,7 @@ export const soak: Soak = {
   summary:
     "Appends at a steady rate with size-based retention: disk usage stays bounded, a lagging node rejoins, and no retained entry is lost.",
   usage: "[--seconds N] [--rate N] [--mebibytes N] [--entry-bytes N] [--dir DIR]",
-  explained: [
+  optionHelp: [
     `--seconds N        load duration (${long.seconds}; --short ${short.seconds}), at least 1; extended until the stopped node rejoins`,
     `--rate N           appends per second (${long.perSecond}), at least 1`,
     `--mebibytes N      retentionBytes, in MiB (${long.mebibytes}; --short ${short.mebibytes}), at least 1`,
@@ -39,13 +39,13 @@ export const soak: Soak = {
 async function run(context: SoakContext): Promise<SoakResult> {
   const { values, short: brief, progress } = context;
   const usual = brief ? short : long;
-  const seconds = wholeNumber(values, "seconds", usual.seconds, 1);
-  const perSecond = wholeNumber(values, "rate", usual.perSecond, 1);
-  const mebibytes = wholeNumber(values, "mebibytes", usual.mebibytes, 1);
-  const entryBytes = wholeNumber(values, "entry-bytes", 1_024, 8);
+  const seconds = integerOption(values, "seconds", usual.seconds, 1);
+  const perSecond = integerOption(values, "rate", usual.perSecond, 1);
+  const mebibytes = integerOption(values, "mebibytes", usual.mebibytes, 1);
+  const entryBytes = integerOption(values, "entry-bytes", 1_024, 8);
   const flags = ["--retention-bytes", String(mebibytes * mebibyte)];
   return onCluster(context, { name: "retention", flags }, async (cluster) => {
-    await agreement(cluster);
+    await waitForConvergence(cluster);
     const test = new RetentionRun(cluster, { seconds, perSecond, entryBytes, progress });
     try {
       await test.run();
@@ -72,8 +72,8 @@ function resultOf(
   const disk = most(({ diskMiB }) => diskMiB);
   const stall = most(({ gapMs }) => gapMs);
   const wrong = [...lost];
-  if (disk > mebibytes + besideMiB)
-    wrong.push(`a node used ${disk} MiB of disk, the limit is ${mebibytes + besideMiB}`);
+  if (disk > mebibytes + overheadMiB)
+    wrong.push(`a node used ${disk} MiB of disk, the limit is ${mebibytes + overheadMiB}`);
   if (stall > stallMsMax)
     wrong.push(`no append was acknowledged for ${stall} ms, the limit is ${stallMsMax}`);
   if (returned?.snapshots === 0) wrong.push(`${returned.node} returned without a snapshot`);

@@ -1,15 +1,15 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { UsageError } from "#cli/usage-error";
+import { UsageError } from "#cli/command/usage-error";
 import type { ClusterNode } from "../support/cluster.ts";
 import { LocalCluster } from "../support/cluster.ts";
 import { otherBuild } from "../support/other-build.ts";
-import { agreement } from "./nodes/agreement.ts";
+import { waitForConvergence } from "./nodes/convergence.ts";
 import { UpgradeRun } from "./nodes/upgrade-run.ts";
 import type { Progress } from "./support/progress.ts";
 import type { Soak, SoakContext, SoakFailure, SoakResult } from "./support/soak.ts";
-import { wholeNumber } from "./support/soak.ts";
+import { integerOption } from "./support/soak.ts";
 
 const mebibyte = 1_024 * 1_024;
 const entryBytes = 1_024;
@@ -22,7 +22,7 @@ export const soak: Soak = {
   summary:
     "Upgrades three nodes of an older build one by one under load: old clients keep working, every entry is stored once, and formats change last.",
   usage: "--from COMMIT|DIR [--rate N]",
-  explained: [
+  optionHelp: [
     "--from COMMIT|DIR  the older build: a commit of this repository, which is built first, or a folder with a build",
     `--rate N           appends per second (${perSecondLong}; --short ${perSecondShort}), at least 2`,
   ],
@@ -33,7 +33,7 @@ export const soak: Soak = {
 async function run({ values, short: brief, progress, onStop }: SoakContext): Promise<SoakResult> {
   const from = values["from"];
   if (typeof from !== "string") throw new UsageError("--from is missing: the build to upgrade from");
-  const perSecond = wholeNumber(values, "rate", brief ? perSecondShort : perSecondLong, 2);
+  const perSecond = integerOption(values, "rate", brief ? perSecondShort : perSecondLong, 2);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-upgrade-"));
   let cluster: LocalCluster | undefined;
   let test: UpgradeRun | undefined;
@@ -42,7 +42,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
     cluster = await LocalCluster.start({ directory, logLevel: "info", program: old.program });
     onStop(() => void cluster?.stop());
     const flags = ["--retention-bytes", String(64 * mebibyte)];
-    await agreement(cluster);
+    await waitForConvergence(cluster);
     test = new UpgradeRun(cluster, old, { perSecond, entryBytes, flags });
     const steps = await upgrade(test, progress);
     const lost = await test.compare();
@@ -66,7 +66,7 @@ async function upgrade(test: UpgradeRun, progress: Progress): Promise<Step[]> {
   const add = async (step: Step): Promise<void> => {
     steps.push(step);
     progress.step(steps.length);
-    await progress.breathe();
+    await progress.yieldToEventLoop();
   };
   const restart = async (node: ClusterNode, build: "old" | "new", why: string): Promise<void> =>
     add({ what: `${node.id} runs the ${build} build${why}`, took: `${await test.restart(node, build)} ms` });
@@ -92,7 +92,10 @@ async function upgrade(test: UpgradeRun, progress: Progress): Promise<Step[]> {
   await add({ what: `${id} loses its disk, one node still old`, took: "it replicates entries" });
   const last = await test.next();
   await restart(last, "new", "");
-  await add({ what: `all nodes are new: ${id} becomes a voter again`, took: `${await test.allVote()} ms` });
+  await add({
+    what: `all nodes are new: ${id} becomes a voter again`,
+    took: `${await test.waitForAllVoters()} ms`,
+  });
   await add({ what: "formats change", took: `${await test.switched()} ms` });
   const { code, said } = await test.startOldOn(last);
   const refused = code === exitRefused && /format version 2/.test(said);

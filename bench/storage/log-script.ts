@@ -1,11 +1,11 @@
 import { groupId, nodeId } from "#core/base/brand";
 import type { Entry, EntryContent, LogEnd } from "#core/base/entry";
 import { encodeEntries, endOf } from "#core/base/entry";
-import type { Identity } from "#core/storage/identity";
+import type { Identity } from "#core/storage/format/identity";
 import type { ReadResult } from "#core/storage/log-reader";
 import type { LogStore, StoreOptions } from "#core/storage/log-store";
-import type { Recovered } from "#core/storage/open-store";
-import { openStore } from "#core/storage/open-store";
+import type { Recovered } from "#core/storage/recovery/open-store";
+import { openStore } from "#core/storage/recovery/open-store";
 import type { MemoryDisk } from "./memory-disk.ts";
 
 export const smallOptions: StoreOptions = {
@@ -26,7 +26,7 @@ export const identity: Identity = {
   cluster: "",
   group: groupId("g0"),
   node: nodeId("n0"),
-  incarnation: "0123456789abcdef",
+  directoryId: "0123456789abcdef",
   voters: [nodeId("n0"), nodeId("n1"), nodeId("n2")],
   stage: "empty",
 };
@@ -58,7 +58,7 @@ export class TestLog {
       },
       failed: (error: Error, operation: string): number =>
         this.failures.push(`${operation}: ${error.message}`),
-      damaged: (range: { first: number; last: number }): number => this.damagedRanges.push(range),
+      corruptionFound: (range: { first: number; last: number }): number => this.damagedRanges.push(range),
       ...(restore !== undefined && { restore }),
     };
     openStore(
@@ -106,9 +106,9 @@ export class TestLog {
     return result;
   }
 
-  mend(entries: readonly Entry[]): boolean {
+  repair(entries: readonly Entry[]): boolean {
     let result: boolean | undefined;
-    this.store.mend(entries, (error, mended) => {
+    this.store.repair(entries, (error, mended) => {
       if (error !== undefined) throw error;
       result = mended;
     });

@@ -1,4 +1,4 @@
-import { joined } from "#core/base/bytes";
+import { concatBytes } from "#core/base/bytes";
 import type { Done } from "#core/base/task";
 import type { Disk, DiskFile, DiskLock } from "#core/io/disk";
 import { DiskFault } from "#core/io/disk";
@@ -67,8 +67,8 @@ export class MemoryDisk implements Disk {
   /**
    * Executes the pending call at the given queue position. Callers have at most one call in flight per file.
    */
-  stepAt(place: number): void {
-    const [next] = this.queue.splice(place, 1);
+  stepAt(position: number): void {
+    const [next] = this.queue.splice(position, 1);
     next?.();
   }
 
@@ -139,18 +139,18 @@ export class MemoryDisk implements Disk {
   }
 
   /** Creates or replaces a file durably, to inject corruption or files from another directory. */
-  plant(path: string, bytes: Uint8Array): void {
+  putFile(path: string, bytes: Uint8Array): void {
     const inode = new Inode();
     this.version += 1;
     inode.put(0, bytes, this.version);
-    inode.harden(this.version);
+    inode.persist(this.version);
     this.names.set(path, inode);
     this.durableNames.set(path, inode);
   }
 
   flip(path: string, offset: number, mask = 1): void {
     const inode = this.need(path);
-    inode.damage(offset, (inode.cache[offset] ?? 0) ^ mask);
+    inode.corrupt(offset, (inode.cache[offset] ?? 0) ^ mask);
   }
 
   erase(path: string): void {
@@ -175,7 +175,7 @@ export class MemoryDisk implements Disk {
   private submit<T>(
     operation: DiskOperation,
     done: Done<T>,
-    carryOut: () => T,
+    execute: () => T,
     failed: () => void = () => undefined,
   ): void {
     this.queue.push(() => {
@@ -187,7 +187,7 @@ export class MemoryDisk implements Disk {
           failed();
           throw fault;
         }
-        value = carryOut();
+        value = execute();
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
         done(error, undefined as never);
@@ -197,8 +197,8 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  private call<T>(kind: DiskOperation["kind"], path: string, done: Done<T>, carryOut: () => T): void {
-    this.submit({ kind, path, offset: 0, bytes: 0 }, done, carryOut);
+  private call<T>(kind: DiskOperation["kind"], path: string, done: Done<T>, execute: () => T): void {
+    this.submit({ kind, path, offset: 0, bytes: 0 }, done, execute);
   }
 
   makeDirectory(path: string, done: Done<void>): void {
@@ -278,7 +278,7 @@ export class MemoryDisk implements Disk {
           throw new DiskFault("full", "no space left");
         }
         this.version += 1;
-        inode.put(offset, joined(parts), this.version);
+        inode.put(offset, concatBytes(parts), this.version);
       });
     };
     /** Syncs the whole file if `bytes` is 0. */
@@ -287,7 +287,7 @@ export class MemoryDisk implements Disk {
       this.submit(
         at("sync", offset, bytes),
         done,
-        () => inode.harden(submitted, offset, end),
+        () => inode.persist(submitted, offset, end),
         () => inode.lose(submitted, offset, end),
       );
     };

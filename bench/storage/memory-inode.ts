@@ -45,7 +45,7 @@ export class Inode {
   }
 
   /** Corrupts a byte both in the cache and in durable storage. */
-  damage(offset: number, byte: number): void {
+  corrupt(offset: number, byte: number): void {
     this.ownCache();
     this.ownDurable();
     this.cache[offset] = byte;
@@ -63,9 +63,9 @@ export class Inode {
   }
 
   grow(length: number): void {
-    const room = Math.ceil(length / sectorBytes) * sectorBytes;
-    if (this.cache.length >= room) return;
-    this.cache = enlarged(this.cache, Math.max(room, this.cache.length * 2));
+    const capacity = Math.ceil(length / sectorBytes) * sectorBytes;
+    if (this.cache.length >= capacity) return;
+    this.cache = enlarged(this.cache, Math.max(capacity, this.cache.length * 2));
     this.cacheShared = false;
   }
 
@@ -108,7 +108,7 @@ export class Inode {
   }
 
   /** Makes all writes up to version `id` durable, in the sectors that overlap [from, to). */
-  harden(id: number, from = 0, to: number = Number.POSITIVE_INFINITY): void {
+  persist(id: number, from = 0, to: number = Number.POSITIVE_INFINITY): void {
     for (const [sector, versions] of this.sectorsIn(from, to)) {
       const covered = versions.findLastIndex((version) => version.id <= id);
       if (covered === -1) continue;

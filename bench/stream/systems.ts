@@ -35,7 +35,7 @@ export interface RunningStreams {
 }
 
 /** The streams of `dlog local`. Also measures write-to-read latency. */
-export class OwnStreams implements RunningStreams {
+export class QuorumlogStreams implements RunningStreams {
   readonly name = "quorumlog, through write proxies";
   private readonly client: StreamClient;
   private readonly end: () => Promise<void>;
@@ -46,11 +46,11 @@ export class OwnStreams implements RunningStreams {
     this.end = () => local.stop();
   }
 
-  static async start(): Promise<OwnStreams> {
-    return new OwnStreams(await startDlogLocal());
+  static async start(): Promise<QuorumlogStreams> {
+    return new QuorumlogStreams(await startDlogLocal());
   }
 
-  private async make(count: number): Promise<readonly string[]> {
+  private async createStreams(count: number): Promise<readonly string[]> {
     const names = Array.from({ length: count }, () => `bench-${this.made++}`);
     await Promise.all(names.map((name) => this.client.create(name)));
     await Promise.all(names.map((name) => this.client.append(name, "first")));
@@ -58,7 +58,7 @@ export class OwnStreams implements RunningStreams {
   }
 
   async load({ streams, inFlight, bytes, seconds }: StreamLoad): Promise<StreamFigures> {
-    const names = await this.make(streams);
+    const names = await this.createStreams(streams);
     return await drive(
       { pids: [], append: (data, worker) => this.client.append(names[worker % streams] ?? "", data) },
       { bytes, inFlight, seconds },
@@ -69,7 +69,7 @@ export class OwnStreams implements RunningStreams {
    * Measures the time from an append call until a reader receives the record, on an otherwise idle stream.
    */
   async delay(records: number): Promise<Omit<StreamFigures, "perSecond">> {
-    const [name = ""] = await this.make(1);
+    const [name = ""] = await this.createStreams(1);
     const delays: number[] = [];
     const reader = this.client.read(name);
     await reader.next();
@@ -115,8 +115,8 @@ export class ApacheStreams implements RunningStreams {
 
   async load({ streams, inFlight, bytes, seconds }: StreamLoad): Promise<StreamFigures> {
     const numbers = [seconds, inFlight, streams, bytes].map(String);
-    const said = await this.cluster.run("java.sh", "StreamLoad.java", this.namespace, ...numbers);
-    const figures = JSON.parse(said) as { acked_per_s: number; p50_ms: number; p99_ms: number };
+    const stdout = await this.cluster.run("java.sh", "StreamLoad.java", this.namespace, ...numbers);
+    const figures = JSON.parse(stdout) as { acked_per_s: number; p50_ms: number; p99_ms: number };
     return { perSecond: figures.acked_per_s, p50Ms: figures.p50_ms, p99Ms: figures.p99_ms };
   }
 

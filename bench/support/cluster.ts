@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkedPeers } from "#prod/base/peer-list";
 import { makeCredentials } from "#prod/tls/credentials";
-import { Abandoned, freePorts, persist, spawnOwned, stopOwned } from "./processes.ts";
+import { Abandoned, freePorts, retry, spawnOwned, stopOwned } from "./processes.ts";
 
 /** The CLI entry point of this build. */
 export const program: string = fileURLToPath(new URL("../../cli/quorumlog.js", import.meta.url));
@@ -102,11 +102,11 @@ export class ClusterNode {
   /** Stops the node gracefully with SIGTERM. @returns the exit code, or null after a signal. */
   async stop(): Promise<number | null> {
     this.child?.kill("SIGTERM");
-    return this.gone();
+    return this.waitForExit();
   }
 
   /** Waits for the process to exit. @returns the exit code, or null after a signal. */
-  async gone(): Promise<number | null> {
+  async waitForExit(): Promise<number | null> {
     const { child } = this;
     if (child === undefined) return 0;
     const isRunning = child.exitCode === null && child.signalCode === null;
@@ -137,7 +137,7 @@ export class ClusterNode {
   }
 
   /** Whether this node reports that it is the leader. */
-  async leads(): Promise<boolean> {
+  async isLeader(): Promise<boolean> {
     try {
       return (await this.metrics()).has('quorumlog_role{group="default",role="leader"}');
     } catch (error) {
@@ -212,10 +212,10 @@ export class LocalCluster {
   }
 
   leader(): Promise<ClusterNode> {
-    return persist("a leader", async () => {
+    return retry("a leader", async () => {
       if (this.stopped) throw new Abandoned("the cluster was stopped");
       for (const node of this.nodes) {
-        if (node.child !== undefined && (await node.leads())) return node;
+        if (node.child !== undefined && (await node.isLeader())) return node;
       }
       throw new Error("no node reports that it is the leader");
     });

@@ -23,21 +23,21 @@ export async function startDlogLocal(): Promise<DlogLocal> {
   // Use SIGINT: `dlog local` cannot stop its children if it is killed.
   const interrupt = (): void => void local.kill("SIGINT");
   process.once("exit", interrupt);
-  let said = "";
+  let stdout = "";
   local.stdout.on("data", (bytes: Buffer) => {
-    said += bytes.toString();
+    stdout += bytes.toString();
   });
-  while (!said.includes("Ctrl-C stops it") && local.exitCode === null)
+  while (!stdout.includes("Ctrl-C stops it") && local.exitCode === null)
     await new Promise((resolve) => setTimeout(resolve, 50));
-  const namespace = /distributedlog:\S+/.exec(said)?.[0];
-  const ledgersRoot = /LEDGERS_ROOT=(\S+)/.exec(said)?.[1];
+  const namespace = /distributedlog:\S+/.exec(stdout)?.[0];
+  const ledgersRoot = /LEDGERS_ROOT=(\S+)/.exec(stdout)?.[1];
   if (namespace === undefined || ledgersRoot === undefined)
-    throw new Error(`dlog local does not start: ${said}`);
+    throw new Error(`dlog local does not start: ${stdout}`);
   return {
     namespace,
     servers: `127.0.0.1:${port}`,
     ledgersRoot,
-    bookiePids: [...said.matchAll(/^bookie .* process (\d+)$/gm)].map((found) => Number(found[1])),
+    bookiePids: [...stdout.matchAll(/^bookie .* process (\d+)$/gm)].map((found) => Number(found[1])),
     stop: async () => {
       process.off("exit", interrupt);
       interrupt();

@@ -67,7 +67,7 @@ export class Abandoned extends Error {
 }
 
 /** Retries until the call succeeds or `msMax` has passed. @throws Abandoned immediately if the call does. */
-export async function persist<T>(what: string, call: () => Promise<T>, msMax = 20_000): Promise<T> {
+export async function retry<T>(what: string, call: () => Promise<T>, msMax = 20_000): Promise<T> {
   const until = performance.now() + msMax;
   for (;;) {
     try {

@@ -2,7 +2,7 @@ import { millisecond, second } from "#core/base/units";
 import type { FaultRanges } from "#sim/settings";
 
 /** Mild network and disk faults, and crash settings, for groups whose membership changes. */
-export const faultsOfChange: FaultRanges = {
+export const membershipFaults: FaultRanges = {
   "network.latencyMax": [500, 5 * millisecond],
   "network.loss": [0, 0.02],
   "network.duplicate": [0, 0.02],

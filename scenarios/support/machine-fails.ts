@@ -9,8 +9,8 @@ export function machineFails(world: FaultControls, kind: string): void {
   const name = `${kind}-fails`;
   world.repeat(name, { min: 300 * millisecond, max: 3 * second }, (n) => {
     const chosen = world.decide({ kind: name, key: `${name}#${n}` }, () => {
-      const able = world.machines.filter((node) => node.startsWith(kind) && world.hasStarted(node));
-      return able[world.draw(name, n) % able.length];
+      const candidates = world.machines.filter((node) => node.startsWith(kind) && world.hasStarted(node));
+      return candidates[world.draw(name, n) % candidates.length];
     });
     const node = world.machines.find((one) => one === chosen);
     if (node === undefined) return;

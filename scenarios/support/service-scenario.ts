@@ -1,18 +1,18 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import type { FaultRanges } from "#sim/settings";
-import { nothingAsked } from "#sim/workload/loads";
+import { noWorkload } from "#sim/workload/loads";
 
-type Own = Pick<Scenario, "name" | "summary" | "roles" | "createService" | "faults" | "disturbances"> &
+type Specifics = Pick<Scenario, "name" | "summary" | "roles" | "createService" | "faults" | "disturbances"> &
   Partial<Scenario>;
 
 /** The base of all scenarios for services without the log. */
-export function serviceScenario(own: Own): Scenario {
-  return { nodes: [], duration: 60 * second, budget: "recoverable", workload: nothingAsked, ...own };
+export function serviceScenario(specifics: Specifics): Scenario {
+  return { nodes: [], duration: 60 * second, budget: "recoverable", workload: noWorkload, ...specifics };
 }
 
 /** Mild network, disk and clock faults. */
-export const littleFaults: FaultRanges = {
+export const mildFaults: FaultRanges = {
   "network.latencyMax": [500, 5 * millisecond],
   "network.slow": [0, 0.02],
   "network.reset": [0, 0.0005],

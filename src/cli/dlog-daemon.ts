@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import * as path from "node:path";
-import { root } from "./called.ts";
-import type { DaemonService } from "./dlog/daemon.ts";
-import { daemonCommand } from "./dlog/daemon.ts";
+import type { DaemonService } from "./command/daemon.ts";
+import { daemonCommand } from "./command/daemon.ts";
+import { root } from "./command/invocation.ts";
 
 const services: readonly DaemonService[] = [
   { name: "zookeeper", port: { variable: "SERVICE_PORT", fallback: "0" } },

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { exitCodes } from "../prod/base/exit-codes.ts";
-import { meant } from "../prod/base/suggest.ts";
+import { suggestion } from "../prod/base/suggest.ts";
 
 /** A service or tool of the cluster guide. Commands are loaded lazily, for fast startup. */
 interface Subcommand {
@@ -68,7 +68,7 @@ async function main([name = "", ...rest]: readonly string[]): Promise<number> {
   if (subcommand !== undefined) return (await subcommand.load())(rest);
   const names = subcommands.map((candidate) => candidate.name);
   if (name === "") process.stderr.write(help());
-  else process.stderr.write(`dlog: unknown command ${JSON.stringify(name)}.${meant(name, names)}\n`);
+  else process.stderr.write(`dlog: unknown command ${JSON.stringify(name)}.${suggestion(name, names)}\n`);
   return exitCodes.usage;
 }
 

@@ -5,9 +5,9 @@ type Command = (args: readonly string[]) => Promise<number>;
 
 /** The programs of RocketMQ's deployment guide, loaded lazily. */
 const programs: { readonly [name: string]: () => Promise<Command> } = {
-  mqnamesrv: async () => (await import("./mq/name-service.ts")).nameServiceCommand,
+  mqnamesrv: async () => (await import("./mq/name-server.ts")).nameServerCommand,
   mqbroker: async () => (await import("./mq/broker.ts")).brokerCommand,
-  mqproxy: async () => (await import("./mq/endpoint.ts")).endpointCommand,
+  mqproxy: async () => (await import("./mq/proxy.ts")).proxyCommand,
   mqadmin: async () => (await import("./mq/admin.ts")).mqadminCommand,
   mqshutdown: async () => (await import("./mq/shutdown.ts")).shutdownCommand,
   "fast-try": async () => (await import("./mq/fast-try.ts")).fastTryCommand,

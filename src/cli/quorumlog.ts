@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 import { exitCodes } from "../prod/base/exit-codes.ts";
-import { meant, nearest } from "../prod/base/suggest.ts";
+import { nearest, suggestion } from "../prod/base/suggest.ts";
 import { version } from "../prod/base/version.ts";
 import { dropUnset } from "../prod/config/environment.ts";
-import { onRotateSignal } from "../prod/server/rotate-signals.ts";
-import { leaveWithoutOutput, OutputError, outputErrorOf, wholeWrites } from "./output-fault.ts";
+import { onRotateSignal } from "../prod/service/rotate-signals.ts";
+import { ensureFullWrites, exitOnOutputError, OutputError, outputErrorOf } from "./command/output-fault.ts";
 
 /** A subcommand. Commands are loaded lazily, for fast startup. */
 interface Subcommand {
@@ -15,7 +15,7 @@ interface Subcommand {
   /** Whether it keeps running when its output cannot be written. */
   readonly outlivesOutput?: boolean;
   /** Its exit code for an internal error, if that is not `exitCodes.internal`. */
-  readonly crashed?: number;
+  readonly crashExitCode?: number;
 }
 
 const subcommands: readonly Subcommand[] = [
@@ -23,12 +23,12 @@ const subcommands: readonly Subcommand[] = [
     name: "sim",
     summary: "run a scenario in the simulator",
     load: async () => (await import("./sim/sim.ts")).simCommand,
-    crashed: 5,
+    crashExitCode: 5,
   },
   {
     name: "mutants",
     summary: "inject known bugs and count the seeds until the simulator finds them",
-    load: async () => (await import("./sim/mutants.ts")).mutantsCommand,
+    load: async () => (await import("./mutants/mutants.ts")).mutantsCommand,
   },
   {
     name: "start",
@@ -102,24 +102,27 @@ async function main(args: readonly string[]): Promise<number> {
     return (await subcommand.load())(asked);
   }
   if (name === "") process.stderr.write(help());
-  else process.stderr.write(`quorumlog: unknown command ${JSON.stringify(name)}.${await meantBy(name)}\n`);
+  else
+    process.stderr.write(
+      `quorumlog: unknown command ${JSON.stringify(name)}.${await suggestCommand(name)}\n`,
+    );
   return exitCodes.usage;
 }
 
 /** The names that other tools use for these commands. */
-const otherNames: Readonly<Record<string, string>> = {
+const commandAliases: Readonly<Record<string, string>> = {
   backup: "quorumlog dump --out",
   restore: "quorumlog recover --from",
 };
 
 /** Suggests a command, including `log` subcommands typed without the word `log`. */
-async function meantBy(word: string): Promise<string> {
-  if (Object.hasOwn(otherNames, word)) return ` Did you mean \`${otherNames[word]}\`?`;
+async function suggestCommand(word: string): Promise<string> {
+  if (Object.hasOwn(commandAliases, word)) return ` Did you mean \`${commandAliases[word]}\`?`;
   const { logCommands } = await import("./log/log-options.ts");
   const names = subcommands.map(({ name }) => name);
   const near = nearest(word, [...logCommands, ...names]) ?? "";
-  const isOfLog = (logCommands as readonly string[]).includes(near);
-  return isOfLog ? ` Did you mean \`quorumlog log ${near}\`?` : meant(word, names);
+  const isLogCommand = (logCommands as readonly string[]).includes(near);
+  return isLogCommand ? ` Did you mean \`quorumlog log ${near}\`?` : suggestion(word, names);
 }
 
 const running = subcommands.find(({ name }) => name === process.argv[2]);
@@ -131,21 +134,21 @@ for (const [name, stream] of [
   ["standard output", process.stdout],
   ["standard error", process.stderr],
 ] as const) {
-  wholeWrites(stream, name, outputMatters);
+  ensureFullWrites(stream, name, outputMatters);
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (!outputMatters) return;
     // The reader has closed the pipe.
     if (error.code === "EPIPE") process.exit(process.exitCode ?? 0);
-    leaveWithoutOutput(new OutputError(name, error));
+    exitOnOutputError(new OutputError(name, error));
   });
 }
 
 /** Node.js would exit with 1, which has a different meaning for each command. */
 function crash(error: unknown): never {
   const fault = outputErrorOf(error);
-  if (fault !== undefined) leaveWithoutOutput(fault);
+  if (fault !== undefined) exitOnOutputError(fault);
   process.stderr.write(`quorumlog: internal error: ${error instanceof Error ? error.stack : error}\n`);
-  process.exit(running?.crashed ?? exitCodes.internal);
+  process.exit(running?.crashExitCode ?? exitCodes.internal);
 }
 
 process.on("uncaughtException", crash);

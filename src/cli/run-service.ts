@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import { LogError } from "../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../prod/base/exit-codes.ts";
-import { endBy, leaveBy, onStopSignal } from "../prod/server/stop-signals.ts";
+import { exitBySignal, forceExitAfter, onStopSignal } from "../prod/service/stop-signals.ts";
 import { serviceLog } from "./dlog/service-log.ts";
 
 /** A service that runs until it is stopped. */
@@ -11,10 +11,10 @@ export interface Service {
    * to start next.
    * @throws LogError
    */
-  start(waits: (reason: string) => void): Promise<void>;
+  start(onWaiting: (reason: string) => void): Promise<void>;
   stop(): Promise<void>;
   /** The line to log once it is serving. */
-  serves(): string;
+  describe(): string;
 }
 
 /** A service that takes longer to stop is killed. Everything that it acknowledged is already on disk. */
@@ -25,27 +25,27 @@ const stopMsMax = 10_000;
  * @param create reads the configuration. A LogError from it or from startup is printed for the user.
  * @returns the exit code once it has stopped.
  */
-export async function runService(name: string, make: (logger: Logger) => Service): Promise<number> {
+export async function runService(name: string, create: (logger: Logger) => Service): Promise<number> {
   try {
     const { logger, started } = serviceLog();
-    const service = make(logger);
+    const service = create(logger);
     let isStarted = false;
-    const asked = new Promise<string>((resolve) => {
+    const stopRequested = new Promise<string>((resolve) => {
       onStopSignal((signal, again) => {
         // Do not wait for startup, which may take long and is safe to interrupt.
-        if (again || !isStarted) endBy(signal);
+        if (again || !isStarted) exitBySignal(signal);
         resolve(signal);
       });
     });
     await service.start((reason) => started(reason));
     isStarted = true;
     started();
-    logger.info(service.serves());
-    const signal = await asked;
+    logger.info(service.describe());
+    const signal = await stopRequested;
     logger.info(`${signal}: stopping`);
-    const late = leaveBy(stopMsMax, logger);
+    const deadline = forceExitAfter(stopMsMax, logger);
     await service.stop();
-    late.unref();
+    deadline.unref();
     logger.info("stopped");
     return exitCodes.ok;
   } catch (error) {

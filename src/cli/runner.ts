@@ -2,8 +2,8 @@
 import { LogError } from "../core/base/errors.ts";
 import { StreamFault } from "../core/stream/fault.ts";
 import { exitCodeOf, exitCodes } from "../prod/base/exit-codes.ts";
-import { meant } from "../prod/base/suggest.ts";
-import { UsageError } from "./usage-error.ts";
+import { suggestion } from "../prod/base/suggest.ts";
+import { UsageError } from "./command/usage-error.ts";
 
 /** A program, loaded lazily. */
 interface Program {
@@ -43,7 +43,7 @@ async function main([action = "", name = "", ...args]: readonly string[]): Promi
   const short = name.replace(longName, "");
   const program = action === "run" && Object.hasOwn(programs, short) ? programs[short] : undefined;
   if (program === undefined) {
-    const unknown = `runner: there is no program ${JSON.stringify(name)}.${meant(short, Object.keys(programs))}\n`;
+    const unknown = `runner: there is no program ${JSON.stringify(name)}.${suggestion(short, Object.keys(programs))}\n`;
     process.stderr.write(action === "run" && name !== "" ? unknown : help());
     return exitCodes.usage;
   }

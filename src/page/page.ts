@@ -28,11 +28,11 @@ function pin(target: EventTarget | null): void {
   event.classList.add("pinned");
   const line = id === null ? null : document.querySelector(`#events [data-e="${id}"]`);
   const changed = (line ?? event).getAttribute("data-changed") ?? "";
-  const told = document.createElement(line === null ? "p" : "div");
-  told.className = "changed";
-  told.textContent = changed === "" ? "None of the node's displayed state changed." : changed;
-  if (line === null) event.closest("svg")?.after(told);
-  else line.append(told);
+  const details = document.createElement(line === null ? "p" : "div");
+  details.className = "changed";
+  details.textContent = changed === "" ? "None of the node's displayed state changed." : changed;
+  if (line === null) event.closest("svg")?.after(details);
+  else line.append(details);
   if (line !== null && !line.contains(event)) line.scrollIntoView({ block: "center" });
 }
 

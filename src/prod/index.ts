@@ -28,8 +28,8 @@ export type {
   LedgerRange,
   OpenLedgerOptions,
 } from "./ledger/ledger-options.ts";
-export type { ReadLedger } from "./ledger/read-ledger.ts";
-export type { WrittenLedger } from "./ledger/written-ledger.ts";
+export type { ReadHandle, ReadHandle as ReadLedger } from "./ledger/read-handle.ts";
+export type { WriteHandle, WriteHandle as WrittenLedger } from "./ledger/write-handle.ts";
 export type {
   AppendRecordOptions,
   ReadStreamOptions,

@@ -2,10 +2,10 @@ import type { GroupId, NodeId } from "../core/base/brand.ts";
 import { nodeId } from "../core/base/brand.ts";
 import type { Topology } from "./checker/checker.ts";
 import type { FaultBudget } from "./fault-budget.ts";
-import { Decay } from "./log/decay.ts";
+import { DiskCorruption } from "./log/disk-corruption.ts";
+import { DuplicateProcesses } from "./log/duplicate-processes.ts";
 import { Operator } from "./log/operator.ts";
-import { SecondProcesses } from "./log/second-processes.ts";
-import { sessionsAside } from "./log/sessions-aside.ts";
+import { sessionLimitOffset } from "./log/session-limit-offset.ts";
 import type { Program } from "./machines.ts";
 import { Machines } from "./machines.ts";
 import type { CreateNode, MachineAddress } from "./scenario.ts";
@@ -23,7 +23,7 @@ export interface ClusterOptions {
 }
 
 /** Machines that run the same program. */
-export interface Kind {
+export interface MachineKind {
   readonly machines: readonly MachineAddress[];
   readonly createNode: CreateNode;
   /** How many machines, at the end of the list, wait to be added to the groups. */
@@ -41,9 +41,9 @@ export class Cluster extends Machines {
   /** The topology as the checkers need it. */
   readonly topology: Topology;
   /** Processes that run under the id of another running node. */
-  readonly seconds: SecondProcesses;
+  readonly seconds: DuplicateProcesses;
   /** The corruption injector of each voting machine. */
-  private readonly decays = new Map<NodeId, Decay>();
+  private readonly corruptions = new Map<NodeId, DiskCorruption>();
 
   constructor(
     world: World<FaultSettings>,
@@ -58,7 +58,7 @@ export class Cluster extends Machines {
       isWhole: (node) => this.isWhole(node),
       restart: (node, life) => this.replace(node, life),
     });
-    this.seconds = new SecondProcesses(world, {
+    this.seconds = new DuplicateProcesses(world, {
       of: (node) => this.of(node),
       crash: (node) => void this.crash(node, "power"),
       start: (node) => this.start(node),
@@ -71,28 +71,28 @@ export class Cluster extends Machines {
     this.addKind({ machines: this.addresses, createNode, joiners, voters: { groups, budget } });
   }
 
-  addKind(kind: Kind): void {
+  addKind(kind: MachineKind): void {
     const { machines, voters } = kind;
     const program = this.program(kind);
     if (voters === undefined) {
       for (const { node, address } of machines) this.add(node, address, program);
       return;
     }
-    const decay = new Decay(this.world, {
+    const corruption = new DiskCorruption(this.world, {
       ...voters,
       standings: this.operator.standings,
       isUp: (node) => this.isUp(node),
       hasStarted: (node) => this.hasStarted(node),
     });
     for (const { node, address } of machines) {
-      const restarts = (): void => decay.restarts(node);
-      decay.add(node, this.add(node, address, { ...program, restarts }).disk);
-      this.decays.set(node, decay);
+      const restarts = (): void => corruption.restarts(node);
+      corruption.add(node, this.add(node, address, { ...program, restarts }).disk);
+      this.corruptions.set(node, corruption);
     }
-    decay.start();
+    corruption.start();
   }
 
-  private program({ machines, createNode, joiners = 0, voters }: Kind): Program {
+  private program({ machines, createNode, joiners = 0, voters }: MachineKind): Program {
     const groups = voters?.groups ?? [];
     const first = machines.slice(0, machines.length - joiners);
     return {
@@ -100,7 +100,7 @@ export class Cluster extends Machines {
       boot: ({ node, address, readOnly, process }, ports) => {
         const configured = {
           readOnly,
-          sessionsAside: voters === undefined ? 0 : sessionsAside(this.world, process),
+          sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
           keepBytes: this.world.settings["log.keepBytes"],
           checkpointBytes: this.world.settings["log.checkpointBytes"],
         };
@@ -123,18 +123,18 @@ export class Cluster extends Machines {
   }
 
   /** The corruption injector for a machine's logs. Undefined if the machine votes in no group. */
-  decayOf(node: NodeId): Decay | undefined {
-    return this.decays.get(node);
+  decayOf(node: NodeId): DiskCorruption | undefined {
+    return this.corruptions.get(node);
   }
 
   /** Whether all corruption in the machine's logs has been repaired. */
   isWhole(node: NodeId): boolean {
-    return this.decays.get(node)?.isWhole(node) ?? true;
+    return this.corruptions.get(node)?.isWhole(node) ?? true;
   }
 
   /** Whether the machine has started and, if it votes, reports that it is a member of all its groups. */
   isMember(node: NodeId): boolean {
-    return this.decays.has(node) ? this.operator.standings.isMember(node) : this.hasStarted(node);
+    return this.corruptions.has(node) ? this.operator.standings.isMember(node) : this.hasStarted(node);
   }
 
   /**
@@ -143,7 +143,7 @@ export class Cluster extends Machines {
    */
   heal(): void {
     this.seconds.endAll();
-    this.operator.hurry();
+    this.operator.onHealed();
     this.recover();
   }
 }

@@ -96,15 +96,15 @@ function describe(fields: Float64Array, names: readonly string[]): string {
 
 /** Two runs of one seed, compared event by event; the second ends at the first difference. */
 export class DeterminismCheck {
-  private readonly make: () => SimRun;
+  private readonly createRun: () => SimRun;
   private readonly log = new HashLog();
   private first: SimRun;
   private second: SimRun | undefined;
   private comparison: HashComparison | undefined;
 
-  constructor(make: () => SimRun) {
-    this.make = make;
-    this.first = make();
+  constructor(createRun: () => SimRun) {
+    this.createRun = createRun;
+    this.first = createRun();
     this.first.world.hash.observer = this.log;
   }
 
@@ -116,7 +116,7 @@ export class DeterminismCheck {
     }
     let run = this.second;
     if (run === undefined) {
-      run = this.make();
+      run = this.createRun();
       const { scheduler } = run.world;
       this.comparison = new HashComparison(this.log, () => scheduler.stop());
       run.world.hash.observer = this.comparison;

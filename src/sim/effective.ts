@@ -1,5 +1,5 @@
 import type { NemesisPlan } from "./nemesis/plan.ts";
-import { drawPaces } from "./nemesis/plan.ts";
+import { drawIntervals } from "./nemesis/plan.ts";
 import type { Scenario, WorkloadOptions } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
 import { drawSettings } from "./settings.ts";
@@ -16,11 +16,11 @@ export function scenarioOf(scenario: Scenario, seed: number, nodes = 0): Scenari
   const { name, services = [] } = scenario;
   const service = services[Math.floor(seed / serviceEvery) % Math.max(1, services.length)];
   if (service === undefined || nodes > 0 || seed % serviceEvery !== 0) return scenario;
-  return { ...service, name, disturbances: atDrawnPaces(service.disturbances ?? {}) };
+  return { ...service, name, disturbances: withRandomRates(service.disturbances ?? {}) };
 }
 
 /** Enables each fault in about half of the runs, at a random interval around its configured one. */
-function atDrawnPaces(plan: NemesisPlan): NemesisPlan {
+function withRandomRates(plan: NemesisPlan): NemesisPlan {
   const drawn = Object.entries(plan).map(([name, pace]) => {
     if ("about" in pace) return [name, pace];
     const { min, max, ...rest } = pace;
@@ -39,7 +39,7 @@ export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSetti
     "load.sessionSpan": workload.sessionSpan ?? 0,
     "load.transferEvery": workload.transferEvery ?? 0,
   };
-  return drawSettings({ ...faults, ...load, ...drawPaces(disturbances, random) }, random, {});
+  return drawSettings({ ...faults, ...load, ...drawIntervals(disturbances, random) }, random, {});
 }
 
 /**

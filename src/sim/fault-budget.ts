@@ -9,7 +9,7 @@ export interface DiskBudget {
   /** Whether this machine may lose its whole disk. If so, it counts against the budget from now on. */
   mayLose(node: NodeId): boolean;
   /** Whether data that this machine's disk held is still missing. */
-  isHarmed(node: NodeId): boolean;
+  hasLostData(node: NodeId): boolean;
 }
 
 /**
@@ -25,7 +25,7 @@ export class FaultBudget implements DiskBudget {
   private readonly kind: FaultBudgetKind;
   private readonly voters: number;
   private readonly isWhole: (node: NodeId) => boolean;
-  private readonly damaged = new Set<NodeId>();
+  private readonly corrupt = new Set<NodeId>();
   private readonly lost = new Set<NodeId>();
   private readonly hasVote: (node: NodeId) => boolean;
 
@@ -52,35 +52,35 @@ export class FaultBudget implements DiskBudget {
 
   /** Whether this voter's disk may be corrupted now. */
   allows(node: NodeId): boolean {
-    this.forgetMended();
+    this.forgetRepaired();
     if (!this.recoverable || this.lost.has(node)) return true;
-    const harmed = new Set([...this.damaged, ...this.lost]);
-    harmed.delete(node);
-    return harmed.size < failuresTolerated(this.voters);
+    const affected = new Set([...this.corrupt, ...this.lost]);
+    affected.delete(node);
+    return affected.size < failuresTolerated(this.voters);
   }
 
   /** Whether data is missing from this voter's disk. */
-  isHarmed(node: NodeId): boolean {
-    this.forgetMended();
-    return this.damaged.has(node) || this.lost.has(node);
+  hasLostData(node: NodeId): boolean {
+    this.forgetRepaired();
+    return this.corrupt.has(node) || this.lost.has(node);
   }
 
-  private forgetMended(): void {
-    for (const node of this.damaged) if (this.isWhole(node)) this.damaged.delete(node);
+  private forgetRepaired(): void {
+    for (const node of this.corrupt) if (this.isWhole(node)) this.corrupt.delete(node);
     for (const node of this.lost) if (this.hasVote(node)) this.lost.delete(node);
   }
 
   /** Whether this voter's disk may be corrupted. If so, it counts as corrupt until it is repaired. */
-  mayDamage(node: NodeId): boolean {
+  mayCorrupt(node: NodeId): boolean {
     const allowed = this.allows(node);
-    if (allowed && !this.lost.has(node)) this.damaged.add(node);
+    if (allowed && !this.lost.has(node)) this.corrupt.add(node);
     return allowed;
   }
 
   /** Whether this voter may lose its disk. If so, it counts as lost until a new directory has its vote. */
   mayLose(node: NodeId): boolean {
     if (!this.allows(node)) return false;
-    this.damaged.delete(node);
+    this.corrupt.delete(node);
     this.lost.add(node);
     return true;
   }

@@ -25,12 +25,12 @@ export type { KeyValueCall, RegisterCall } from "./checker/models.ts";
 export { keyValueModel, registerModel } from "./checker/models.ts";
 export type { Linearizability, SequentialModel, TimedCall } from "./checker/wgl.ts";
 export { linearizable } from "./checker/wgl.ts";
-export type { Disturbance } from "./nemesis/disturbances.ts";
+export type { Disturbance } from "./nemesis/catalogue.ts";
 export type { Cut, FaultControls } from "./nemesis/fault-controls.ts";
 export type { NemesisPlan, Pace } from "./nemesis/plan.ts";
 export { SettingError } from "./overrides.ts";
-export type { ProgramPlan } from "./program/rehearse-program.ts";
-export { rehearseProgram } from "./program/rehearse-program.ts";
+export type { ProgramPlan } from "./program/simulate-program.ts";
+export { simulateProgram, simulateProgram as rehearseProgram } from "./program/simulate-program.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
 export type {
@@ -53,9 +53,16 @@ export type {
   WorkloadPort,
   WorkloadWorld,
 } from "./scenario.ts";
-export type { CreateService, Examination, Role, ServiceWorld, SimService } from "./service.ts";
+export type {
+  CreateService,
+  FinalChecks,
+  FinalChecks as Examination,
+  Role,
+  ServiceWorld,
+  SimService,
+} from "./service.ts";
 export type { FaultRanges, FaultSettings, KnobPath } from "./settings.ts";
 export { knobs } from "./settings.ts";
-export { nothingAsked } from "./workload/loads.ts";
+export { noWorkload, noWorkload as nothingAsked } from "./workload/loads.ts";
 export type { Decision } from "./world/decisions.ts";
 export type { TimedTraceEvent } from "./world/trace-sink.ts";

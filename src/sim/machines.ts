@@ -4,8 +4,8 @@ import { LogError } from "../core/base/errors.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { Address } from "../core/io/network.ts";
 import type { Cut, PeerLane } from "./nemesis/fault-controls.ts";
+import { gracefulStop } from "./nemesis/fault-controls.ts";
 import type { ClientHost, MachinePorts, SimNode } from "./scenario.ts";
-import { orderlyStop } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
 import type { SimClock } from "./world/clock.ts";
 import { DiskWorld, SimDisk } from "./world/disk.ts";
@@ -62,7 +62,7 @@ export class Machines {
   add(node: NodeId, address: Address, program: Program): Machine {
     assert(!this.byId.has(node), "machine names are unique");
     const process = this.world.process(node);
-    this.world.network.place(address, process);
+    this.world.network.assignAddress(address, process);
     const machine: Machine = {
       node,
       address,
@@ -91,10 +91,6 @@ export class Machines {
   /** Whether the node's current process has finished starting. */
   hasStarted(node: NodeId): boolean {
     return this.of(node).started;
-  }
-
-  clockOf(node: NodeId): SimClock | undefined {
-    return this.of(node).clock;
   }
 
   diskOf(node: NodeId): DiskWorld {
@@ -143,7 +139,7 @@ export class Machines {
     this.turn(slot, () =>
       instance.start((error) => {
         // If the process has exited in the meantime, ignore the result of its start.
-        if (process.life === life) this.startEnded(slot, error);
+        if (process.life === life) this.onStartCompleted(slot, error);
       }),
     );
   }
@@ -154,7 +150,7 @@ export class Machines {
     if (!slot.process.up) return false;
     this.world.count(how === "kill" ? "crash" : "power-loss");
     this.world.trace.fault(node, "crash", how);
-    this.gone(slot, how);
+    this.onExit(slot, how);
     return true;
   }
 
@@ -181,8 +177,8 @@ export class Machines {
       instance.stop(() => {
         if (process.life !== life) return;
         this.world.count("orderly-stop");
-        this.world.trace.fault(node, "crash", orderlyStop);
-        this.gone(slot, "kill");
+        this.world.trace.fault(node, "crash", gracefulStop);
+        this.onExit(slot, "kill");
         ended();
       }),
     );
@@ -339,7 +335,7 @@ export class Machines {
     if (slot.process.life !== life || !slot.process.up) return;
     this.world.count("replaced");
     this.world.trace.fault(node, "crash", "an operator starts it anew");
-    this.gone(slot, "kill");
+    this.onExit(slot, "kill");
     this.start(node);
   }
 
@@ -348,7 +344,7 @@ export class Machines {
     scheduler.schedule(scheduler.now, callEvent(eventKinds.world, turnInput, slot.process, 0, run));
   }
 
-  private startEnded(slot: Machine, error: Error | undefined): void {
+  private onStartCompleted(slot: Machine, error: Error | undefined): void {
     if (error === undefined) {
       slot.started = true;
       return;
@@ -359,17 +355,17 @@ export class Machines {
     this.world.count("failed-start");
     this.world.trace.fault(slot.node, "failed-start", error.message);
     this.world.trace.fault(slot.node, "crash", "its start failed");
-    this.gone(slot, "kill");
+    this.onExit(slot, "kill");
     const { life } = slot.process;
     this.world.scheduler.call(this.world.scheduler.now + this.world.settings["process.downMax"], () => {
       if (slot.process.life === life) this.start(slot.node);
     });
   }
 
-  private gone(slot: Machine, how: CrashKind): void {
+  private onExit(slot: Machine, how: CrashKind): void {
     const { process } = slot;
     const { network } = this.world;
-    network.processGone(process, how);
+    network.onProcessExit(process, how);
     process.up = false;
     process.machineUp = how === "kill";
     process.life += 1;
@@ -380,7 +376,7 @@ export class Machines {
     slot.clock = undefined;
     slot.started = false;
     slot.program.ended?.(slot.node);
-    slot.disk.processGone(how);
+    slot.disk.onProcessExit(how);
     this.world.release(process);
   }
 

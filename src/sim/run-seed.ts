@@ -15,7 +15,7 @@ export function runSeed(scenario: Scenario, seed: number, options: RunOptions = 
   } finally {
     promises.stop();
   }
-  if (promises.made)
+  if (promises.created)
     throw new TypeError(
       `${scenario.name}: the service uses promises, and runSeed does not wait for them. Use new SimRun(scenario, seed, options) and let them resolve after each run.advance(1), as docs/SIMULATOR.md shows.`,
     );
@@ -28,7 +28,7 @@ interface AsyncHooks {
 
 /** Detects whether any promise is created. Works only in Node.js. */
 class PromiseWatch {
-  made = false;
+  created = false;
   private readonly hook: ReturnType<AsyncHooks["createHook"]> | undefined;
 
   constructor() {
@@ -36,7 +36,7 @@ class PromiseWatch {
     const hooks = process?.getBuiltinModule?.("node:async_hooks") as AsyncHooks | undefined;
     this.hook = hooks?.createHook({
       init: (_, type) => {
-        if (type === "PROMISE") this.made = true;
+        if (type === "PROMISE") this.created = true;
       },
     });
     this.hook?.enable();

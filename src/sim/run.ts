@@ -1,4 +1,4 @@
-import { assertions } from "../core/base/assert.ts";
+import { AssertionError, assertions } from "../core/base/assert.ts";
 import type { GroupId, NodeId } from "../core/base/brand.ts";
 import { groupId } from "../core/base/brand.ts";
 import type { Micros } from "../core/base/units.ts";
@@ -6,39 +6,51 @@ import { millisecond, second } from "../core/base/units.ts";
 import type { Checkers } from "./checker/all.ts";
 import { allCheckers } from "./checker/all.ts";
 import type { Report, Violation } from "./checker/checker.ts";
-import { progressWithin } from "./checker/liveness.ts";
-import { majorityWithin } from "./checker/majority-goes-on.ts";
-import { tailsWithin } from "./checker/tails-go-on.ts";
+import { progressWithin } from "./checker/liveness/liveness.ts";
+import { majorityWithin } from "./checker/liveness/majority-makes-progress.ts";
+import { tailsWithin } from "./checker/liveness/tails-catch-up.ts";
 import { Cluster } from "./cluster.ts";
 import { loadOf, scenarioOf, settingsOf } from "./effective.ts";
 import { FaultBudget } from "./fault-budget.ts";
 import type { History } from "./history/history.ts";
 import { AnsweredCalls, busyFor, followWithin } from "./log/answered-calls.ts";
 import { coreNode } from "./log/core-node.ts";
-import { DiskTruth } from "./log/disk-truth.ts";
+import { DiskOracle } from "./log/disk-oracle.ts";
 import { failLastReads } from "./log/last-errors.ts";
-import { Missing } from "./log/missing.ts";
 import { planQuiet } from "./log/quiet.ts";
 import { Settled } from "./log/settled.ts";
 import { Situations } from "./log/situations.ts";
-import type { Disturbance } from "./nemesis/disturbances.ts";
+import { UnhealedMinority } from "./log/unhealed-minority.ts";
+import type { Disturbance } from "./nemesis/catalogue.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
-import { startDisturbances } from "./nemesis/plan.ts";
+import { startFaults } from "./nemesis/plan.ts";
 import { parseOverrides } from "./overrides.ts";
 import type { RunOptions, RunResult, RunViolation, Scenario, Verdict, WorkloadPort } from "./scenario.ts";
 import { ServiceRun } from "./service-run.ts";
 import type { FaultSettings } from "./settings.ts";
 import { drawSettings, healSettings } from "./settings.ts";
-import { Tally } from "./tally.ts";
-import { thrown } from "./thrown.ts";
 import { drawGroups, drawNodes } from "./topology.ts";
 import { createWorkload } from "./workload/workload.ts";
 import { workloadWorld } from "./workload/world.ts";
 import { SeededRandom } from "./world/random.ts";
 import { World } from "./world/world.ts";
 
+/** Counts occurrences by name. */
+class Tally<Name extends string> {
+  private readonly counts = new Map<Name, number>();
+
+  count(name: Name): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  }
+
+  /** The nonzero counts. */
+  get counted(): Readonly<Partial<Record<Name, number>>> {
+    return Object.fromEntries(this.counts) as Partial<Record<Name, number>>;
+  }
+}
+
 /** How often the phases after the faults check whether they are complete. */
-const lookEvery: Micros = 20 * millisecond;
+const pollEvery: Micros = 20 * millisecond;
 /** The time limit for the final read, and again for convergence. */
 const finishWithin: Micros = 10 * second;
 /** Paused clients stay paused until all members have converged, which must happen without a new append. */
@@ -59,33 +71,33 @@ export class SimRun {
   private readonly nemesis: Nemesis;
   private readonly checkers: Checkers;
   private readonly situations: Situations;
-  private readonly strikes = new Tally<Disturbance>();
+  private readonly injections = new Tally<Disturbance>();
   private readonly workload: WorkloadPort;
   private readonly service: ServiceRun;
   private readonly answers: AnsweredCalls;
   private readonly settled: Settled;
-  private readonly missing: Missing;
+  private readonly missing: UnhealedMinority;
   /** By this time, every connection or dial that stalled during the faults has timed out. */
-  private noticedAt: Micros = Number.POSITIVE_INFINITY;
+  private timeoutsExpiredAt: Micros = Number.POSITIVE_INFINITY;
   private phase: Phase = "faults";
   private quiet = false;
   private deadline: Micros;
   /** When the phase is polled next. It does not depend on how the run is sliced. */
-  private lookAt: Micros;
+  private pollAt: Micros;
   private finished = false;
   private elections = 0;
   private verdict: Verdict = "pass";
   private violation: RunViolation | undefined;
 
   /** @throws SettingError for an unknown or invalid override. */
-  constructor(asked: Scenario, seed: number, options: RunOptions = {}) {
-    const scenario = scenarioOf(asked, seed, options.nodes);
+  constructor(requested: Scenario, seed: number, options: RunOptions = {}) {
+    const scenario = scenarioOf(requested, seed, options.nodes);
     this.scenario = scenario;
     this.seed = seed;
     this.options = options;
     this.duration = options.duration ?? scenario.duration;
     this.deadline = this.duration;
-    this.lookAt = this.duration;
+    this.pollAt = this.duration;
     const random = new SeededRandom(seed);
     const overrides = parseOverrides(options.overrides ?? {});
     const drawn = options.settings ?? settingsOf(scenario, random);
@@ -103,7 +115,7 @@ export class SimRun {
       scenario.budget,
       nodes,
       (node) => this.cluster.isWhole(node),
-      (node) => this.checkers.model.countsOn(node) && !this.cluster.seconds.endangers(node),
+      (node) => this.checkers.model.countsOn(node) && !this.cluster.seconds.mayLoseVote(node),
     );
     this.cluster = new Cluster(this.world, {
       budget,
@@ -116,7 +128,7 @@ export class SimRun {
     const { world, cluster } = this;
     this.service = new ServiceRun(scenario, { world, cluster, random, report, roles: options.roles });
     const topology = { ...cluster.topology, others: this.service.voters };
-    this.checkers = allCheckers(report, topology, new DiskTruth(cluster));
+    this.checkers = allCheckers(report, topology, new DiskOracle(cluster));
     this.situations = new Situations(this.checkers.model);
     this.world.trace.add(this.situations);
     for (const checker of this.checkers.all) this.world.trace.add(checker);
@@ -136,7 +148,7 @@ export class SimRun {
     this.workload = (options.createWorkload ?? createWorkload)(clientsWorld, load);
     this.nemesis.clients = this.workload;
     this.settled = new Settled(this.checkers.model, this.cluster);
-    this.missing = new Missing(this.world, this.cluster, budget);
+    this.missing = new UnhealedMinority(this.world, this.cluster, budget);
     const latencyMax = this.settings["network.latencyMax"];
     this.answers = new AnsweredCalls(this.workload, this.groups, this.settled, latencyMax);
     this.guard(() => this.begin());
@@ -170,7 +182,7 @@ export class SimRun {
     const { scheduler } = this.world;
     const last = scheduler.events + eventsMax;
     while (!this.over && scheduler.events < last) {
-      const stop = this.guard(() => scheduler.run(this.lookAt, last - scheduler.events));
+      const stop = this.guard(() => scheduler.run(this.pollAt, last - scheduler.events));
       // The determinism check stops the second run at the first difference.
       if (stop === "stopped") return true;
       if (stop === "stuck") {
@@ -180,8 +192,8 @@ export class SimRun {
           explanation: `A process keeps scheduling events at ${this.now} us.`,
         });
       } else if (stop !== undefined && stop !== "slice" && !this.over) {
-        this.guard(() => this.look());
-        this.lookAt = Math.min(this.deadline, this.now + lookEvery);
+        this.guard(() => this.poll());
+        this.pollAt = Math.min(this.deadline, this.now + pollEvery);
         if (eventsMax === 1) return this.over;
       }
     }
@@ -206,7 +218,7 @@ export class SimRun {
       machines: this.cluster.machines.length,
       roles: this.service.counts,
       situations: this.situations.counted,
-      disturbances: this.strikes.counted,
+      disturbances: this.injections.counted,
       atEnd: this.settled.nodesAtEnd(),
     };
     const withDecisions =
@@ -218,33 +230,33 @@ export class SimRun {
     for (const node of this.cluster.machines) this.cluster.start(node);
     this.workload.start();
     this.service.start();
-    startDisturbances(this.nemesis, this.scenario.disturbances ?? {}, (name) => this.strikes.count(name));
+    startFaults(this.nemesis, this.scenario.disturbances ?? {}, (name) => this.injections.count(name));
     this.scenario.nemesis?.(this.nemesis);
     if (this.scenario.budget === "unrestricted") return;
     planQuiet(this.world, this.duration, () => {
       this.quiet = true;
-      this.nemesis.silence();
+      this.nemesis.pauseClientsIndefinitely();
     });
   }
 
   /** Checks whether the current phase has completed or timed out. */
-  private look(): void {
+  private poll(): void {
     const due = this.now >= this.deadline;
     const unanswered = this.answers.overdue(this.now);
     if (unanswered !== undefined) return this.end("liveness", unanswered);
     if (this.phase === "faults") {
       if (due) this.heal();
-    } else if (this.phase === "majority") this.lookForMajority(due);
-    else if (this.phase === "quiet") this.lookForQuiet(due);
-    else if (this.phase === "progress") this.lookForProgress(due);
+    } else if (this.phase === "majority") this.pollMajority(due);
+    else if (this.phase === "quiet") this.pollQuiet(due);
+    else if (this.phase === "progress") this.pollProgress(due);
     else if (this.phase === "busy") {
-      if (this.now >= this.noticedAt && this.answers.begins(this.now)) this.enter("busy", busyFor);
+      if (this.now >= this.timeoutsExpiredAt && this.answers.begins(this.now)) this.enter("busy", busyFor);
       else if (due) this.finish();
     } else if (this.phase === "finish") {
-      if (this.finished) this.lookForTails(false);
+      if (this.finished) this.pollTails(false);
       else if (due) this.stalled(`the final reads did not complete: ${this.workload.waitingFor()}`);
-    } else if (this.phase === "watch") this.lookForTails(due);
-    else if (this.phase === "settle") this.lookForRest(due);
+    } else if (this.phase === "watch") this.pollTails(due);
+    else if (this.phase === "settle") this.pollQuiescence(due);
   }
 
   private enter(phase: Phase, within: Micros): void {
@@ -269,7 +281,7 @@ export class SimRun {
     this.workload.avoid?.([...this.settled.outsiders, ...nodes]);
   }
 
-  private lookForMajority(due: boolean): void {
+  private pollMajority(due: boolean): void {
     const { histories } = this.workload;
     if (due) this.checkers.majority.overdue(this.now, histories);
     else if (!this.checkers.majority.isOver(this.now, histories)) return;
@@ -280,20 +292,20 @@ export class SimRun {
   }
 
   private allHealed(): void {
-    this.noticedAt = this.now + this.world.settings["network.timeout"];
+    this.timeoutsExpiredAt = this.now + this.world.settings["network.timeout"];
     this.avoid([]);
     this.checkers.liveness.healed(this.now);
     this.world.trace.fault("", "healed", "");
     if (!this.quiet) return this.enter("progress", progressWithin);
     this.enter("quiet", quietWithin);
-    this.lookForQuiet(false);
+    this.pollQuiet(false);
   }
 
   /** The effects of lost messages must be repaired even though nothing new is appended. */
-  private lookForQuiet(due: boolean): void {
+  private pollQuiet(due: boolean): void {
     const settled = this.settled.isSettled();
     if (!settled && !due) return;
-    if (!settled && !this.settled.someoneIsOut()) {
+    if (!settled && !this.settled.anyMemberUnavailable()) {
       this.stalled("the members did not converge while no entries were appended");
       return;
     }
@@ -302,11 +314,11 @@ export class SimRun {
     this.enter("progress", progressWithin);
   }
 
-  private lookForProgress(due: boolean): void {
+  private pollProgress(due: boolean): void {
     const { histories } = this.workload;
     if (this.scenario.budget === "unrestricted" || this.checkers.liveness.progressed(histories)) {
       if (this.scenario.budget === "unrestricted") this.finish();
-      else this.enter("busy", Math.max(0, this.noticedAt - this.now) + followWithin);
+      else this.enter("busy", Math.max(0, this.timeoutsExpiredAt - this.now) + followWithin);
     } else if (due) {
       this.checkers.liveness.overdue(this.now, histories);
       if (!this.over) this.stalled(this.workload.waitingFor());
@@ -324,7 +336,7 @@ export class SimRun {
   }
 
   /** After the final read, waits a limited time for the tailing clients to catch up with it. */
-  private lookForTails(due: boolean): void {
+  private pollTails(due: boolean): void {
     const { histories } = this.workload;
     const { tails } = this.checkers;
     if (this.scenario.budget === "unrestricted" || !tails.isBehind(histories)) {
@@ -334,7 +346,7 @@ export class SimRun {
   }
 
   /** Waits for every group to converge and for the service to quiesce. */
-  private lookForRest(due: boolean): void {
+  private pollQuiescence(due: boolean): void {
     const waiting = this.service.waitingFor();
     if (due && waiting !== undefined) {
       const message = "the service did not quiesce after all faults ended";
@@ -396,4 +408,22 @@ export class SimRun {
       assertions.enabled = before;
     }
   }
+}
+
+/** Converts an exception into a violation. @param where the process whose turn it was. */
+function thrown(error: unknown, where: string, at: Micros): Omit<RunViolation, "atMicros"> {
+  if (error instanceof AssertionError) {
+    return {
+      checker: "assertion",
+      message: error.invariant,
+      explanation: `The assertion failed on ${where} at ${at} us.`,
+    };
+  }
+  const { name, message, stack = "" } = error instanceof Error ? error : new Error(String(error));
+  const frames = stack.slice(Math.max(0, stack.indexOf("\n    at ")));
+  return {
+    checker: "exception",
+    message: `${name}: ${message}`,
+    explanation: `${where} threw it at ${at} us.${frames}`,
+  };
 }

@@ -9,8 +9,8 @@ import type { NodePorts } from "../core/node/ports.ts";
 import type { NodeAtEnd, Violation } from "./checker/checker.ts";
 import type { History } from "./history/history.ts";
 import type { Situation } from "./log/situations.ts";
-import type { Disturbance } from "./nemesis/disturbances.ts";
-import type { FaultControls } from "./nemesis/fault-controls.ts";
+import type { Disturbance } from "./nemesis/catalogue.ts";
+import type { Burst, FaultControls } from "./nemesis/fault-controls.ts";
 import type { NemesisPlan } from "./nemesis/plan.ts";
 import type { CreateService } from "./service.ts";
 import type { FaultRanges, FaultSettings } from "./settings.ts";
@@ -107,9 +107,6 @@ export interface Scenario {
 /** The former name of `FaultControls`. */
 export type NemesisWorld = FaultControls;
 
-/** The trace's `detail` for a process that exited without being killed. */
-export const orderlyStop = "stopped in good order";
-
 /** The ports of a simulated process. */
 export interface MachinePorts extends NodePorts {
   /** For external wire protocols. */
@@ -148,9 +145,6 @@ export interface WorkloadWorld {
   /** Ends the run because a response to a client violates a property. */
   fail(violation: Violation): void;
 }
-
-/** The kind of request that all clients send together, in numbers that overflow the nodes' queues. */
-export type Burst = "reads" | "appends";
 
 /** The workload, as the run drives it. */
 export interface WorkloadPort {

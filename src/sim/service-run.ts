@@ -6,8 +6,8 @@ import type { Cluster } from "./cluster.ts";
 import type { DiskBudget } from "./fault-budget.ts";
 import { FaultBudget } from "./fault-budget.ts";
 import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
-import type { Examination, Role, ServiceWorld, SimService } from "./service.ts";
-import { restWithin } from "./service.ts";
+import type { FinalChecks, Role, ServiceWorld, SimService } from "./service.ts";
+import { quiesceWithin } from "./service.ts";
 import type { FaultSettings } from "./settings.ts";
 import { drawRoles } from "./topology.ts";
 import { workloadWorld } from "./workload/world.ts";
@@ -17,24 +17,24 @@ import type { World } from "./world/world.ts";
 /** Tracks which machines of one kind have lost data. */
 class RoleBudget implements DiskBudget {
   private readonly role: Role;
-  private readonly harmed = new Set<NodeId>();
+  private readonly affected = new Set<NodeId>();
 
   constructor(role: Role) {
     this.role = role;
   }
 
-  isHarmed(node: NodeId): boolean {
-    for (const one of this.harmed) if (this.role.isWhole?.(one) === true) this.harmed.delete(one);
-    return this.harmed.has(node);
+  hasLostData(node: NodeId): boolean {
+    for (const one of this.affected) if (this.role.isWhole?.(one) === true) this.affected.delete(one);
+    return this.affected.has(node);
   }
 
   allows(node: NodeId): boolean {
-    return this.isHarmed(node) || this.harmed.size < (this.role.harmedMax ?? 0);
+    return this.hasLostData(node) || this.affected.size < (this.role.harmedMax ?? 0);
   }
 
   mayLose(node: NodeId): boolean {
     if (!this.allows(node)) return false;
-    this.harmed.add(node);
+    this.affected.add(node);
     return true;
   }
 }
@@ -45,7 +45,7 @@ export class ServiceRun {
   readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
   private readonly service: SimService | undefined;
   private readonly budgets = new Map<NodeId, DiskBudget>();
-  private readonly parts: readonly Examination[];
+  private readonly parts: readonly FinalChecks[];
   /** How many machines of each kind there are. */
   readonly counts: MachineCounts;
 
@@ -114,7 +114,7 @@ export class ServiceRun {
   }
 
   get restWithin(): Micros {
-    return this.service?.restWithin ?? restWithin;
+    return this.service?.restWithin ?? quiesceWithin;
   }
 
   waitingFor(): string | undefined {

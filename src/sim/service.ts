@@ -15,7 +15,7 @@ import type { World } from "./world/world.ts";
  *
  * Faults affect all machines of a run alike. Each kind has its own budget for data loss.
  */
-export interface SimService extends Examination {
+export interface SimService extends FinalChecks {
   /** The kinds that the scenario names. */
   readonly roles: { readonly [kind: string]: Role };
   /** Properties that are checked on the trace, in addition to the log's. */
@@ -31,7 +31,7 @@ export interface SimService extends Examination {
 }
 
 /** One kind of machine. A machine is named after its kind and number: `bookie0`. */
-export interface Role extends Examination {
+export interface Role extends FinalChecks {
   /** Creates a machine's process, at every start. The disk is as the previous process left it. */
   readonly createNode: CreateNode;
   /**
@@ -50,10 +50,10 @@ export interface Role extends Examination {
 }
 
 /** How long a service may take to quiesce after its clients and the log's have finished. */
-export const restWithin: Micros = 10 * second;
+export const quiesceWithin: Micros = 10 * second;
 
 /** The checks on a kind of machine, or on a whole service, after all faults have ended. */
-export interface Examination {
+export interface FinalChecks {
   /**
    * Describes the work that is still pending: `bookie2 copies ledger 7`. Undefined once everything has
    * quiesced, which must happen within `restWithin`.

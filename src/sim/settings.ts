@@ -1,7 +1,7 @@
 import type { Micros } from "../core/base/units.ts";
 import { mebibyte, millisecond, second } from "../core/base/units.ts";
-import type { Disturbance } from "./nemesis/disturbances.ts";
-import { disturbanceNames, disturbances } from "./nemesis/disturbances.ts";
+import type { Disturbance } from "./nemesis/catalogue.ts";
+import { disturbances, faultNames } from "./nemesis/catalogue.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { WorldKnob } from "./world/settings.ts";
 
@@ -42,7 +42,7 @@ const time = (calm: Micros, about: string): Knob => ({ unit: "time", calm, max: 
 const probability = (about: string): Knob => ({ unit: "probability", calm: 0, max: 1, about });
 
 const nemesisKnobs = Object.fromEntries(
-  disturbanceNames.map((name) => [`nemesis.${name}`, time(0, disturbances[name])]),
+  faultNames.map((name) => [`nemesis.${name}`, time(0, disturbances[name])]),
 ) as { readonly [path in NemesisKnob]: Knob };
 
 /** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */
@@ -161,7 +161,7 @@ export const knobs: { readonly [path in KnobPath]: Knob } = {
   ...nemesisKnobs,
 };
 
-export function isDisturbance(path: KnobPath): path is NemesisKnob {
+export function isNemesisKnob(path: KnobPath): path is NemesisKnob {
   return path in nemesisKnobs;
 }
 
@@ -198,7 +198,7 @@ export function calmSettings(): FaultSettings {
  * A probability whose range includes 0 is 0 in a quarter of the runs: a run without that fault finds
  * different bugs.
  */
-const leftOutOf = 4;
+const disabledOneIn = 4;
 
 /**
  * Picks the effective settings of a run (swarm testing: each seed has its own mix of faults).
@@ -234,7 +234,7 @@ function drawKnob(
   draw: number,
 ): number {
   if (unit !== "probability") return low + (draw % (high - low + 1));
-  if (low === 0 && which % leftOutOf === 0) return 0;
+  if (low === 0 && which % disabledOneIn === 0) return 0;
   // Use steps of 1/10,000, so that the printed value is exact.
   const steps = 10_000;
   const lowSteps = Math.round(low * steps);

@@ -27,10 +27,10 @@ export function drawNodes({ nodes }: Scenario, random: SeededRandom): NodeCount 
 export function drawRoles(
   { roles = {} }: Scenario,
   random: SeededRandom,
-  asked: MachineCounts = {},
+  requested: MachineCounts = {},
 ): readonly (readonly [string, number])[] {
   return Object.entries(roles).map(([kind, counts], i) => {
-    const count = asked[kind];
+    const count = requested[kind];
     if (count !== undefined) return [kind, count];
     if (typeof counts === "number") return [kind, counts];
     return [kind, counts[random.draw("topology(roles)", i) % counts.length] ?? 0];

@@ -42,7 +42,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
     type: number,
     put: (w: ByteWriter) => void,
   ): Promise<number | undefined> =>
-    new Promise((resolve) => client.ask(type, put, (reply) => resolve(reply?.err)));
+    new Promise((resolve) => client.request(type, put, (reply) => resolve(reply?.err)));
   const set = (client: PlainClient, path: string): Promise<number | undefined> =>
     ask(client, operations.setData, (w) => setDataRequest.put(w, { path, data: null, version: -1 }));
 
@@ -85,7 +85,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
         asked += 1;
       }
       await Promise.all(answers);
-      await client.leave();
+      await client.disconnect();
     }
     expect(settled).to.equal(randomFrames);
     await isUnharmed();

@@ -1,6 +1,6 @@
 import type { Metadata } from "#core/io/metadata";
 import { Turns } from "#prod/base/turn";
-import { ZookeeperMetadata } from "#prod/metadata/zookeeper-metadata";
+import { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
 import { SystemClock } from "#prod/ports/clock";
 import { Ensemble } from "../e2e/support/ensemble.ts";
 import { ApacheServer, apacheHome } from "../support/apache-zookeeper.ts";
@@ -36,7 +36,7 @@ function worldOf(hosts: string, end: () => Promise<void>): MetadataWorld {
       await settle(() => connected);
       return client;
     },
-    vanish: (client: Metadata) => (client as ZookeeperMetadata).vanish(),
+    vanish: (client: Metadata) => (client as ZookeeperMetadata).simulateCrash(),
     expiry: 4 * sessionTimeoutMs * 1_000,
     settle,
     dispose: async () => {

@@ -4,8 +4,8 @@ import * as path from "node:path";
 import { Turns } from "#prod/base/turn";
 import { SystemClock } from "#prod/ports/clock";
 import { FileDisk } from "#prod/ports/disk";
-import { UntouchedDisk } from "#prod/ports/untouched-disk";
-import { TcpNetwork } from "#prod/server/network";
+import { OverlayDisk } from "#prod/ports/overlay-disk";
+import { TcpNetwork } from "#prod/service/network";
 import { freePort } from "../support/free-ports.ts";
 import { clockSuite } from "./clock.suite.ts";
 import { diskSuite } from "./disk.suite.ts";
@@ -60,7 +60,7 @@ async function untouched(): Promise<IoWorld> {
   const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-untouched-"));
   return {
     ...world,
-    host: { ...world.host, disk: new UntouchedDisk(root) },
+    host: { ...world.host, disk: new OverlayDisk(root) },
     async dispose() {
       await world.dispose();
       // It can only be removed as long as nothing is in it.

@@ -15,7 +15,7 @@ async function simulated(): Promise<IoWorld> {
   world.begin(process);
   world.begin(otherProcess);
   const address = "10.0.0.1:1";
-  world.network.place(address, process);
+  world.network.assignAddress(address, process);
   const diskWorld = new DiskWorld(world.scheduler, process, world);
   const hostOf = (which: typeof process): IoHost => ({
     clock: world.clock(which),
@@ -39,7 +39,7 @@ async function simulated(): Promise<IoWorld> {
     async pass(micros) {
       world.scheduler.run(world.scheduler.now + micros);
     },
-    removeAll: (directory) => diskWorld.takeAway(directory),
+    removeAll: (directory) => diskWorld.deleteExternally(directory),
     async dispose() {},
   };
 }

@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { getU32, joined, putU32 } from "#core/base/bytes";
+import { concatBytes, getU32, putU32 } from "#core/base/bytes";
 import type { Address, Listener } from "#core/io/network";
 import type {
   AcceptedEvents,
-  DialledWire,
+  OutboundWire,
   WireConnection,
   WireListenOptions,
   WireProtocol,
@@ -19,7 +19,7 @@ const protocol: WireProtocol = {
 };
 
 function framed(...frames: readonly Uint8Array[]): Uint8Array {
-  return joined(
+  return concatBytes(
     frames.flatMap((frame) => {
       const length = new Uint8Array(4);
       putU32(length, 0, frame.length);
@@ -29,7 +29,7 @@ function framed(...frames: readonly Uint8Array[]): Uint8Array {
 }
 
 function unframed(chunks: readonly Uint8Array[]): Uint8Array[] {
-  const bytes = joined(chunks);
+  const bytes = concatBytes(chunks);
   const frames: Uint8Array[] = [];
   let at = 0;
   while (at + 4 <= bytes.length && at + 4 + getU32(bytes, at) <= bytes.length) {
@@ -42,7 +42,7 @@ function unframed(chunks: readonly Uint8Array[]): Uint8Array[] {
 }
 
 const text = (word: string): Uint8Array => new TextEncoder().encode(word);
-const textOf = (chunks: readonly Uint8Array[]): string => new TextDecoder().decode(joined(chunks));
+const textOf = (chunks: readonly Uint8Array[]): string => new TextDecoder().decode(concatBytes(chunks));
 const sizeOf = (chunks: readonly Uint8Array[]): number =>
   chunks.reduce((bytes, chunk) => bytes + chunk.length, 0);
 const numbered = (count: number, bytes = 8): Uint8Array[] =>
@@ -89,7 +89,7 @@ async function echo(world: WireWorld, options: Partial<WireListenOptions> = {}):
 function dial(world: WireWorld, address: Address) {
   const frames: Uint8Array[] = [];
   const log: string[] = [];
-  const connection: DialledWire = world.client.connect(address, protocol, {
+  const connection: OutboundWire = world.client.connect(address, protocol, {
     opened: () => log.push("opened"),
     frame: (frame) => frames.push(frame),
     drained: () => log.push("drained"),
@@ -215,14 +215,14 @@ function limitTests(world: () => WireWorld): void {
   it("breaks it at a later frame above the limit of all, after the answers to those before", async () => {
     const oversized = new Uint8Array(4);
     putU32(oversized, 0, protocol.frameBytesMax + 1);
-    const { client, server } = await refused(joined([framed(text("one"), text("two")), oversized]));
+    const { client, server } = await refused(concatBytes([framed(text("one"), text("two")), oversized]));
     expect(unframed(client.received).map((frame) => textOf([frame]))).to.deep.equal(["one", "two"]);
     expect(server.log[1]).to.equal("a frame of 1048577 bytes, and echo allows 1048576");
   });
 
   it("takes no word for a frame, and a word only at the beginning", async () => {
     expect((await refused(text("GET / HTTP/1.1\r\n\r\n"))).server.log[1]).to.contain('("GET ")');
-    const { server } = await refused(joined([framed(text("one")), text("ruok")]));
+    const { server } = await refused(concatBytes([framed(text("one")), text("ruok")]));
     expect(server.log[0]).to.equal("closed protocol");
   });
 

@@ -2,12 +2,12 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import type { ClientRequest, ClientResponse } from "#core/commitlog/protocol";
-import { answerHello, noLeader } from "#core/commitlog/protocol";
+import { noLeader, respondToHello } from "#core/commitlog/protocol";
 import { decodeRequest } from "#core/commitlog/request-codec";
 import { encodeResponse } from "#core/commitlog/response-codec";
 import { Turns } from "#prod/base/turn";
 import { LogClient } from "#prod/client/log-client";
-import { TcpNetwork } from "#prod/server/network";
+import { TcpNetwork } from "#prod/service/network";
 import { freePort } from "../support/free-ports.ts";
 
 /** A client that may make an append again asks another node after 3 s. */
@@ -18,7 +18,7 @@ function answerTo(request: ClientRequest): ClientResponse {
   const { requestId } = request;
   if (request.type === "client-hello") {
     const self = { node: nodeId("n0"), group: groupId("default"), cluster: "", incarnation: "" };
-    return answerHello(request, { ...self, limits, ...noLeader });
+    return respondToHello(request, { ...self, limits, ...noLeader });
   }
   if (request.type === "ping") return { type: "pong", requestId };
   return { type: "appended", requestId, runs: [{ first: 7, count: 1, term: 2 }] };

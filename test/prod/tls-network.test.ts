@@ -2,7 +2,7 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { expect } from "chai";
 import { Turns } from "#prod/base/turn";
-import { TcpNetwork } from "#prod/server/network";
+import { TcpNetwork } from "#prod/service/network";
 import type { TlsMaterial } from "#prod/tls/tls-files";
 import { contextOf } from "#prod/tls/tls-files";
 import type { Action, Authorise, Identity } from "#prod/tls/tls-identity";

@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { scenarios } from "#scenarios/index";
-import { disturbanceNames } from "#sim/nemesis/disturbances";
+import { faultNames } from "#sim/nemesis/catalogue";
 import { runSeed } from "#sim/run-seed";
 import { projectRoot } from "../support/sources.ts";
 
@@ -34,7 +34,7 @@ describe("the scenarios", () => {
     // Two processes by one name matter where votes move to other directories, and swarm strikes that scenario as it is.
     const lostDisk = swarm.services?.find(({ name }) => name === "lost-disk");
     expect(lostDisk?.disturbances).to.have.property("secondProcess");
-    expect([...Object.keys(swarm.disturbances ?? {}), "secondProcess"]).to.have.members(disturbanceNames);
+    expect([...Object.keys(swarm.disturbances ?? {}), "secondProcess"]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));
     // Left out, they are all that there are.

@@ -150,29 +150,29 @@ describe("nemesis", () => {
     const names: NodeId[] = ["n0", "n1", "n2", "n3", "n4"].map(nodeId);
     const allowed = (kind: "recoverable" | "unrestricted"): number => {
       const budget = new FaultBudget(kind, names.length);
-      return names.filter((name) => budget.mayDamage(name)).length;
+      return names.filter((name) => budget.mayCorrupt(name)).length;
     };
     expect(allowed("recoverable")).to.equal(2);
     expect(allowed("unrestricted")).to.equal(5);
     const [n1, n2] = [nodeId("n1"), nodeId("n2")];
     const again = new FaultBudget("recoverable", 3);
-    expect([n1, n2, n1].map((name) => again.mayDamage(name))).to.deep.equal([true, false, true]);
+    expect([n1, n2, n1].map((name) => again.mayCorrupt(name))).to.deep.equal([true, false, true]);
   });
 
   it("frees the share of a voter that is whole again, and never that of one that lost its disk", () => {
     const whole = new Set<NodeId>();
     const [n0, n1, n2] = ["n0", "n1", "n2"].map(nodeId) as [NodeId, NodeId, NodeId];
     const budget = new FaultBudget("recoverable", 3, (node) => whole.has(node));
-    expect(budget.mayDamage(n0)).to.equal(true);
+    expect(budget.mayCorrupt(n0)).to.equal(true);
     expect(budget.allows(n1)).to.equal(false);
     whole.add(n0);
     expect(budget.mayLose(n1)).to.equal(true);
     whole.add(n1);
-    expect([n0, n2].map((node) => budget.mayDamage(node) || budget.mayLose(node))).to.deep.equal([
+    expect([n0, n2].map((node) => budget.mayCorrupt(node) || budget.mayLose(node))).to.deep.equal([
       false,
       false,
     ]);
-    expect(budget.mayDamage(n1), "what is lost may be harmed").to.equal(true);
+    expect(budget.mayCorrupt(n1), "what is lost may be harmed").to.equal(true);
     expect(budget.allows(n2)).to.equal(false);
   });
 });

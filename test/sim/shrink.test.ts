@@ -2,7 +2,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
 import { calmSettings } from "#sim/settings";
-import type { Broke, Candidate } from "#sim/shrink/shrink";
+import type { Candidate, Failure } from "#sim/shrink/shrink";
 import { shrink } from "#sim/shrink/shrink";
 import type { Decision } from "#sim/world/decisions";
 
@@ -22,7 +22,7 @@ const room = { seeds: [1, 2, 3, 4, 5, 6, 7, 8], nodes: [3, 5, 7], rolesMin: { bo
 function shrunk(fails: (candidate: Candidate) => boolean, at = 20 * second) {
   const trying = shrink(found, at, room);
   let runs = 0;
-  let broke: Broke | undefined;
+  let broke: Failure | undefined;
   for (;;) {
     const step = trying.next(broke);
     if (step.done === true) return { ...step.value, runs };

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
-import { inputsShort, told } from "#bench/soak/fuzz";
+import { inputsShort, toSoakFailure } from "#bench/soak/fuzz";
 import type { Decoder } from "#bench/soak/fuzz/decoder";
 import { allDecoders, scratchFolder } from "#bench/soak/fuzz/decoders";
 import type { FuzzTally } from "#bench/soak/fuzz/feed";
@@ -95,7 +95,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
     expect(failure).to.include({ decoder: "planted", seed, what: "TypeError: x is undefined" });
     const { input, hex } = failure as { input: number; hex: string };
     expect([...Buffer.from(hex, "hex")]).to.include(7);
-    const { replay } = told(failure as Parameters<typeof told>[0]);
+    const { replay } = toSoakFailure(failure as Parameters<typeof toSoakFailure>[0]);
     expect(replay).to.equal(`npm run soak -- fuzz --decoder planted --seed 1 --from ${input} --inputs 1`);
     expect(fed(decoder, input, input + 1).failures).to.deep.equal([failure]);
   });

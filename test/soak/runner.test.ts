@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { runSoak } from "#bench/soak/support/runner";
 import type { Soak, SoakContext, SoakResult } from "#bench/soak/support/soak";
-import { wholeNumber } from "#bench/soak/support/soak";
+import { integerOption } from "#bench/soak/support/soak";
 import { projectRoot } from "../support/sources.ts";
 
 const result: SoakResult = {
@@ -104,7 +104,7 @@ describe("the soak runner @slow", () => {
 
   it("ends with 64 for an option that is none, or whose value is not allowed", async () => {
     const reads = planted(({ values }) => {
-      wholeNumber(values, "seed", 1);
+      integerOption(values, "seed", 1);
       return Promise.resolve(result);
     });
     for (const args of [["--speed"], ["--seed", "x"], ["left"]]) {
@@ -128,7 +128,7 @@ describe("the soak runner @slow", () => {
       progress.begin("steps", 400);
       for (let step = 0; step <= 100; step += 100) {
         progress.step(step);
-        await progress.breathe();
+        await progress.yieldToEventLoop();
         await new Promise((resolve) => setTimeout(resolve, 260));
       }
       return result;
@@ -143,7 +143,7 @@ describe("the soak runner @slow", () => {
     const works = planted(async ({ progress }) => {
       progress.begin("steps", 10);
       progress.step(3);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
       return result;
     });
     const { code, stdout, stderr } = await ran(works, [], { interrupt: true });

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { harmlessDiagnostics } from "#cli/sim/mutants-scratch";
+import { harmlessDiagnostics } from "#cli/mutants/scratch";
 import { projectRoot } from "./sources.ts";
 
 /** A file of `src/core`, as its path in the project, with another text. */

@@ -2,11 +2,11 @@ import type { Entry } from "#core/base/entry";
 import type { StoreOptions } from "#core/storage/log-store";
 import { makeEntries, recordOf, TestLog } from "../../storage/log-script.ts";
 import type { MemoryDisk } from "../../storage/memory-disk.ts";
-import type { Promised, ScriptedLog } from "./scripted-log.ts";
+import type { ExpectedState, ScriptedLog } from "./scripted-log.ts";
 import { metaOf } from "./scripted-log.ts";
 
-function fail(sentence: string): never {
-  throw new Error(sentence);
+function fail(message: string): never {
+  throw new Error(message);
 }
 
 /**
@@ -17,7 +17,7 @@ function fail(sentence: string): never {
 export function checkState(
   disk: MemoryDisk,
   options: StoreOptions,
-  promised: Promised,
+  promised: ExpectedState,
   script: ScriptedLog,
 ): void {
   const log = new TestLog(disk, options);
@@ -43,7 +43,7 @@ export function checkState(
 }
 
 /** @returns the recovered entries. */
-function checkRecovered(log: TestLog, promised: Promised, script: ScriptedLog): Entry[] {
+function checkRecovered(log: TestLog, promised: ExpectedState, script: ScriptedLog): Entry[] {
   const { recovered, first } = log;
   if (recovered.damage.length > 0)
     fail(`a crash was reported as corruption: ${JSON.stringify(recovered.damage)}`);

@@ -3,7 +3,7 @@ import { everyChoiceUpTo } from "../../storage/every-choice.ts";
 import type { Choose } from "../../storage/memory-inode.ts";
 
 /** A seeded xorshift generator: fast, and random enough for sampling. */
-export class Chance {
+export class Xorshift {
   private state: number;
 
   constructor(seed: number) {
@@ -42,10 +42,10 @@ type Policy = (at: number, choices: number) => number;
  */
 export function exploreChoices(
   test: (choose: Choose, made: Choices) => void,
-  wholeMax: number,
-  chance: Chance,
+  exhaustiveMax: number,
+  random: Xorshift,
 ): boolean {
-  if (everyChoiceUpTo(wholeMax, test) !== undefined) return true;
+  if (everyChoiceUpTo(exhaustiveMax, test) !== undefined) return true;
   let runs = 0;
   const follow = (policy: Policy): number => {
     const made: number[] = [];
@@ -58,8 +58,8 @@ export function exploreChoices(
     return made.length;
   };
   const places = follow((_, choices) => choices - 1);
-  for (const policy of shapes(places)) if (runs < wholeMax) follow(policy);
-  while (runs < wholeMax) follow((_, choices) => chance.below(choices));
+  for (const policy of shapes(places)) if (runs < exhaustiveMax) follow(policy);
+  while (runs < exhaustiveMax) follow((_, choices) => random.below(choices));
   return false;
 }
 

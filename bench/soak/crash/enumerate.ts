@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { openStore } from "#core/storage/open-store";
+import { openStore } from "#core/storage/recovery/open-store";
 import type { Choices } from "../../storage/every-choice.ts";
 import { identity } from "../../storage/log-script.ts";
 import type { MemoryDisk } from "../../storage/memory-disk.ts";
 import { checkState } from "./check-state.ts";
-import { Chance, exploreChoices } from "./choices.ts";
-import type { Promised } from "./scripted-log.ts";
+import { exploreChoices, Xorshift } from "./choices.ts";
+import type { ExpectedState } from "./scripted-log.ts";
 import { ScriptedLog } from "./scripted-log.ts";
 import type { CrashScript } from "./scripts.ts";
 
@@ -72,10 +72,10 @@ function ordersOf({ seed, orders }: CrashSettings): Order[] {
     all.push({ name: "step by step", next: (waiting, left) => (waiting === 0 && left > 0 ? -1 : 0) });
   }
   for (let n = 0; n < orders; n++) {
-    const chance = new Chance(seed + n);
+    const random = new Xorshift(seed + n);
     const next = (waiting: number, stepsLeft: number): number => {
-      const step = stepsLeft > 0 && (waiting === 0 || chance.below(4) === 0);
-      return step ? -1 : chance.below(waiting);
+      const step = stepsLeft > 0 && (waiting === 0 || random.below(4) === 0);
+      return step ? -1 : random.below(waiting);
     };
     all.push({ name: `random, seed ${seed + n}`, next });
   }
@@ -113,7 +113,7 @@ export function* crashScript(
         log.apply(step);
         next += 1;
       } else {
-        log.carryOut(place);
+        log.execute(place);
         calls += 1;
       }
     }
@@ -134,10 +134,10 @@ interface CrashPoint {
 /** One moment at which the power fails, or the process is killed. */
 class Crash {
   private readonly at: CrashPoint;
-  private readonly promised: Promised;
+  private readonly promised: ExpectedState;
   /** A fingerprint of the expected contents: equal strings mean equal expectations. */
   readonly promise: string;
-  private readonly chance: Chance;
+  private readonly random: Xorshift;
 
   constructor(at: CrashPoint) {
     this.at = at;
@@ -146,7 +146,7 @@ class Crash {
     const ends = versions.map((version) => version[version.length - 1]?.chainCrc ?? 0);
     const last = acked[acked.length - 1]?.chainCrc ?? 0;
     this.promise = [acked.length, last, ends, savedMin, savedMax, stages, trimmed].join(";");
-    this.chance = new Chance(at.settings.seed + at.calls);
+    this.random = new Xorshift(at.settings.seed + at.calls);
   }
 
   *run(): Generator<void> {
@@ -197,7 +197,7 @@ class Crash {
         this.open(after, made, recoveryCalls);
       },
       subsetsMax,
-      this.chance,
+      this.random,
     );
     if (whole) tally.whole += 1;
     else tally.sampled += 1;

@@ -1,9 +1,9 @@
 import { nodeId } from "#core/base/brand";
 import type { Entry, LogEnd } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
-import type { Identity, Stage } from "#core/storage/identity";
+import type { Identity, Stage } from "#core/storage/format/identity";
+import type { Meta } from "#core/storage/format/meta";
 import type { StoreOptions } from "#core/storage/log-store";
-import type { Meta } from "#core/storage/meta";
 import { endOfAll, identity, makeEntries, TestLog } from "../../storage/log-script.ts";
 import { MemoryDisk } from "../../storage/memory-disk.ts";
 
@@ -20,7 +20,7 @@ export type Step =
   | { readonly do: "stage"; readonly stage: Stage };
 
 /** What a store must recover after a crash. */
-export interface Promised {
+export interface ExpectedState {
   /** Entries reported as synced and not truncated since. They must be a prefix of the log. */
   readonly acked: readonly Entry[];
   /** The log is a prefix of one of these. */
@@ -118,8 +118,8 @@ export class ScriptedLog {
   }
 
   /** Executes one pending disk call. */
-  carryOut(place: number): void {
-    this.disk.stepAt(place);
+  execute(position: number): void {
+    this.disk.stepAt(position);
     if (this.log.failures.length > 0) throw new Error(`the store failed: ${this.log.failures.join()}`);
     for (; this.syncedSeen < this.log.synced.length; this.syncedSeen++) {
       const last = this.log.synced[this.syncedSeen] ?? -1;
@@ -131,10 +131,10 @@ export class ScriptedLog {
   }
 
   settle(): void {
-    while (this.disk.waiting > 0) this.carryOut(0);
+    while (this.disk.waiting > 0) this.execute(0);
   }
 
-  get promised(): Promised {
+  get promised(): ExpectedState {
     return {
       acked: this.acked,
       versions: [this.entries, ...this.before],

@@ -22,7 +22,7 @@ export interface CrashScript {
 }
 
 const append = (lengths: readonly number[], newTerm = false): Step => ({ do: "append", lengths, newTerm });
-const cut = (back: number): Step => ({ do: "truncate", back });
+const truncate = (back: number): Step => ({ do: "truncate", back });
 const save = (peers = 0): Step => ({ do: "save", peers });
 const mark: Step = { do: "mark" };
 const trim = (count: number): Step => ({ do: "trim", count });
@@ -105,53 +105,53 @@ const rolls: readonly Plan[] = [
 ];
 
 const truncations: readonly Plan[] = [
-  { name: "a cut within a batch", before: [append([100, 400, 300])], steps: [cut(2)] },
+  { name: "a cut within a batch", before: [append([100, 400, 300])], steps: [truncate(2)] },
   {
     name: "a cut within a batch, and another append",
     before: [append([100, 400, 300])],
-    steps: [cut(2), append([20], true)],
+    steps: [truncate(2), append([20], true)],
   },
   {
     name: "a cut between batches",
     options: splitting,
     before: [append([250]), append([280]), append([270])],
-    steps: [cut(2), append([260], true)],
+    steps: [truncate(2), append([260], true)],
   },
   {
     name: "a cut of everything",
     before: [append([500]), append([900])],
-    steps: [cut(2), append([30], true)],
+    steps: [truncate(2), append([30], true)],
   },
   {
     name: "a cut within one large batch",
     options: middle,
     before: [append([900, 900, 900, 900, 900])],
-    steps: [cut(3), append([1_200], true)],
+    steps: [truncate(3), append([1_200], true)],
   },
   {
     name: "a cut over a segment",
     before: [append([3_000]), append([3_000])],
-    steps: [cut(1), append([40], true)],
+    steps: [truncate(1), append([40], true)],
   },
   {
     name: "a cut over a segment into a batch",
     before: [append([1_500, 1_400]), append([3_000])],
-    steps: [cut(2), append([700], true)],
+    steps: [truncate(2), append([700], true)],
   },
   {
     name: "a cut over two segments",
     before: [append([300]), append([3_200]), append([3_300]), append([2_500])],
-    steps: [cut(3), append([900], true)],
+    steps: [truncate(3), append([900], true)],
   },
   {
     name: "two cuts that follow each other",
     before: [append([200, 300]), append([400, 100])],
-    steps: [cut(1), append([350], true), cut(2), append([60], true)],
+    steps: [truncate(1), append([350], true), truncate(2), append([60], true)],
   },
   {
     name: "a cut of what is still being written",
     before: [append([90])],
-    steps: [append([600]), cut(1), append([500], true)],
+    steps: [append([600]), truncate(1), append([500], true)],
   },
 ];
 
@@ -173,17 +173,17 @@ const combined: readonly Plan[] = [
   {
     name: "a new term takes a tail's place",
     before: [append([200, 500]), append([400])],
-    steps: [save(), cut(2), append([350, 20], true)],
+    steps: [save(), truncate(2), append([350, 20], true)],
   },
   {
     name: "a new term takes a segment's place",
     before: [append([2_000, 1_000]), append([3_000])],
-    steps: [save(), cut(2), append([1_400], true), save()],
+    steps: [save(), truncate(2), append([1_400], true), save()],
   },
   {
     name: "a roll, a cut back over it, and a roll again",
     before: [append([3_000])],
-    steps: [append([2_500]), cut(1), append([2_700], true)],
+    steps: [append([2_500]), truncate(1), append([2_700], true)],
   },
   {
     name: "a mark, a vote, an append and a stage",
@@ -195,7 +195,7 @@ const combined: readonly Plan[] = [
 /** Five segments, of which the first two were deleted. The next segment recycles the first file. */
 const trimmed: readonly Step[] = [...[0, 1, 2, 3].map(() => append([3_000])), trim(2), append([3_000])];
 
-const usedAgain: readonly Plan[] = [
+const recycled: readonly Plan[] = [
   {
     name: "segments that go, and one of them in use again",
     before: [0, 1, 2, 3].map(() => append([3_000])),
@@ -204,7 +204,7 @@ const usedAgain: readonly Plan[] = [
   { name: "a roll to a segment that is used again", before: trimmed, steps: [append([3_000])] },
 ];
 
-const withinUsedAgain: readonly Plan[] = [
+const withinRecycled: readonly Plan[] = [
   {
     name: "a batch of five over the same records of before",
     before: [...[0, 1, 2, 3].map(() => append([500, 500, 500, 500, 500])), trim(10), append([3_000])],
@@ -218,12 +218,12 @@ const withinUsedAgain: readonly Plan[] = [
   {
     name: "a cut within a segment that is used again",
     before: [...trimmed, append([500, 900]), append([400])],
-    steps: [cut(2), append([60], true)],
+    steps: [truncate(2), append([60], true)],
   },
   {
     name: "a cut back over a segment that is used again, and on",
     before: [...trimmed, append([3_000])],
-    steps: [cut(1), append([2_500], true), append([1_300])],
+    steps: [truncate(1), append([2_500], true), append([1_300])],
   },
 ];
 
@@ -236,6 +236,6 @@ export const crashScripts: readonly CrashScript[] = [
   ...of("truncation", truncations),
   ...of("term change", termChanges),
   ...of("combined", combined),
-  ...of("segment used again", usedAgain),
-  ...of("within one used again", withinUsedAgain),
+  ...of("segment used again", recycled),
+  ...of("within one used again", withinRecycled),
 ];

@@ -26,16 +26,16 @@ export interface Classified {
   readonly mended: boolean;
 }
 
-function fail(sentence: string): never {
-  throw new Error(sentence);
+function fail(message: string): never {
+  throw new Error(message);
 }
 
 /**
  * Opens a modified disk, which cannot be reused afterwards, and reads all entries.
  * @throws Error if the store returns data that was not written, or if corruption cannot be repaired.
  */
-export function classify(made: FlipLog, disk: MemoryDisk, mend: boolean): Classified {
-  const { entries } = made;
+export function classify(flipLog: FlipLog, disk: MemoryDisk, repair: boolean): Classified {
+  const { entries } = flipLog;
   let log: TestLog;
   try {
     log = new TestLog(disk, flipOptions);
@@ -48,8 +48,8 @@ export function classify(made: FlipLog, disk: MemoryDisk, mend: boolean): Classi
   if (damage.length > 0) {
     readAround(log, entries);
     if (end.index !== entries.length - 1) fail("corrupt entries were truncated");
-    if (mend) mendAll(log, entries);
-    return { verdict: "damaged", lost: 0, mended: mend };
+    if (repair) repairAll(log, entries);
+    return { verdict: "damaged", lost: 0, mended: repair };
   }
   const kept = log.readAll();
   const written = entries.slice(log.first);
@@ -70,7 +70,7 @@ function readAround(log: TestLog, entries: readonly Entry[]): void {
     if (first < next || last < first || last >= entries.length)
       fail(`${first} to ${last} is not a valid corrupt range`);
     readRun(log, entries, { first: next, last: first - 1 });
-    for (let index = first; index <= last; index++) readDamaged(log, entries, index);
+    for (let index = first; index <= last; index++) readCorrupt(log, entries, index);
     next = last + 1;
   }
   readRun(log, entries, { first: next, last: entries.length - 1 });
@@ -89,7 +89,7 @@ function readRun(
   }
 }
 
-function readDamaged(log: TestLog, entries: readonly Entry[], index: number): void {
+function readCorrupt(log: TestLog, entries: readonly Entry[], index: number): void {
   try {
     expectSame(log.read(index, 1, index).entries, entries.slice(index, index + 1));
   } catch (error) {
@@ -97,21 +97,21 @@ function readDamaged(log: TestLog, entries: readonly Entry[], index: number): vo
   }
 }
 
-function mendAll(log: TestLog, entries: readonly Entry[]): void {
+function repairAll(log: TestLog, entries: readonly Entry[]): void {
   for (const { first, last } of log.recovered.damage) {
-    if (!log.mend(entries.slice(first, last + 1))) fail(`${first} to ${last} could not be repaired`);
+    if (!log.repair(entries.slice(first, last + 1))) fail(`${first} to ${last} could not be repaired`);
   }
-  if (log.store.damage().length > 0) fail("corruption remains after the repair");
-  expectWhole(log, entries);
+  if (log.store.corruptIndexes().length > 0) fail("corruption remains after the repair");
+  expectIntact(log, entries);
   const again = new TestLog(
     log.disk.crashed(() => 0),
     flipOptions,
   );
   if (again.recovered.damage.length > 0) fail("corruption reappeared after a crash");
-  expectWhole(again, entries);
+  expectIntact(again, entries);
 }
 
-function expectWhole(log: TestLog, entries: readonly Entry[]): void {
+function expectIntact(log: TestLog, entries: readonly Entry[]): void {
   const got = log.readAll();
   const written = entries.slice(log.first);
   const end = endOfAll(got, emptyLogEnd);

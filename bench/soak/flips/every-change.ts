@@ -43,13 +43,13 @@ export class ChangeTally {
 }
 
 /** Flips each bit in turn. Repair is tested for only one bit per byte, because it doubles the cost. */
-export function* everyFlip(made: FlipLog, settings: ChangeSettings, tally: ChangeTally): Generator<void> {
+export function* everyFlip(flipLog: FlipLog, settings: ChangeSettings, tally: ChangeTally): Generator<void> {
   const every = settings === "every byte";
-  for (const offset of every ? allOffsets() : spreadOffsets(made, settings.flips)) {
+  for (const offset of every ? allOffsets() : spreadOffsets(flipLog, settings.flips)) {
     for (let bit = 0; bit < 8; bit++) {
-      const mend = bit === offset % 8;
-      if (!every && !mend) continue;
-      tryChange(made, { kind: "flip", offset, bit }, { mend, tally });
+      const repair = bit === offset % 8;
+      if (!every && !repair) continue;
+      tryChange(flipLog, { kind: "flip", offset, bit }, { repair, tally });
       yield;
     }
   }
@@ -57,13 +57,13 @@ export function* everyFlip(made: FlipLog, settings: ChangeSettings, tally: Chang
 
 /** Truncates the file to every shorter length. */
 export function* everyTruncation(
-  made: FlipLog,
+  flipLog: FlipLog,
   settings: ChangeSettings,
   tally: ChangeTally,
 ): Generator<void> {
-  const lengths = settings === "every byte" ? allOffsets() : spreadOffsets(made, settings.truncations);
+  const lengths = settings === "every byte" ? allOffsets() : spreadOffsets(flipLog, settings.truncations);
   for (const length of lengths) {
-    tryChange(made, { kind: "truncate", length }, { mend: true, tally });
+    tryChange(flipLog, { kind: "truncate", length }, { repair: true, tally });
     yield;
   }
 }
@@ -82,14 +82,14 @@ function* spreadOffsets({ regionOf }: FlipLog, perRegion: number): Generator<num
 }
 
 function tryChange(
-  made: FlipLog,
+  flipLog: FlipLog,
   change: Change,
-  { mend, tally }: { readonly mend: boolean; readonly tally: ChangeTally },
+  { repair, tally }: { readonly repair: boolean; readonly tally: ChangeTally },
 ): void {
-  const region = made.regionOf[change.kind === "flip" ? change.offset : change.length] ?? "behind";
+  const region = flipLog.regionOf[change.kind === "flip" ? change.offset : change.length] ?? "behind";
   try {
-    const classified = classify(made, changed(made, change), mend);
-    const unproven = made.entries.length - made.proven;
+    const classified = classify(flipLog, changed(flipLog, change), repair);
+    const unproven = flipLog.entries.length - flipLog.proven;
     if (change.kind === "flip" && classified.lost > unproven)
       throw new Error("an entry known to be synced was truncated");
     if (change.kind === "truncate" && classified.lost > 0)
@@ -110,6 +110,6 @@ export function changed(
 ): MemoryDisk {
   const copy = disk.crashed(() => 0);
   if (change.kind === "flip") copy.flip(segmentPath, change.offset, 1 << change.bit);
-  else copy.plant(segmentPath, disk.content(segmentPath).subarray(0, change.length));
+  else copy.putFile(segmentPath, disk.content(segmentPath).subarray(0, change.length));
   return copy;
 }

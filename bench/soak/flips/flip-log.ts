@@ -1,10 +1,10 @@
 import { getU32 } from "#core/base/bytes";
 import type { Entry, EntryContent } from "#core/base/entry";
 import { emptyLogEnd, encodeEntries, recordHeaderBytes } from "#core/base/entry";
-import { decodeBatchHeader, directorySeed } from "#core/storage/batch";
-import { alignUp, batchHeaderBytes, positionOf, segmentHeaderBytes } from "#core/storage/format";
+import { decodeBatchHeader, directorySeed } from "#core/storage/format/batch";
+import { alignUp, batchHeaderBytes, positionOf, segmentHeaderBytes } from "#core/storage/format/format";
+import { segmentName } from "#core/storage/format/segment";
 import type { StoreOptions } from "#core/storage/log-store";
-import { segmentName } from "#core/storage/segment";
 import { endOfAll, identity, smallOptions, TestLog } from "../../storage/log-script.ts";
 import { MemoryDisk } from "../../storage/memory-disk.ts";
 
@@ -83,7 +83,7 @@ const fillers: readonly Batch[] = [...new Array(53).fill(1_000), 100].map((lengt
  * last batch has no sync marker and ends the log.
  * @param recycled whether the segment file previously held other records instead of zeros.
  */
-export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
+export function makeFlipLog(rolled: boolean, recycled = false): FlipLog {
   const disk = new MemoryDisk();
   const log = new TestLog(disk, flipOptions, identity);
   const entries: Entry[] = [];
@@ -99,7 +99,7 @@ export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
     if (batch.mark === true) log.store.markIdle();
     disk.run();
   };
-  if (usedAgain) {
+  if (recycled) {
     for (let n = 0; n < 4; n++) for (const batch of fillers) append(batch);
     log.store.trim(2 * fillers.length - 1);
     disk.run();
@@ -108,7 +108,7 @@ export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
     log.store.trim(4 * fillers.length - 1);
     disk.run();
   }
-  const number = usedAgain ? 5 : 0;
+  const number = recycled ? 5 : 0;
   const segmentPath = `g0/${segmentName(number)}`;
   for (const batch of batches) append(batch);
   if (rolled) append({ term: 7, lengths: [30_000, 40], mark: true });
@@ -125,7 +125,7 @@ export function makeFlipLog(rolled: boolean, usedAgain = false): FlipLog {
 function regionsOf(content: Uint8Array, number: number): Region[] {
   const all = new Array<Region>(content.length).fill("behind");
   all.fill("segment header", 0, segmentHeaderBytes);
-  const seed = directorySeed(identity.incarnation);
+  const seed = directorySeed(identity.directoryId);
   let lastFrame = segmentHeaderBytes;
   let lastStop = segmentHeaderBytes;
   let at = segmentHeaderBytes;

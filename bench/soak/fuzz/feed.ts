@@ -121,9 +121,9 @@ function measured(decoder: Decoder, input: Uint8Array, tally: FuzzTally): string
   for (let left = triesMax; left > 0 && least > allowed; left--) {
     // Garbage from the previous try would mask this try's allocation if it were collected meanwhile.
     if (left < triesMax) collectGarbage();
-    const before = held();
+    const before = usedMemory();
     outcome = decodeOnce(decoder, input);
-    least = Math.min(least, Math.max(0, held() - before));
+    least = Math.min(least, Math.max(0, usedMemory() - before));
   }
   tally.measured += 1;
   if (least > tally.allocatedMax) tally.allocatedMax = least;
@@ -131,7 +131,7 @@ function measured(decoder: Decoder, input: Uint8Array, tally: FuzzTally): string
   return `allocated ${least} bytes for an input of ${input.length}, at most ${allowed} are allowed`;
 }
 
-function held(): number {
+function usedMemory(): number {
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }

@@ -4,7 +4,7 @@ import type { FaultCode } from "#core/base/errors";
 import { faultCodes, LogError } from "#core/base/errors";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
-import type { Hello } from "#core/node/peer-frame";
+import type { Hello } from "#core/node/peers/peer-frame";
 import {
   beginFrame,
   decodeFetch,
@@ -14,22 +14,22 @@ import {
   encodeHello,
   encodeRefusal,
   readFrameHeader,
-} from "#core/node/peer-frame";
-import { decodeRecords, encodeRecords } from "#core/node/repair";
+} from "#core/node/peers/peer-frame";
+import { decodeRecords, encodeRecords } from "#core/node/repair/repair";
 import {
+  decodeChunk,
+  decodeChunkRequest,
   decodeOffer,
-  decodePiece,
-  decodeWanted,
+  encodeChunk,
+  encodeChunkRequest,
   encodeOffer,
-  encodePiece,
-  encodeWanted,
-} from "#core/node/snapshot-frame";
+} from "#core/node/snapshot/snapshot-frame";
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
 import type { Message } from "#core/raft/message";
-import { stages } from "#core/storage/identity";
+import { stages } from "#core/storage/format/identity";
 import { decodeFrames, encodeFrames } from "#prod/grpc/frame-codec";
 import { FrameParser } from "#prod/wire/frame-socket";
-import { decodeAnswer, encodeAnswer } from "#prod/wire/greeting";
+import { decodeGreetingResponse, encodeGreetingResponse } from "#prod/wire/greeting";
 import { anyRequest, anyResponse } from "./client-messages.ts";
 import type { Decoder } from "./decoder.ts";
 import { chained, group, hex, index, node, u32, u53 } from "./generators.ts";
@@ -133,13 +133,13 @@ const peerFrames: fc.Arbitrary<Uint8Array> = fc.oneof(
   fc
     .record({ group, chain: chained, at: u53, bytes: u53 })
     .map((offer) => encodeOffer(offer.group, { ...offer, end: offer.chain.end })),
-  fc.record({ group, index, offset: u53 }).map((wanted) => encodeWanted(wanted.group, wanted)),
+  fc.record({ group, index, offset: u53 }).map((wanted) => encodeChunkRequest(wanted.group, wanted)),
   fc
     .record({ group, index, offset: u53, bytes: fc.uint8Array({ maxLength: 200 }) })
-    .map((piece) => encodePiece(piece.group, piece)),
+    .map((piece) => encodeChunk(piece.group, piece)),
 );
 
-/** Reads a frame as `core/node/links.ts` and `group.ts` do, all types on one connection. */
+/** Reads a frame as `core/node/peers/links.ts` and `group.ts` do, all types on one connection. */
 function decodePeerFrame(input: Uint8Array): unknown {
   const reader = new ByteReader(input);
   const { type } = readFrameHeader(reader);
@@ -156,9 +156,9 @@ function decodePeerFrame(input: Uint8Array): unknown {
     case "offer":
       return decodeOffer(reader);
     case "want":
-      return decodeWanted(reader);
+      return decodeChunkRequest(reader);
     case "piece":
-      return decodePiece(reader);
+      return decodeChunk(reader);
     case "raft": {
       const decoded = decodeMessage(reader);
       reader.done();
@@ -260,8 +260,8 @@ const greetingAnswer: Decoder = {
   name: "greeting-answer",
   valid: fc
     .tuple(fc.constantFrom("welcome", "refused", "not-understood"), fc.string({ maxLength: 300 }))
-    .map(([verdict, why]) => encodeAnswer(verdict, why)),
-  decode: decodeAnswer,
+    .map(([verdict, why]) => encodeGreetingResponse(verdict, why)),
+  decode: decodeGreetingResponse,
   codes: ["malformed-frame", "wrong-version"],
 };
 

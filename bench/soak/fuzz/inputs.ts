@@ -1,7 +1,7 @@
 import fc from "fast-check";
-import { joined } from "#core/base/bytes";
+import { concatBytes } from "#core/base/bytes";
 import { crc32c } from "#core/base/crc32c";
-import { Chance } from "../crash/choices.ts";
+import { Xorshift } from "../crash/choices.ts";
 import type { Decoder } from "./decoder.ts";
 
 const poolSize = 256;
@@ -41,10 +41,10 @@ export class Inputs {
   }
 
   at(n: number): Uint8Array {
-    const chance = new Chance(this.key ^ Math.imul(n, 0x9e3779b1));
-    const form = this.formAt(chance.below(20));
-    const input = this.make(form, chance);
-    if (this.decoder.seal !== undefined && form !== "random" && chance.below(2) === 0)
+    const random = new Xorshift(this.key ^ Math.imul(n, 0x9e3779b1));
+    const form = this.formAt(random.below(20));
+    const input = this.make(form, random);
+    if (this.decoder.seal !== undefined && form !== "random" && random.below(2) === 0)
       this.decoder.seal(input);
     return input;
   }
@@ -58,77 +58,77 @@ export class Inputs {
     return "changed";
   }
 
-  private pick(chance: Chance): Uint8Array {
-    return (this.pool[chance.below(this.pool.length)] ?? new Uint8Array(0)).slice();
+  private pick(random: Xorshift): Uint8Array {
+    return (this.pool[random.below(this.pool.length)] ?? new Uint8Array(0)).slice();
   }
 
-  private make(form: Form, chance: Chance): Uint8Array {
+  private make(form: Form, random: Xorshift): Uint8Array {
     switch (form) {
       case "random":
-        return noise(chance, chance.below(chance.below(4) === 0 ? lengthMax : 128));
+        return noise(random, random.below(random.below(4) === 0 ? lengthMax : 128));
       case "begun": {
-        const begun = this.pick(chance);
-        fillNoise(begun, chance.below(begun.length + 1), chance);
+        const begun = this.pick(random);
+        fillNoise(begun, random.below(begun.length + 1), random);
         return begun;
       }
       case "valid":
-        return this.pick(chance);
+        return this.pick(random);
       case "changed":
-        return change(this.pick(chance), chance);
+        return change(this.pick(random), random);
       case "spliced length":
-        return spliceLength(this.pick(chance), chance);
+        return spliceLength(this.pick(random), random);
       case "spliced": {
-        const head = this.pick(chance);
-        const tail = this.pick(chance);
-        return joined([
-          head.subarray(0, chance.below(head.length + 1)),
-          tail.subarray(chance.below(tail.length + 1)),
+        const head = this.pick(random);
+        const tail = this.pick(random);
+        return concatBytes([
+          head.subarray(0, random.below(head.length + 1)),
+          tail.subarray(random.below(tail.length + 1)),
         ]);
       }
       case "resized": {
-        const whole = this.pick(chance);
-        const longer = chance.below(2) === 0;
+        const whole = this.pick(random);
+        const longer = random.below(2) === 0;
         return longer
-          ? joined([whole, noise(chance, 1 + chance.below(64))])
-          : whole.slice(0, chance.below(whole.length + 1));
+          ? concatBytes([whole, noise(random, 1 + random.below(64))])
+          : whole.slice(0, random.below(whole.length + 1));
       }
       case "word":
-        return this.putWords(this.pick(chance), chance);
+        return this.putWords(this.pick(random), random);
     }
   }
 
-  private putWords(input: Uint8Array, chance: Chance): Uint8Array {
+  private putWords(input: Uint8Array, random: Xorshift): Uint8Array {
     const words = this.decoder.words ?? this.pool;
     let out = input;
-    for (let left = 1 + chance.below(3); left > 0; left--) {
-      const word = words[chance.below(words.length)] ?? new Uint8Array(0);
-      const at = chance.below(out.length + 1);
-      const over = chance.below(2) === 0 ? word.length : 0;
-      out = joined([out.subarray(0, at), word, out.subarray(Math.min(out.length, at + over))]);
+    for (let left = 1 + random.below(3); left > 0; left--) {
+      const word = words[random.below(words.length)] ?? new Uint8Array(0);
+      const at = random.below(out.length + 1);
+      const over = random.below(2) === 0 ? word.length : 0;
+      out = concatBytes([out.subarray(0, at), word, out.subarray(Math.min(out.length, at + over))]);
       if (out.length > 4 * lengthMax) break;
     }
     return out;
   }
 }
 
-function change(input: Uint8Array, chance: Chance): Uint8Array {
-  for (let left = 1 + chance.below(6); left > 0 && input.length > 0; left--) {
-    const at = chance.below(input.length);
+function change(input: Uint8Array, random: Xorshift): Uint8Array {
+  for (let left = 1 + random.below(6); left > 0 && input.length > 0; left--) {
+    const at = random.below(input.length);
     const byte = input[at] ?? 0;
-    const how = chance.below(4);
-    if (how === 0) input[at] = byte ^ (1 << chance.below(8));
-    else if (how === 1) input[at] = chance.next();
-    else if (how === 2) input[at] = byte + (chance.below(2) === 0 ? 1 : -1);
-    else input[at] = chance.below(2) === 0 ? 0 : 255;
+    const how = random.below(4);
+    if (how === 0) input[at] = byte ^ (1 << random.below(8));
+    else if (how === 1) input[at] = random.next();
+    else if (how === 2) input[at] = byte + (random.below(2) === 0 ? 1 : -1);
+    else input[at] = random.below(2) === 0 ? 0 : 255;
   }
   return input;
 }
 
 /** Overwrites one, two, four or eight bytes with a boundary value, big-endian as in all the formats. */
-function spliceLength(input: Uint8Array, chance: Chance): Uint8Array {
-  const bytes = [1, 2, 4, 4, 8][chance.below(5)] ?? 4;
-  const value = extremes[chance.below(extremes.length)] ?? 0;
-  const at = chance.below(Math.max(1, input.length - bytes + 1));
+function spliceLength(input: Uint8Array, random: Xorshift): Uint8Array {
+  const bytes = [1, 2, 4, 4, 8][random.below(5)] ?? 4;
+  const value = extremes[random.below(extremes.length)] ?? 0;
+  const at = random.below(Math.max(1, input.length - bytes + 1));
   for (let n = 0; n < bytes && at + n < input.length; n++) {
     const shift = (bytes - 1 - n) * 8;
     input[at + n] = shift >= 32 ? 0 : value >>> shift;
@@ -136,12 +136,12 @@ function spliceLength(input: Uint8Array, chance: Chance): Uint8Array {
   return input;
 }
 
-function noise(chance: Chance, length: number): Uint8Array {
+function noise(random: Xorshift, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
-  fillNoise(bytes, 0, chance);
+  fillNoise(bytes, 0, random);
   return bytes;
 }
 
-function fillNoise(bytes: Uint8Array, from: number, chance: Chance): void {
-  for (let at = from; at < bytes.length; at++) bytes[at] = chance.next() >>> 13;
+function fillNoise(bytes: Uint8Array, from: number, random: Xorshift): void {
+  for (let at = from; at < bytes.length; at++) bytes[at] = random.next() >>> 13;
 }

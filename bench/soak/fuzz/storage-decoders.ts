@@ -3,11 +3,16 @@ import { ByteWriter, getU32, getU64, putU32, putU64 } from "#core/base/bytes";
 import { crc32c, crcOf, crcStart, crcUpdate, crcUpdateU32 } from "#core/base/crc32c";
 import type { LogEnd } from "#core/base/entry";
 import { decodeEntry, recordHeaderBytes } from "#core/base/entry";
-import { decodeBatchHeader, directorySeed, encodeBatchHeader, placeSeed } from "#core/storage/batch";
-import { positionOf } from "#core/storage/format";
-import { decodeIdentity, encodeIdentity, stages } from "#core/storage/identity";
-import { decodeSlot, encodeSlot } from "#core/storage/meta";
-import { decodeSegmentHeader, encodeSegmentHeader } from "#core/storage/segment";
+import {
+  decodeBatchHeader,
+  directorySeed,
+  encodeBatchHeader,
+  positionSeed,
+} from "#core/storage/format/batch";
+import { positionOf } from "#core/storage/format/format";
+import { decodeIdentity, encodeIdentity, stages } from "#core/storage/format/identity";
+import { decodeSlot, encodeSlot } from "#core/storage/format/meta";
+import { decodeSegmentHeader, encodeSegmentHeader } from "#core/storage/format/segment";
 import type { Decoder } from "./decoder.ts";
 import { chained, group, hex, index, logEnd, node, u32, u53 } from "./generators.ts";
 
@@ -77,7 +82,7 @@ const batchHeader: Decoder = {
       syncedPosition: u53,
     })
     .map((header) => encodeBatchHeader(header, directory, position)),
-  seal: sealer(64, placeSeed(directory, position)),
+  seal: sealer(64, positionSeed(directory, position)),
   decode: (input) => decodeBatchHeader(input, 0, directory, position),
   codes: ["wrong-version"],
 };
@@ -97,7 +102,7 @@ const segmentHeader: Decoder = {
       voters: fc.array(node, { maxLength: 7 }),
     })
     .map((header) => encodeSegmentHeader({ ...header, number: segment }, directory)),
-  seal: sealer(4_096, placeSeed(directory, positionOf(segment, 0))),
+  seal: sealer(4_096, positionSeed(directory, positionOf(segment, 0))),
   decode: (input) => decodeSegmentHeader(input, 0, directory, segment),
   codes: ["wrong-version"],
 };
@@ -119,7 +124,7 @@ const metaSlot: Decoder = {
       }),
     })
     .map((record) => encodeSlot(record, directory, slot)),
-  seal: sealer(4_096, placeSeed(directory, slot)),
+  seal: sealer(4_096, positionSeed(directory, slot)),
   decode: (input) => decodeSlot(input, directory, slot),
   codes: ["wrong-version", "damaged"],
 };
@@ -132,7 +137,7 @@ const identity: Decoder = {
       cluster: fc.oneof(fc.constant(""), hex(32)),
       group,
       node,
-      incarnation: hex(16),
+      directoryId: hex(16),
       voters: fc.array(node, { maxLength: 7 }),
       stage: fc.constantFrom(...stages),
     })

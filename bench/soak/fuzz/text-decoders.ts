@@ -2,8 +2,8 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import fc from "fast-check";
 import { checkedPeers } from "#prod/base/peer-list";
-import { loadConfig } from "#prod/config/config";
-import { configKeys } from "#prod/config/config-keys";
+import { loadConfig } from "#prod/log/config";
+import { configKeys } from "#prod/log/config-keys";
 import type { Decoder } from "./decoder.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -4,21 +4,21 @@ import type { Decoder } from "./decoder.ts";
 import type { FuzzTally } from "./feed.ts";
 import { failureOf, newTally } from "./feed.ts";
 import { Inputs } from "./inputs.ts";
-import type { FeedOrder } from "./worker.ts";
+import type { FuzzJob } from "./worker.ts";
 
 /** An input that takes longer counts as a hang. A busy machine can delay any input for seconds. */
 const hangMs = 20_000;
-const lookEveryMs = 100;
+const pollMs = 100;
 
 /** Fuzzes a decoder in a worker thread, which is terminated if an input hangs or the user interrupts. */
 export async function feedWatched(
   decoder: Decoder,
-  order: Omit<FeedOrder, "decoder" | "done">,
+  order: Omit<FuzzJob, "decoder" | "done">,
   progress: Progress,
 ): Promise<FuzzTally> {
   const done = new Int32Array(new SharedArrayBuffer(4));
   done[0] = order.from;
-  const workerData: FeedOrder = { ...order, decoder: decoder.name, done };
+  const workerData: FuzzJob = { ...order, decoder: decoder.name, done };
   const worker = new Worker(new URL("./worker.js", import.meta.url), { workerData });
   let result: FuzzTally | Error | undefined;
   worker.on("message", (tally: FuzzTally) => {
@@ -33,11 +33,11 @@ export async function feedWatched(
   try {
     let seen = order.from;
     for (let seenAt = performance.now(); result === undefined; ) {
-      await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+      await new Promise((resolve) => setTimeout(resolve, pollMs));
       const now = Atomics.load(done, 0);
       if (now !== seen) [seen, seenAt] = [now, performance.now()];
       progress.step(now - order.from);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
       if (performance.now() - seenAt > hangMs) return broken(decoder, order, seen, "hangs");
     }
     if (result instanceof Error) return broken(decoder, order, seen, `ended its thread: ${result.message}`);

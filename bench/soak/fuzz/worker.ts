@@ -3,7 +3,7 @@ import { allDecoders } from "./decoders.ts";
 import { feed, newTally } from "./feed.ts";
 
 /** The parameters of the worker thread. */
-export interface FeedOrder {
+export interface FuzzJob {
   readonly decoder: string;
   readonly seed: number;
   readonly from: number;
@@ -15,7 +15,7 @@ export interface FeedOrder {
   readonly done: Int32Array;
 }
 
-const order = workerData as FeedOrder;
+const order = workerData as FuzzJob;
 const decoder = allDecoders(order.folder).find(({ name }) => name === order.decoder);
 if (decoder === undefined) throw new Error(`no decoder ${order.decoder}`);
 const tally = newTally(decoder.name);

@@ -38,7 +38,7 @@ export class AckLoad {
     while (this.running) {
       try {
         const { term } = await this.client.append(this.payload);
-        this.took(term);
+        this.onAcknowledged(term);
       } catch (error) {
         const code = (error as { code?: string }).code ?? (error as Error).name;
         this.faults.set(code, (this.faults.get(code) ?? 0) + 1);
@@ -47,7 +47,7 @@ export class AckLoad {
     }
   }
 
-  private took(term: number): void {
+  private onAcknowledged(term: number): void {
     const at = wallMs();
     this.acknowledged += 1;
     if (this.lastAt > 0) this.gapMaxMs = Math.max(this.gapMaxMs, at - this.lastAt);

@@ -1,6 +1,6 @@
 import type { LogClient } from "#prod/client/log-client";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import type { SoakFailure } from "../support/soak.ts";
 
@@ -21,7 +21,7 @@ interface Options {
 
 /** Fills and frees one disk, then a majority of disks. The log must recover automatically each time. */
 export class DiskFullRun {
-  readonly told: [string, string][] = [];
+  readonly timeline: [string, string][] = [];
   readonly failures: SoakFailure[] = [];
   private readonly options: Options;
   private readonly payload = new Uint8Array(entryBytes).fill(68);
@@ -31,8 +31,8 @@ export class DiskFullRun {
     this.options = options;
   }
 
-  private tell(what: string, how: string): void {
-    this.told.push([what, how]);
+  private record(what: string, how: string): void {
+    this.timeline.push([what, how]);
   }
 
   private check(holds: boolean, what: string): void {
@@ -42,9 +42,9 @@ export class DiskFullRun {
   async run(): Promise<void> {
     const { client, cluster, progress } = this.options;
     progress.begin("steps", 4);
-    await persist("the cluster", () => client.append("first"));
+    await retry("the cluster", () => client.append("first"));
     const full = cluster.node("n0");
-    if (!(await full.leads())) await client.transfer(full.id);
+    if (!(await full.isLeader())) await client.transfer(full.id);
     await this.fillOne(full);
     await this.step(1);
     await this.freeOne(full);
@@ -57,7 +57,7 @@ export class DiskFullRun {
 
   private async step(done: number): Promise<void> {
     this.options.progress.step(done);
-    await this.options.progress.breathe();
+    await this.options.progress.yieldToEventLoop();
   }
 
   /**
@@ -79,16 +79,16 @@ export class DiskFullRun {
 
   private async fillOne(full: ClusterNode): Promise<void> {
     const { cluster } = this.options;
-    const code = await this.append(async () => !(await full.leads()), 20_000);
+    const code = await this.append(async () => !(await full.isLeader()), 20_000);
     const leader = await cluster.leader();
-    this.tell("one disk full", `${this.acknowledged} appends, then ${full.id} handed over to ${leader.id}`);
+    this.record("one disk full", `${this.acknowledged} appends, then ${full.id} handed over to ${leader.id}`);
     this.check(code === undefined, `an append failed (${code}) while one disk of three filled`);
     this.check(leader !== full, `${full.id} is still the leader with a full disk`);
     const { intake } = await this.options.client.status(full.id);
     this.check(intake === "full", `${full.id} reports intake ${intake} with a full disk`);
     const before = this.acknowledged;
     const more = await this.append(async () => this.acknowledged - before >= probes, 20_000);
-    this.tell(
+    this.record(
       "with one disk full",
       `${this.acknowledged - before} further appends, ${more ?? "none refused"}`,
     );
@@ -98,7 +98,7 @@ export class DiskFullRun {
   private async freeOne(full: ClusterNode): Promise<void> {
     const { disks, mebibytes } = this.options;
     disks[0]?.resize(2 * mebibytes);
-    this.tell("freed", `${full.id} caught up in ${await this.caughtUp([full])} ms`);
+    this.record("freed", `${full.id} caught up in ${await this.caughtUp([full])} ms`);
   }
 
   private async fillMajority(): Promise<void> {
@@ -107,24 +107,24 @@ export class DiskFullRun {
     // Appends that the leader accepted just before it learned that a majority is full have an unknown
     // outcome. Later ones are rejected.
     if (code?.startsWith("outcome-unknown") === true) {
-      this.tell("in flight as it filled", code);
+      this.record("in flight as it filled", code);
       code = await this.append(async () => false, 3_000);
     }
-    this.tell("a majority full", `${this.acknowledged} appends in all, then refused: ${code}`);
+    this.record("a majority full", `${this.acknowledged} appends in all, then refused: ${code}`);
     this.check(code?.includes("disk-full") === true, `with a majority full an append ended as ${code}`);
     const index = await client.readIndex({ timeoutMs: 5_000 });
-    this.tell("reads go on", `linearizable, at index ${index}`);
+    this.record("reads go on", `linearizable, at index ${index}`);
     const leader = await cluster.leader();
-    this.tell("leader", `${leader.id}, elections use the reserved space`);
+    this.record("leader", `${leader.id}, elections use the reserved space`);
   }
 
   private async freeMajority(): Promise<void> {
     const { client, cluster, disks, mebibytes } = this.options;
     for (const disk of disks) disk.resize(3 * mebibytes);
     const begun = performance.now();
-    await persist("appends did not resume", () => client.append("again", { timeoutMs: 5_000 }), resumeMsMax);
+    await retry("appends did not resume", () => client.append("again", { timeoutMs: 5_000 }), resumeMsMax);
     const resumedMs = Math.round(performance.now() - begun);
-    this.tell(
+    this.record(
       "freed",
       `appends again after ${resumedMs} ms, all caught up in ${await this.caughtUp(cluster.nodes)} ms`,
     );
@@ -143,7 +143,7 @@ export class DiskFullRun {
     const leader = await this.options.cluster.leader();
     const last = (await leader.metrics()).get("quorumlog_commit_index") ?? 0;
     const begun = performance.now();
-    await persist(
+    await retry(
       "a node did not catch up after disk space was freed",
       async () => {
         for (const node of nodes) {

@@ -1,7 +1,7 @@
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
 import type { Progress } from "../support/progress.ts";
 import { AckLoad, pause, wallMs } from "./ack-load.ts";
-import { agreement } from "./agreement.ts";
+import { waitForConvergence } from "./convergence.ts";
 import type { Failover } from "./timeline.ts";
 import { failoverOf, logEnds } from "./timeline.ts";
 
@@ -9,7 +9,7 @@ import { failoverOf, logEnds } from "./timeline.ts";
 const entryBytes = 128;
 const acknowledgedMsMax = 20_000;
 /** Between a healed cluster and the next fault. */
-const calmMs = 500;
+const settleMs = 500;
 
 interface Options {
   readonly inFlight: number;
@@ -51,7 +51,7 @@ export class FailoverRun {
     for (let n = 0; n < times; n++) {
       all.push(await fault());
       progress.step(n + 1);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
     return all;
   }
@@ -95,7 +95,7 @@ export class FailoverRun {
     for (let at = 0; at < seconds; at++) {
       await pause(1_000);
       progress.step(at + 1);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
     const took = (performance.now() - begun) / 1_000;
     const perSecond = Math.round((this.load.acknowledged - acknowledged) / Math.max(took, 0.001));
@@ -113,7 +113,7 @@ export class FailoverRun {
   }
 
   private async healed(): Promise<void> {
-    await agreement(this.cluster);
-    await pause(calmMs);
+    await waitForConvergence(this.cluster);
+    await pause(settleMs);
   }
 }

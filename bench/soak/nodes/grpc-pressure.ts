@@ -33,7 +33,7 @@ function getOf(index: number): Buffer {
  * gRPC connections that stall in the middle of a message, and others that read large entries with a zero
  * flow-control window. Every few ticks, one of them reconnects.
  */
-export function rudeCalls(address: string, largeIndex: number, count: number): Pressure {
+export function stalledCalls(address: string, largeIndex: number, count: number): Pressure {
   const sessions: http2.ClientHttp2Session[] = [];
   let connections = 0;
   let ticks = 0;

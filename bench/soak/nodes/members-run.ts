@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import { LogClient } from "#prod/client/log-client";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
-import { agreement } from "./agreement.ts";
+import { waitForConvergence } from "./convergence.ts";
 import { compareFiles } from "./kept-entries.ts";
 import type { Stalls } from "./numbered-load.ts";
 import { NumberedLoad } from "./numbered-load.ts";
@@ -65,15 +65,15 @@ export class MembersRun {
       fs.rmSync(lost.data, { recursive: true });
       const since = performance.now();
       lost.start();
-      await this.allVote(before);
+      await this.waitForAllVoters(before);
       return performance.now() - since;
     });
     await this.step(`${other.id} is killed`, false, () => other.kill());
     other.start();
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     await this.step("the leader is killed", false, () => leader.kill());
     leader.start();
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     for (const id of ["n3", "n4"]) await this.step(`${id} joins`, true, () => this.add(id));
     const last = await this.cluster.leader();
     const gone = [this.cluster.nodes.find((node) => node !== last) as ClusterNode, last];
@@ -93,9 +93,9 @@ export class MembersRun {
     while (this.load.acknowledged < entries) {
       await pause(100);
       progress.step(this.load.acknowledged);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
   }
 
   /** @param act returns how long the promotion took, if the step promotes a node. */
@@ -104,7 +104,7 @@ export class MembersRun {
     const mebibytes = (this.load.acknowledged * this.options.entryBytes) / mebibyte;
     const took = await act();
     await pause(afterMs);
-    await this.options.progress.breathe();
+    await this.options.progress.yieldToEventLoop();
     const voteMs = typeof took === "number" ? Math.round(took) : undefined;
     this.steps.push({ what, planned, voteMs, mebibytes, ...this.load.stalls() });
   }
@@ -113,7 +113,7 @@ export class MembersRun {
     const { address } = await this.cluster.join(id);
     const since = performance.now();
     await this.operator.addMember(id, address);
-    await this.allVote();
+    await this.waitForAllVoters();
     return performance.now() - since;
   }
 
@@ -126,20 +126,20 @@ export class MembersRun {
    * Waits until every member is a voter with the directory that it currently runs on.
    * @param lost the id of a deleted directory, which the leader may not have noticed yet.
    */
-  private allVote(lost?: string): Promise<void> {
-    const look = async (): Promise<void> => {
+  private waitForAllVoters(lost?: string): Promise<void> {
+    const check = async (): Promise<void> => {
       const members = await this.operator.members();
       const without = members.filter(
         ({ directory, answers }) => ["", lost].includes(directory) || directory !== answers,
       );
       if (without.length > 0) throw new Error(without.map(({ node, reason }) => `${node}: ${reason}`).join());
     };
-    return persist("a node was not promoted to voter", look, voteMsMax);
+    return retry("a node was not promoted to voter", check, voteMsMax);
   }
 
   /** Stops the nodes, and compares their files with the acknowledged appends. @returns the mismatches. */
   async compare(): Promise<readonly string[]> {
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     await this.end();
     const wrong: string[] = [];
     for (const node of this.cluster.nodes) await node.stop();

@@ -37,7 +37,7 @@ export class NumberedLoad {
   private readonly options: Options;
   private readonly ended: Promise<void>;
   private running = true;
-  private underWay = 0;
+  private inFlight = 0;
   private quietSince = 0;
   private gapMs = 0;
   private appendMs = 0;
@@ -57,18 +57,18 @@ export class NumberedLoad {
       at = performance.now();
       // After a stall, catch up by at most one second. A larger burst would change the load.
       due = Math.min(due + ((at - since) * perSecond) / 1_000, perSecond);
-      for (; due >= 1 && this.underWay < inFlightMax; due--) void this.append();
+      for (; due >= 1 && this.inFlight < inFlightMax; due--) void this.append();
       await pause(tickMs);
     }
-    while (this.underWay > 0) await pause(tickMs);
+    while (this.inFlight > 0) await pause(tickMs);
   }
 
   private async append(): Promise<void> {
     const { client, entryBytes } = this.options;
     const number = this.indexes.push(unknown) - 1;
     const since = performance.now();
-    if (this.underWay === 0) this.quietSince = since;
-    this.underWay += 1;
+    if (this.inFlight === 0) this.quietSince = since;
+    this.inFlight += 1;
     try {
       const { index } = await client.append(numbered(this.writer, number, entryBytes));
       this.indexes[number] = index;
@@ -81,12 +81,12 @@ export class NumberedLoad {
       const code = (error as { code?: string }).code ?? (error as Error).name;
       this.faults.set(code, (this.faults.get(code) ?? 0) + 1);
     } finally {
-      this.underWay -= 1;
+      this.inFlight -= 1;
     }
   }
 
   stalls(): Stalls {
-    const waits = this.underWay > 0 ? performance.now() - this.quietSince : 0;
+    const waits = this.inFlight > 0 ? performance.now() - this.quietSince : 0;
     const stalls = {
       gapMs: Math.round(Math.max(this.gapMs, waits)),
       appendMs: Math.round(this.appendMs),
@@ -112,7 +112,7 @@ function numbered(writer: number, number: number, bytes: number): Uint8Array {
 }
 
 /** Reads a log with the entries of numbered loads from one index to another, and compares it with what was acknowledged. */
-export class NumberedReading {
+export class NumberedVerifier {
   /** The first few mismatches. */
   readonly wrong: string[] = [];
   first: number | undefined;
@@ -126,10 +126,10 @@ export class NumberedReading {
     const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
     const [writer, number] = [view.getUint32(0), view.getUint32(4)];
     const latest = this.latest.get(writer) ?? -1;
-    if (index <= this.last) this.tell(`entry ${index} came after entry ${this.last}`);
-    if (number <= latest) this.tell(`number ${number} of writer ${writer} came after ${latest}`);
+    if (index <= this.last) this.report(`entry ${index} came after entry ${this.last}`);
+    if (number <= latest) this.report(`number ${number} of writer ${writer} came after ${latest}`);
     if (data.length > numberedBytesMin && data[data.length - 1] !== (number & 255))
-      this.tell(`entry ${index} has other bytes than were appended`);
+      this.report(`entry ${index} has other bytes than were appended`);
     this.first ??= index;
     this.last = index;
     this.count += 1;
@@ -145,13 +145,13 @@ export class NumberedReading {
       if (index < from) continue;
       const found = seen?.get(number);
       if (found !== index)
-        this.tell(
+        this.report(
           `number ${number} of writer ${writer}, acknowledged at ${index}, is at ${found ?? "no index"}`,
         );
     }
   }
 
-  private tell(what: string): void {
+  private report(what: string): void {
     if (this.wrong.length < 10) this.wrong.push(what);
   }
 }

@@ -1,7 +1,7 @@
 import type { LogClient } from "#prod/client/log-client";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
 import { memoryOf } from "../../support/process-stats.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import type { AckLoad } from "./ack-load.ts";
 import { pause } from "./ack-load.ts";
@@ -11,7 +11,7 @@ const sampleEveryMs = 250;
 const catchUpMsMax = 120_000;
 
 /** The results of one kind of pressure. */
-export interface Pressed {
+export interface PressureResult {
   readonly name: string;
   readonly perSecond: number;
   readonly gapMaxMs: number;
@@ -37,7 +37,7 @@ export interface Pressure {
   flaw?(): string | undefined;
 }
 
-export async function press(
+export async function applyPressure(
   pressure: Pressure,
   {
     cluster,
@@ -50,7 +50,7 @@ export async function press(
     readonly seconds: number;
     readonly progress: Progress;
   },
-): Promise<Pressed> {
+): Promise<PressureResult> {
   const most = cluster.nodes.map(() => 0);
   let own = 0;
   await pressure.begin();
@@ -67,7 +67,7 @@ export async function press(
     pressure.tick?.();
     await pause(sampleEveryMs);
     progress.step(Math.floor(elapsed));
-    await progress.breathe();
+    await progress.yieldToEventLoop();
   }
   const perSecond = Math.round(((load.acknowledged - before) * 1_000) / (performance.now() - begun));
   const gapMaxMs = Math.round(load.gapMaxMs);
@@ -98,7 +98,7 @@ export function stoppedFollower(cluster: LocalCluster, leader: ClusterNode): Pre
       const last = (await leader.metrics()).get("quorumlog_commit_index") ?? 0;
       const begun = performance.now();
       follower.signal("SIGCONT");
-      await persist(
+      await retry(
         "the follower did not catch up",
         async () => {
           if (((await follower.metrics()).get("quorumlog_applied_index") ?? -1) < last)

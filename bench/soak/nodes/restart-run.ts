@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { segmentName } from "#core/storage/segment";
+import { segmentName } from "#core/storage/format/segment";
 import { LogClient } from "#prod/client/log-client";
-import { groupDirectory } from "#prod/config/config";
+import { groupDirectory } from "#prod/log/config";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
 import { memoryOf } from "../../support/process-stats.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import { pause, wallMs } from "./ack-load.ts";
 
@@ -44,7 +44,7 @@ export async function fill(cluster: LocalCluster, filling: Filling, progress: Pr
   let done = 0;
   try {
     const payload = new Uint8Array(entryBytes).fill(67);
-    await persist("the cluster", () => client.append(payload));
+    await retry("the cluster", () => client.append(payload));
     const started = performance.now();
     const worker = async (): Promise<void> => {
       while (begun < appends) {
@@ -59,7 +59,7 @@ export async function fill(cluster: LocalCluster, filling: Filling, progress: Pr
       await Promise.race([workers, pause(sampleEveryMs)]);
       for (const [node, samples] of heaps) samples.push(await heapOf(node));
       progress.step(done);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
     await workers;
     const seconds = (performance.now() - started) / 1_000;
@@ -109,7 +109,7 @@ async function aFollower(cluster: LocalCluster): Promise<ClusterNode> {
   return cluster.nodes.find((one) => one !== leader) as ClusterNode;
 }
 
-export interface RotReport {
+export interface CorruptionReport {
   readonly found: number;
   readonly mended: number;
   /** Time from process start until the corruption was detected, and until it was repaired. */
@@ -121,7 +121,7 @@ export interface RotReport {
  * Corrupts a record in the oldest segment of a stopped follower, and starts it. The follower must detect the
  * corruption and fetch the record again.
  */
-export async function rot(cluster: LocalCluster): Promise<RotReport> {
+export async function corruptAndRepair(cluster: LocalCluster): Promise<CorruptionReport> {
   const node = await aFollower(cluster);
   await node.stop();
   const file = fs.openSync(path.join(node.data, groupDirectory, segmentName(0)), "r+");
@@ -145,7 +145,7 @@ export async function restart(cluster: LocalCluster, signal: NodeJS.Signals): Pr
   const leader = await cluster.leader();
   const node = await aFollower(cluster);
   node.signal(signal);
-  await node.gone();
+  await node.waitForExit();
   const logEnd = Buffer.byteLength(node.logFrom(0));
   const started = wallMs();
   node.start();

@@ -2,10 +2,10 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogClient } from "#prod/client/log-client";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
-import { agreement } from "./agreement.ts";
+import { waitForConvergence } from "./convergence.ts";
 import { compareFiles } from "./kept-entries.ts";
 import { NumberedLoad } from "./numbered-load.ts";
 
@@ -33,7 +33,7 @@ export interface Second {
 }
 
 /** A node that rejoined after the others had deleted the entries that it needed next. */
-export interface Return {
+export interface Rejoin {
   readonly node: string;
   readonly awaySeconds: number;
   readonly returnMs: number;
@@ -44,7 +44,7 @@ export interface Return {
 export class RetentionRun {
   readonly load: NumberedLoad;
   readonly seconds: Second[] = [];
-  returned: Return | undefined;
+  returned: Rejoin | undefined;
   private readonly client: LogClient;
   private readonly cluster: LocalCluster;
   private readonly options: Options;
@@ -70,15 +70,15 @@ export class RetentionRun {
     const begun = performance.now();
     for (let at = 1; at <= seconds || (this.returned === undefined && failed === undefined); at++) {
       await pause(Math.max(0, begun + at * 1_000 - performance.now()));
-      await this.look(at);
+      await this.sample(at);
       progress.step(at);
-      await progress.breathe();
+      await progress.yieldToEventLoop();
     }
     await away;
     await this.load.stop();
   }
 
-  private async look(at: number): Promise<void> {
+  private async sample(at: number): Promise<void> {
     const before = this.seconds.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
     const sizes = this.cluster.nodes.map((node) => diskMiBOf(node.data));
     const acknowledged = this.load.acknowledged - before;
@@ -94,7 +94,7 @@ export class RetentionRun {
     await node.stop();
     const others = this.cluster.nodes.filter((one) => one !== node);
     const goneMsMax = this.options.seconds * 1_000 + snapshotMsMax;
-    await persist(
+    await retry(
       "the start of the log did not pass the stopped node's last entry",
       async () => {
         if ((await firstIndexOf(others)) <= end + 1) throw new Error(`it began with ${end} entries`);
@@ -103,7 +103,7 @@ export class RetentionRun {
     );
     const started = performance.now();
     node.start();
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     this.returned = {
       node: node.id,
       awaySeconds: Math.round((started - left) / 1_000),
@@ -115,7 +115,7 @@ export class RetentionRun {
 
   /** Stops the nodes, and compares their files with the acknowledged appends. */
   async compare(): Promise<{ readonly kept: readonly string[]; readonly wrong: readonly string[] }> {
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     await this.client.close();
     const kept: string[] = [];
     const wrong: string[] = [];

@@ -40,9 +40,9 @@ export function failoverOf(
   const { at, term } = acknowledged;
   const committed = first((line) => line.kind === "commit" && line.term === term, at);
   const led = first((line) => line.role === "leader" && line.term === term, committed);
-  const doubted = first((line) => line.role === "pre-candidate" || line.role === "candidate", led);
+  const campaigned = first((line) => line.role === "pre-candidate" || line.role === "candidate", led);
   // Log timestamps are whole milliseconds, so clamp each phase at zero.
-  const marks = [since, doubted, led, committed, at];
+  const marks = [since, campaigned, led, committed, at];
   for (let n = 1; n < marks.length; n++) marks[n] = Math.max(marks[n] ?? 0, marks[n - 1] ?? 0);
   const part = (n: number): number => Math.round((marks[n] ?? 0) - (marks[n - 1] ?? 0));
   return { total: Math.round(at - since), detect: part(1), elect: part(2), commit: part(3), client: part(4) };

@@ -1,17 +1,17 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { identityName } from "#core/storage/identity";
+import { identityName } from "#core/storage/format/identity";
 import { LogClient } from "#prod/client/log-client";
-import { groupDirectory } from "#prod/config/config";
+import { groupDirectory } from "#prod/log/config";
 import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
 import { program as today } from "../../support/cluster.ts";
 import type { OtherBuild } from "../../support/other-build.ts";
-import { persist } from "../../support/processes.ts";
+import { retry } from "../../support/processes.ts";
 import { pause } from "./ack-load.ts";
-import { agreement } from "./agreement.ts";
+import { waitForConvergence } from "./convergence.ts";
 import { compareFiles } from "./kept-entries.ts";
-import { NumberedLoad, NumberedReading } from "./numbered-load.ts";
+import { NumberedLoad, NumberedVerifier } from "./numbered-load.ts";
 
 /**
  * The interval at which the leader checks whether it can upgrade the formats, and a grace period after that.
@@ -31,7 +31,7 @@ interface Options {
 /** A rolling upgrade of three nodes of an older build, under load from old and current clients. */
 export class UpgradeRun {
   readonly loads: readonly NumberedLoad[];
-  readonly reading: NumberedReading = new NumberedReading();
+  readonly reading: NumberedVerifier = new NumberedVerifier();
   private readonly cluster: LocalCluster;
   private readonly old: OtherBuild;
   private readonly options: Options;
@@ -80,7 +80,7 @@ export class UpgradeRun {
     node.program = build === "old" ? this.old.program : today;
     node.flags = build === "old" ? [] : this.options.flags;
     node.start();
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     return Math.round(performance.now() - since);
   }
 
@@ -117,19 +117,19 @@ export class UpgradeRun {
     await lost.kill();
     fs.rmSync(lost.data, { recursive: true });
     lost.start();
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     return lost;
   }
 
   /** @returns milliseconds until every member was a voter with its current directory. */
-  async allVote(): Promise<number> {
+  async waitForAllVoters(): Promise<number> {
     const since = performance.now();
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
       const members = await (this.clients[1] as LogClient).members();
       const out = members.filter(({ directory, answers }) => directory === "" || directory !== answers);
       if (out.length > 0) throw new Error(out.map(({ node, reason }) => `${node}: ${reason}`).join());
     };
-    await persist("a node was not promoted to voter", look, 2 * (decisionMs + graceMs));
+    await retry("a node was not promoted to voter", check, 2 * (decisionMs + graceMs));
     return Math.round(performance.now() - since);
   }
 
@@ -140,7 +140,7 @@ export class UpgradeRun {
       const formats = this.formats();
       if (formats.some((format) => format !== "2")) throw new Error(`the directories have ${formats}`);
     };
-    await persist("the group does not switch its formats", one, 2 * (decisionMs + graceMs));
+    await retry("the group does not switch its formats", one, 2 * (decisionMs + graceMs));
     return Math.round(performance.now() - since);
   }
 
@@ -152,7 +152,7 @@ export class UpgradeRun {
     node.program = this.old.program;
     node.flags = [];
     node.start();
-    const code = await node.gone();
+    const code = await node.waitForExit();
     const said = node.logFrom(logEnd);
     if (listing(node.data) !== before)
       this.reading.wrong.push("the old build modified a directory that it refused");
@@ -178,12 +178,12 @@ export class UpgradeRun {
   async compare(): Promise<readonly string[]> {
     await Promise.all(this.loads.map((load) => load.stop()));
     const last = Math.max(...this.loads.map((load) => load.indexes.reduce((a, b) => Math.max(a, b), -1)));
-    await persist("the tail does not reach the end", async () => {
+    await retry("the tail does not reach the end", async () => {
       if (this.reading.last < last) throw new Error(`it is at ${this.reading.last} of ${last}`);
     });
     for (const load of this.loads) this.reading.compare(load, 0);
     const wrong = this.reading.wrong.map((what) => `read by the old client: ${what}`);
-    await agreement(this.cluster);
+    await waitForConvergence(this.cluster);
     await this.end();
     for (const node of this.cluster.nodes) {
       await node.stop();

@@ -1,5 +1,5 @@
 const lineEveryMs = 250;
-const breatheEveryMs = 40;
+const yieldEveryMs = 40;
 
 /** Where progress is shown: stderr, when it is a terminal. */
 export interface ProgressOutput {
@@ -21,7 +21,7 @@ export class Progress {
   private done = 0;
   private started = performance.now();
   private lineAt = 0;
-  private breathAt: number = performance.now();
+  private yieldedAt: number = performance.now();
   private shown = false;
 
   constructor(output: ProgressOutput) {
@@ -40,14 +40,14 @@ export class Progress {
   /** @returns whether it is time to call `yieldToEventLoop`. */
   step(done: number): boolean {
     this.done = done;
-    return performance.now() - this.breathAt >= breatheEveryMs;
+    return performance.now() - this.yieldedAt >= yieldEveryMs;
   }
 
   /** Lets signal handlers and timers run. @throws Stopped if the user asked to stop. */
-  async breathe(): Promise<void> {
+  async yieldToEventLoop(): Promise<void> {
     this.show();
     await new Promise((resolve) => setImmediate(resolve));
-    this.breathAt = performance.now();
+    this.yieldedAt = performance.now();
     if (this.stopped) throw new Stopped(this.text());
   }
 

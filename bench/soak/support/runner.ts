@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { UsageError } from "#cli/usage-error";
+import { UsageError } from "#cli/command/usage-error";
 import { table } from "../../support/table.ts";
 import type { ProgressOutput } from "./progress.ts";
 import { count, Progress, Stopped } from "./progress.ts";
@@ -18,7 +18,7 @@ export interface SoakOutput {
   readonly stderr: ProgressOutput;
 }
 
-/** Whether and how the user asked to stop. Implemented by `src/cli/interrupt.ts`. */
+/** Whether and how the user asked to stop. Implemented by `src/cli/command/interrupt.ts`. */
 export interface StopRequest {
   readonly requested: boolean;
   readonly exitCode: number;
@@ -55,7 +55,7 @@ export async function runSoak(
     return refuse((error as Error).message);
   }
   if (values["help"] === true) {
-    const lines = [...(soak.explained ?? []), ...explained].map((line) => `  ${line}\n`);
+    const lines = [...(soak.optionHelp ?? []), ...explained].map((line) => `  ${line}\n`);
     output.stdout.write(`${usage}\n\n${soak.summary}\n\n${lines.join("")}`);
     return exitOk;
   }

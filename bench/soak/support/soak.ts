@@ -1,5 +1,5 @@
 import type { ParseArgsConfig } from "node:util";
-import { UsageError } from "#cli/usage-error";
+import { UsageError } from "#cli/command/usage-error";
 import type { Progress } from "./progress.ts";
 
 /** Values of a soak's options as `parseArgs` gives them. */
@@ -47,13 +47,13 @@ export interface Soak {
   /** A synopsis of its options, without the common `--short`, `--json` and `--help`. */
   readonly usage: string;
   /** One `--help` line per option: its meaning, default and range. */
-  readonly explained?: readonly string[];
+  readonly optionHelp?: readonly string[];
   readonly options: NonNullable<ParseArgsConfig["options"]>;
   run(context: SoakContext): Promise<SoakResult>;
 }
 
 /** @throws UsageError if the option is given and is not an integer of at least `least`. */
-export function wholeNumber(values: SoakValues, name: string, fallback: number, least = 0): number {
+export function integerOption(values: SoakValues, name: string, fallback: number, least = 0): number {
   const text = values[name];
   if (text === undefined) return fallback;
   const value = typeof text === "string" && /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
@@ -63,7 +63,7 @@ export function wholeNumber(values: SoakValues, name: string, fallback: number, 
 }
 
 /** @throws UsageError if the option is given and matches no name. */
-export function oneNamed<T extends { readonly name: string }>(
+export function selectByName<T extends { readonly name: string }>(
   values: SoakValues,
   option: string,
   all: readonly T[],

@@ -7,13 +7,13 @@ import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { called, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { UsageError } from "../usage-error.ts";
-import { confirm } from "./confirm.ts";
-import type { DashArguments, DashOption } from "./dash-options.ts";
-import { describeDashOptions, readDashOptions } from "./dash-options.ts";
+import { confirm } from "../command/confirm.ts";
+import type { DashArguments, DashOption } from "../command/options.ts";
+import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { UsageError } from "../command/usage-error.ts";
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
-const complain = (text: string): void => void process.stderr.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
+const printError = (text: string): void => void process.stderr.write(`${text}\n`);
 const zkTimeoutMs = 10_000;
 const servers = "host:port,...";
 
@@ -99,33 +99,33 @@ function uriOf({ rest }: DashArguments): string {
   return uri;
 }
 
-function tellPresent(uri: string, bound: Bound | undefined): void {
-  if (bound === undefined) say(`No bookkeeper is bound to ${uri}`);
-  else say(`There is bookkeeper bound to ${uri} : \n\n${bindingText(bound.binding)}\n`);
+function printBinding(uri: string, bound: Bound | undefined): void {
+  if (bound === undefined) print(`No bookkeeper is bound to ${uri}`);
+  else print(`There is bookkeeper bound to ${uri} : \n\n${bindingText(bound.binding)}\n`);
 }
 
 /** @returns whether the namespace is now bound as requested. */
 async function bind(args: DashArguments): Promise<boolean> {
   const { options } = args;
   const uri = uriOf(args);
-  const place = parseNamespaceUri(uri);
-  const wanted = bindingOf(options, place);
-  return await withMetadata({ zkServers: place.servers, zkTimeoutMs }, async (metadata) => {
-    const bound = await settled(findBinding(metadata, place.path));
-    tellPresent(uri, bound);
+  const location = parseNamespaceUri(uri);
+  const wanted = bindingOf(options, location);
+  return await withMetadata({ zkServers: location.servers, zkTimeoutMs }, async (metadata) => {
+    const bound = await settled(findBinding(metadata, location.path));
+    printBinding(uri, bound);
     if (options.has("q")) {
-      say("Done.");
+      print("Done.");
       return true;
     }
     if (bound !== undefined && bindingText(bound.binding) === bindingText(wanted)) {
-      say("No bookkeeper binding needs to be updated. Quit.");
+      print("No bookkeeper binding needs to be updated. Quit.");
       return true;
     }
     if (bound !== undefined && !options.has("f")) {
       const question = `Do you want to bind ${uri} with new bookkeeper instance :\n${bindingText(wanted)}`;
       if (!(await confirm(question, "-f"))) return false;
     }
-    return await write(metadata, { uri, path: place.path }, wanted, options.has("c"));
+    return await write(metadata, { uri, path: location.path }, wanted, options.has("c"));
   });
 }
 
@@ -138,18 +138,18 @@ async function write(
   const data = encodeBinding(binding);
   const exists = (await called((done) => metadata.exists(path, done))) !== undefined;
   if (exists === isNew) {
-    complain(
+    printError(
       `Failed to bind ${uri}: ${exists ? "it exists; omit -c" : "there is no such namespace; -c creates it"}`,
     );
     return false;
   }
   if (!isNew) {
     await called((done) => metadata.set(path, data, anyVersion, done));
-    say(`Updated binding on ${uri} : \n\n${bindingText(binding)}\n`);
+    print(`Updated binding on ${uri} : \n\n${bindingText(binding)}\n`);
     return true;
   }
   await settled(createNamespace(metadata, path, binding));
-  say(`Created binding on ${uri}.`);
+  print(`Created binding on ${uri}.`);
   return true;
 }
 
@@ -158,14 +158,15 @@ async function unbind(args: DashArguments): Promise<boolean> {
   const { servers: zkServers, path } = parseNamespaceUri(uri);
   return await withMetadata({ zkServers, zkTimeoutMs }, async (metadata) => {
     const bound = await settled(findBinding(metadata, path));
-    tellPresent(uri, bound);
+    printBinding(uri, bound);
     if (bound?.path !== path) {
-      if (bound !== undefined) complain(`The binding is inherited from ${bound.path}, and was not removed.`);
+      if (bound !== undefined)
+        printError(`The binding is inherited from ${bound.path}, and was not removed.`);
       return bound === undefined;
     }
     if (!args.options.has("f") && !(await confirm(`Do you want to unbind ${uri} :\n`, "-f"))) return false;
     await called((done) => metadata.set(path, new Uint8Array(0), anyVersion, done));
-    say(`Unbound on ${uri}.`);
+    print(`Unbound on ${uri}.`);
     return true;
   });
 }
@@ -199,11 +200,11 @@ export async function adminCommand([name = "", ...args]: readonly string[]): Pro
     return (await command.run(readDashOptions(command.options, args))) ? exitCodes.ok : exitCodes.failed;
   } catch (error) {
     if (error instanceof UsageError) {
-      complain(`dlog admin ${name}: ${error.message}\n${help(name)}`);
+      printError(`dlog admin ${name}: ${error.message}\n${help(name)}`);
       return exitCodes.usage;
     }
     if (!(error instanceof Error)) throw error;
-    complain(`dlog admin ${name}: ${error.message}`);
+    printError(`dlog admin ${name}: ${error.message}`);
     return error instanceof LogError ? exitCodeOf(error) : exitCodes.failed;
   }
 }

@@ -10,17 +10,17 @@ import {
   settled,
   withMetadata,
 } from "../../prod/ledger/cluster-tools.ts";
-import { UsageError } from "../usage-error.ts";
+import { confirm } from "../command/confirm.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { BkCommand } from "./bk-command.ts";
-import { confirm } from "./confirm.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
 
 type Options = DashArguments["options"];
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-const unasked = {
+const nonInteractive = {
   short: "n",
   long: "nonInteractive",
   about: "do not prompt; requires -f if there is existing data",
@@ -30,14 +30,14 @@ const unasked = {
 export const clusterCommands: { readonly [name: string]: BkCommand } = {
   metaformat: {
     about: "format the cluster's metadata",
-    options: [unasked, { short: "f", long: "force", about: "discard the existing cluster" }],
+    options: [nonInteractive, { short: "f", long: "force", about: "discard the existing cluster" }],
     run: ({ settings }, { options }) =>
       withMetadata(settings, (metadata) => metaformat(metadata, settings, options)),
   },
   bookieformat: {
     about: "empty this bookie's directories",
     options: [
-      unasked,
+      nonInteractive,
       { short: "f", long: "force", about: "delete the existing data" },
       { short: "d", long: "deleteCookie", about: "also delete this bookie's cookie from the metadata" },
     ],
@@ -70,7 +70,7 @@ async function metaformat(
     );
   if ((await exists(ledgersRoot)) && !options.has("f")) {
     if (options.has("n")) {
-      complain(`${ledgersRoot} exists; -f formats it anyway`);
+      printError(`${ledgersRoot} exists; -f formats it anyway`);
       return false;
     }
     if (!(await confirm("Are you sure to format bookkeeper metadata ?", "-n -f"))) return false;
@@ -82,7 +82,7 @@ async function metaformat(
 async function bookieformat(settings: BookieSettings, options: Options): Promise<boolean> {
   if (holdsData(settings) && !options.has("f")) {
     if (options.has("n")) {
-      complain("there is data; -f deletes it anyway");
+      printError("there is data; -f deletes it anyway");
       return false;
     }
     if (!(await confirm("Are you sure to format Bookie data..?", "-n -f"))) return false;
@@ -106,8 +106,8 @@ async function listbookies(
   for (const id of wanted) {
     const bookie = await settled(readBookie(metadata, ledgersRoot, id));
     if (bookie !== undefined)
-      say(`${id}  ${bookie.readOnly ? "read-only" : "read-write"}  ${bookie.address}`);
+      print(`${id}  ${bookie.readOnly ? "read-only" : "read-write"}  ${bookie.address}`);
   }
-  if (wanted.length === 0) complain("No bookie exists!");
+  if (wanted.length === 0) printError("No bookie exists!");
   return true;
 }

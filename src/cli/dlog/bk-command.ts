@@ -1,7 +1,7 @@
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { UsageError } from "../usage-error.ts";
-import type { DashArguments, DashOption } from "./dash-options.ts";
+import type { DashArguments, DashOption } from "../command/options.ts";
+import { UsageError } from "../command/usage-error.ts";
 
 /** The format of ledger ids, on the command line and in output. */
 export type LedgerIdFormat = "long" | "hex" | "uuid";
@@ -42,7 +42,7 @@ export function ledgerIdOf(text: string | undefined, format: LedgerIdFormat): bi
 }
 
 /** The value of an integer option. */
-export function wholeOption({ options }: DashArguments, name: string, fallback: number, min = 0): number {
+export function integerOption({ options }: DashArguments, name: string, fallback: number, min = 0): number {
   const text = options.get(name);
   if (text === undefined) return fallback;
   if (!/^\d{1,15}$/.test(text) || Number(text) < min)

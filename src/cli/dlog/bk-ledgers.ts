@@ -2,17 +2,17 @@ import * as fs from "node:fs";
 import type { Task } from "../../core/base/task.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
-import { visible } from "../../prod/base/visible.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { awaited } from "../../prod/ledger/cluster-tools.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
+import { confirm } from "../command/confirm.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { dataFields, write } from "../log/log-output.ts";
-import { UsageError } from "../usage-error.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
-import { ledgerIdOf, ledgerIdText, wholeOption } from "./bk-command.ts";
+import { integerOption, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
 import { simpletest } from "./bk-simpletest.ts";
-import { confirm } from "./confirm.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
 
 const ledger = { short: "l", long: "ledgerid", value: "id", about: "the ledger; required" };
 const json = { short: "json", long: "json", about: "one JSON object per line" };
@@ -31,7 +31,7 @@ function metadataText(metadata: LedgerMetadata): string {
     ...(digestType === undefined ? [] : [`digestType=${digestType}`]),
     ...(password === undefined ? [] : [`password=base64:${base64(password)}`]),
     `ensembles={${fragments.map(({ firstEntryId, bookies }) => `${firstEntryId}=[${bookies.join(", ")}]`).join(", ")}}`,
-    `customMetadata={${[...customMetadata].map(([key, value]) => `${visible(key)}=base64:${base64(value)}`).join(", ")}}`,
+    `customMetadata={${[...customMetadata].map(([key, value]) => `${escapeControls(key)}=base64:${base64(value)}`).join(", ")}}`,
   ];
   return `LedgerMetadata{${fields.join(", ")}}`;
 }
@@ -103,7 +103,7 @@ async function ledgermetadata({ settings, idFormat }: BkShell, { options }: Dash
     if (restored !== undefined) {
       const version = await tools.run(tools.versionOf(id));
       if (version !== undefined && !options.has("update")) {
-        complain(`ledger ${ledgerId} exists; -update replaces its metadata`);
+        printError(`ledger ${ledgerId} exists; -update replaces its metadata`);
         return false;
       }
       await tools.run(tools.restore(id, restored, version));
@@ -111,7 +111,7 @@ async function ledgermetadata({ settings, idFormat }: BkShell, { options }: Dash
     }
     const known = await tools.run(tools.metadataOf(id));
     if (known === undefined) {
-      complain(`there is no ledger ${ledgerId}`);
+      printError(`there is no ledger ${ledgerId}`);
       return false;
     }
     if (target !== undefined) fs.writeFileSync(target, encodeLedgerMetadata(known));
@@ -124,8 +124,8 @@ async function ledgermetadata({ settings, idFormat }: BkShell, { options }: Dash
 async function readledger(shell: BkShell, args: DashArguments): Promise<boolean> {
   const { options } = args;
   const id = ledgerIdOf(options.get("l"), shell.idFormat);
-  const from = wholeOption(args, "fe", 0);
-  const to = wholeOption(args, "le", Number.MAX_SAFE_INTEGER);
+  const from = integerOption(args, "fe", 0);
+  const to = integerOption(args, "le", Number.MAX_SAFE_INTEGER);
   if (to < from) throw new UsageError(`-le ${to} is before -fe ${from}`);
   const ledgerId = ledgerIdText(id, shell.idFormat);
   const range = { from, to, recover: options.has("r"), bookie: options.get("b") };
@@ -138,7 +138,7 @@ async function readledger(shell: BkShell, args: DashArguments): Promise<boolean>
       }
       await write(`--------- Lid=${ledgerId}, Eid=${entryId}, EntrySize=${payload.length} ---------\n`);
       if (!options.has("m")) continue;
-      const text = encoding === undefined ? visible(data) : `base64:${data}`;
+      const text = encoding === undefined ? escapeControls(data) : `base64:${data}`;
       await write(`${shell.entryFormat === "hex" ? Buffer.from(payload).toString("hex") : text}\n`);
     }
   });
@@ -151,7 +151,7 @@ async function deleteledger({ settings, idFormat }: BkShell, { options }: DashAr
   if (!options.has("f") && !(await confirm(`Delete ledger ${ledgerId}?`, "-f"))) return false;
   return await LedgerTools.use(settings, async (tools) => {
     const existed = await tools.run(tools.store.remove(id));
-    if (!existed) complain(`there is no ledger ${ledgerId}`);
+    if (!existed) printError(`there is no ledger ${ledgerId}`);
     return existed;
   });
 }

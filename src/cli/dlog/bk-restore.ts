@@ -5,12 +5,12 @@ import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { Census, OrphanPolicy, RestoreReport } from "../../core/ledger/metadata/restore.ts";
 import { RestoreRecords } from "../../core/ledger/metadata/restore.ts";
 import { restoreCookie, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { UsageError } from "../usage-error.ts";
+import { confirm } from "../command/confirm.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
 import { ledgerIdText } from "./bk-command.ts";
-import { confirm } from "./confirm.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
 
 const pollMs = 250;
 const noticeMs = 3_000;
@@ -19,7 +19,7 @@ const waitMsMax = 600_000;
 const forcedMsMax = 30_000;
 const shownIdsMax = 20;
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 /** Commands for metadata that was restored from a backup. */
 export const restoreCommands: { readonly [name: string]: BkCommand } = {
@@ -49,7 +49,7 @@ export const restoreCommands: { readonly [name: string]: BkCommand } = {
       const question = "If this disk is out of date, open ledgers on it can lose entries. Use it as it is?";
       if (!options.has("f") && !(await confirm(question, "-f"))) return false;
       await withMetadata(settings, (metadata) => restoreCookie(metadata, settings));
-      complain("The cookie was recreated. Start the bookie, then run `dlog bkshell acceptrestore`.");
+      printError("The cookie was recreated. Start the bookie, then run `dlog bkshell acceptrestore`.");
       return true;
     },
   },
@@ -59,8 +59,8 @@ export const restoreCommands: { readonly [name: string]: BkCommand } = {
 class Poll {
   private readonly records: RestoreRecords;
   private readonly versions = new Map<BookieId, number>();
-  private readonly begun = performance.now();
-  private noticedAt = this.begun;
+  private readonly startedAt = performance.now();
+  private noticedAt = this.startedAt;
 
   constructor(records: RestoreRecords) {
     this.records = records;
@@ -70,7 +70,7 @@ class Poll {
   async decided(force: boolean): Promise<Census> {
     for (;;) {
       const census = await settled(this.records.census(this.versions));
-      if (census.undecided.length === 0 || (force && performance.now() - this.begun > forcedMsMax))
+      if (census.undecided.length === 0 || (force && performance.now() - this.startedAt > forcedMsMax))
         return census;
       await this.pause(census.undecided, "to check the metadata");
     }
@@ -79,11 +79,11 @@ class Poll {
   /** @throws LogError unavailable. */
   async pause(bookies: readonly BookieId[], what: string): Promise<void> {
     const text = `waiting for ${bookies.join(", ")} ${what}`;
-    if (performance.now() - this.begun > waitMsMax)
+    if (performance.now() - this.startedAt > waitMsMax)
       throw new LogError("unavailable", `gave up ${text}; see their logs`);
     if (performance.now() - this.noticedAt > noticeMs) {
       this.noticedAt = performance.now();
-      complain(`Still ${text}.`);
+      printError(`Still ${text}.`);
     }
     await pause(pollMs);
   }
@@ -99,20 +99,20 @@ async function acceptrestore(
   const force = options.has("f");
   const poll = new Poll(records);
   const { reports, down } = await poll.decided(force);
-  for (const [bookie, report] of reports) say(describe(bookie, report, shell, options.has("json")));
+  for (const [bookie, report] of reports) print(describe(bookie, report, shell, options.has("json")));
   if (down.length > 0)
-    complain(`These bookies are not registered, so their state is unknown: ${down.join(", ")}`);
+    printError(`These bookies are not registered, so their state is unknown: ${down.join(", ")}`);
   if (policy !== undefined && down.length > 0 && !force) {
-    complain("Nothing was changed. Wait until they are running, or add -f if they are permanently gone.");
+    printError("Nothing was changed. Wait until they are running, or add -f if they are permanently gone.");
     return false;
   }
   if (reports.size === 0) {
-    complain("No registered bookie is waiting for a restore to be accepted.");
+    printError("No registered bookie is waiting for a restore to be accepted.");
     await reviewKept(records, policy);
     return true;
   }
   if (policy !== undefined) return await apply(records, poll, policy, force);
-  complain("Nothing was changed. To resume, run this command with -orphans keep or -orphans delete.");
+  printError("Nothing was changed. To resume, run this command with -orphans keep or -orphans delete.");
   return true;
 }
 
@@ -129,19 +129,19 @@ async function apply(
     if (reports.size === 0) break;
     const fresh = new Map([...reports].filter(([bookie, { token }]) => answered.get(bookie) !== token));
     if (!force && [...fresh.values()].some(({ reused }) => reused.length > 0)) {
-      complain(
+      printError(
         "Ledgers were created after the restore with ids that were already in use, and may show entries of the earlier ledgers. " +
           "Delete them with `dlog bkshell deleteledger` and run this command again, or add -f to leave them as they are.",
       );
       return false;
     }
     if (fresh.size > 0)
-      complain(`New ledger ids will be above ${await settled(records.accept(fresh, policy))}.`);
+      printError(`New ledger ids will be above ${await settled(records.accept(fresh, policy))}.`);
     for (const [bookie, { token }] of fresh) answered.set(bookie, token);
     await poll.pause([...reports.keys()], "to resume");
   }
-  complain(`The restore was accepted for ${[...answered.keys()].join(", ")}.`);
-  complain(
+  printError(`The restore was accepted for ${[...answered.keys()].join(", ")}.`);
+  printError(
     policy === "keep"
       ? "Orphans stay on their present disks until you run this command with -orphans delete. Repair does not copy them."
       : "Garbage collection will delete the orphans.",
@@ -150,15 +150,15 @@ async function apply(
 }
 
 async function reviewKept(records: RestoreRecords, policy: OrphanPolicy | undefined): Promise<void> {
-  const keepers = await settled(records.keepers());
+  const keepers = await settled(records.bookiesKeepingOrphans());
   if (keepers.size === 0) return;
   const bookies = [...keepers.keys()].join(", ");
   if (policy !== "delete")
-    return complain(
+    return printError(
       `These bookies are keeping the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
     );
   for (const [bookie, decision] of keepers) await settled(records.release(bookie, decision));
-  complain(`Garbage collection will delete the orphans of the earlier restore on ${bookies}.`);
+  printError(`Garbage collection will delete the orphans of the earlier restore on ${bookies}.`);
 }
 
 function describe(bookie: BookieId, report: RestoreReport, { idFormat }: BkShell, asJson: boolean): string {

@@ -1,19 +1,19 @@
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { write } from "../log/log-output.ts";
-import { UsageError } from "../usage-error.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
-import { ledgerIdText, wholeOption } from "./bk-command.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
+import { integerOption, ledgerIdText } from "./bk-command.ts";
 
 /** Entries that are appended together. */
 const batch = 100;
 
 async function run({ settings, idFormat }: BkShell, args: DashArguments): Promise<boolean> {
-  const ensembleSize = wholeOption(args, "e", 3, 1);
-  const writeQuorumSize = wholeOption(args, "w", 2, 1);
-  const ackQuorumSize = wholeOption(args, "a", 2, 1);
-  const count = wholeOption(args, "n", 1_000);
+  const ensembleSize = integerOption(args, "e", 3, 1);
+  const writeQuorumSize = integerOption(args, "w", 2, 1);
+  const ackQuorumSize = integerOption(args, "a", 2, 1);
+  const count = integerOption(args, "n", 1_000);
   if (ensembleSize < writeQuorumSize || writeQuorumSize < ackQuorumSize)
     throw new UsageError("allowed: ensemble (-e) >= write quorum (-w) >= ack quorum (-a)");
   const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
@@ -32,7 +32,7 @@ async function run({ settings, idFormat }: BkShell, args: DashArguments): Promis
     const reader = await client.open(written.ledgerId);
     for await (const { entryId, data } of reader.read()) {
       if (new TextDecoder().decode(data) !== `entry ${read}` || entryId !== read) {
-        complain(`entry ${read} of ledger ${id} is not what was written`);
+        printError(`entry ${read} of ledger ${id} is not what was written`);
         return false;
       }
       read += 1;

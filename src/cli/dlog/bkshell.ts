@@ -1,14 +1,14 @@
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { meant } from "../../prod/base/suggest.ts";
+import { suggestion } from "../../prod/base/suggest.ts";
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { UsageError } from "../usage-error.ts";
+import type { DashOption } from "../command/options.ts";
+import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { printError, runAndReport } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { clusterCommands } from "./bk-cluster.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
 import { ledgerCommands } from "./bk-ledgers.ts";
 import { restoreCommands } from "./bk-restore.ts";
-import type { DashOption } from "./dash-options.ts";
-import { describeDashOptions, readDashOptions } from "./dash-options.ts";
-import { complain, reported } from "./reported.ts";
 
 const commands: { readonly [name: string]: BkCommand } = {
   ...clusterCommands,
@@ -84,10 +84,13 @@ export async function bkshellCommand(args: readonly string[]): Promise<number> {
   const command = commandOf(name);
   if (command === undefined) {
     if (name === "") process.stderr.write(help());
-    else complain(`dlog bkshell: unknown command ${name}.${meant(name, Object.keys(commands))}\n\n${help()}`);
+    else
+      printError(
+        `dlog bkshell: unknown command ${name}.${suggestion(name, Object.keys(commands))}\n\n${help()}`,
+      );
     return exitCodes.usage;
   }
-  return await reported(`dlog bkshell ${name}`, help(name), async () => {
+  return await runAndReport(`dlog bkshell ${name}`, help(name), async () => {
     const read = readDashOptions(command.options, rest);
     if (read.rest.length > 0) throw new UsageError(`unexpected argument for ${name}: ${read.rest[0]}`);
     return await command.run(shellOf(args.slice(0, at)), read);

@@ -1,8 +1,8 @@
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
 import { BookieServer } from "../../prod/ledger/bookie-server.ts";
 import { withOwnCluster } from "../../prod/ledger/former-metadata.ts";
+import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";
-import { showUsage } from "../show-usage.ts";
 
 const usage =
   "Usage: dlog bookie --conf <configuration file> [--readonly]\nAn example: conf/bookie.conf.template\n";
@@ -20,12 +20,12 @@ export async function bookieCommand(args: readonly string[]): Promise<number> {
     const settings = loadBookieSettings(file, readOnly);
     let server: BookieServer | undefined;
     return {
-      start: async (waits) => {
+      start: async (onWaiting) => {
         server = new BookieServer(await withOwnCluster(settings), logger);
-        await server.start(waits);
+        await server.start(onWaiting);
       },
       stop: async () => await server?.stop(),
-      serves: () => `bookie ${server?.id} serves${settings.readOnly ? ", read-only" : ""}`,
+      describe: () => `bookie ${server?.id} serves${settings.readOnly ? ", read-only" : ""}`,
     };
   });
 }

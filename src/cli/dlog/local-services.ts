@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { logFileVariable } from "../../prod/server/log-file.ts";
-import type { ServerNews } from "../../prod/server/server-news.ts";
+import { logFileVariable } from "../../prod/service/log-file.ts";
+import type { ServerMessage } from "../../prod/service/server-message.ts";
 import { boundVariable } from "./service-log.ts";
 
 export interface LocalService {
@@ -22,14 +22,14 @@ export class LocalServices {
   private readonly program: string;
   private readonly logs: string;
   private readonly running: { readonly service: LocalService; readonly child: ChildProcess }[] = [];
-  private readonly ended: (service: LocalService) => void;
+  private readonly onExit: (service: LocalService) => void;
   private isStopping = false;
 
   /** @param onExit is called when a service exits unexpectedly. */
-  constructor(program: string, logs: string, ended: (service: LocalService) => void) {
+  constructor(program: string, logs: string, onExit: (service: LocalService) => void) {
     this.program = program;
     this.logs = logs;
-    this.ended = ended;
+    this.onExit = onExit;
     fs.mkdirSync(logs, { recursive: true });
   }
 
@@ -38,10 +38,10 @@ export class LocalServices {
    * that failed.
    */
   async start(services: readonly LocalService[]): Promise<readonly number[]> {
-    return await Promise.all(services.map((service) => this.one(service)));
+    return await Promise.all(services.map((service) => this.startOne(service)));
   }
 
-  private one(service: LocalService): Promise<number> {
+  private startOne(service: LocalService): Promise<number> {
     if (this.isStopping)
       return Promise.reject(new LogError("unavailable", `${service.name}: the local cluster is stopping`));
     const log = path.join(this.logs, `${service.name.replace(/\W+/g, "-")}.log`);
@@ -56,16 +56,16 @@ export class LocalServices {
     this.running.push({ service, child });
     return new Promise((resolve, reject) => {
       let isUp = false;
-      child.on("message", ({ type }: ServerNews) => {
+      child.on("message", ({ type }: ServerMessage) => {
         if (type !== "started") return;
         isUp = true;
         resolve(child.pid as number);
       });
       child.once("exit", () => {
         if (this.isStopping) return;
-        if (isUp) return this.ended(service);
-        const said = fs.readFileSync(log, "utf8").trimEnd().split("\n").slice(-5).join("\n");
-        reject(new LogError("unavailable", `${service.name} did not start:\n${said}`));
+        if (isUp) return this.onExit(service);
+        const output = fs.readFileSync(log, "utf8").trimEnd().split("\n").slice(-5).join("\n");
+        reject(new LogError("unavailable", `${service.name} did not start:\n${output}`));
       });
     });
   }
@@ -78,11 +78,11 @@ export class LocalServices {
     this.isStopping = true;
     for (const { child } of [...this.running].reverse()) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
-      const over = new Promise((resolve) => child.once("exit", resolve));
+      const exited = new Promise((resolve) => child.once("exit", resolve));
       child.kill("SIGTERM");
-      const late = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
-      await over;
-      clearTimeout(late);
+      const timer = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
+      await exited;
+      clearTimeout(timer);
     }
   }
 }

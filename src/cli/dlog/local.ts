@@ -6,9 +6,9 @@ import type { Binding } from "../../core/stream/binding.ts";
 import { createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { called, formatMetadata, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { program, quoted, root } from "../called.ts";
-import { Interrupt } from "../interrupt.ts";
-import { UsageError } from "../usage-error.ts";
+import { Interrupt } from "../command/interrupt.ts";
+import { program, quoted, root } from "../command/invocation.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { LocalService } from "./local-services.ts";
 import { LocalServices } from "./local-services.ts";
 
@@ -23,7 +23,7 @@ const namespace = "/messaging/distributedlog/mynamespace";
 const members = [1, 2, 3] as const;
 const zkTimeoutMs = 10_000;
 const [portMin, portMax] = [1_024, 62_000] as const;
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 interface Options {
   /** Undefined for a temporary directory. */
@@ -67,17 +67,18 @@ export async function localCommand(args: readonly string[]): Promise<number> {
   // Ctrl-C ends both sides of `dlog local | tee log`. A failed write must not leave services running.
   process.stdout.on("error", () => undefined);
   const interrupt = new Interrupt();
-  const asked = new Promise<void>((resolve) => interrupt.onRequest(resolve));
+  const stopRequested = new Promise<void>((resolve) => interrupt.onRequest(resolve));
   const services = new LocalServices(
     path.join(path.dirname(program), "dlog.js"),
     path.join(directory, "logs"),
-    (service) => say(`${service.name} has exited; its log is in ${directory}/logs\n${again(service)}`),
+    (service) =>
+      print(`${service.name} has exited; its log is in ${directory}/logs\n${restartHint(service)}`),
   );
   let code: number = exitCodes.ok;
   try {
-    await Promise.race([start(services, directory, options.port), asked]);
-    await asked;
-    say("stopping");
+    await Promise.race([start(services, directory, options.port), stopRequested]);
+    await stopRequested;
+    print("stopping");
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     process.stderr.write(`dlog local: ${error.message}\n`);
@@ -101,9 +102,9 @@ async function start(services: LocalServices, directory: string, port: number): 
   };
   const up = async (all: readonly LocalService[]): Promise<void> => {
     const pids = await services.start(all);
-    for (const [at, { name }] of all.entries()) say(`${name.padEnd(28)} process ${pids[at]}`);
+    for (const [at, { name }] of all.entries()) print(`${name.padEnd(28)} process ${pids[at]}`);
   };
-  say(`data and logs: ${directory}`);
+  print(`data and logs: ${directory}`);
   const data = path.join(directory, "metadata");
   fs.mkdirSync(data, { recursive: true });
   const zookeeper = conf("zookeeper", [`dataDir=${data}`, `clientPort=${port}`, "tickTime=1000"]);
@@ -136,7 +137,7 @@ async function start(services: LocalServices, directory: string, port: number): 
       },
     })),
   );
-  tellNext(servers, uri);
+  printNextSteps(servers, uri);
 }
 
 /** Formats a bookie cluster and binds a namespace to it, unless they exist from an earlier run. */
@@ -163,14 +164,14 @@ async function prepare(servers: string): Promise<void> {
 const bin = (name: string): string =>
   process.cwd() === root ? `bin/${name}` : quoted(path.join(root, "bin", name));
 
-function again({ args, environment = {} }: LocalService): string {
+function restartHint({ args, environment = {} }: LocalService): string {
   const variables = Object.entries(environment).map(([name, value]) => `${name}=${quoted(value)}`);
   return `Start it again: ${[...variables, bin("dlog"), ...args.map(quoted)].join(" ")}`;
 }
 
-function tellNext(servers: string, uri: string): void {
+function printNextSteps(servers: string, uri: string): void {
   const example = quoted(path.relative(process.cwd(), path.join(root, "dist/examples/ledger.js")));
-  say(`
+  print(`
 Everything runs. In other terminals:
   ${bin("dlog")} tool create -u ${uri} -r stream- -e 0-2 -f
   ${bin("runner")} run MultiReader ${uri} stream-0,stream-1,stream-2

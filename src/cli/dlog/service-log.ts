@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
-import { LogFile, logFileVariable } from "../../prod/server/log-file.ts";
-import { makeLogger } from "../../prod/server/logging.ts";
-import { onRotateSignal } from "../../prod/server/rotate-signals.ts";
+import { LogFile, logFileVariable } from "../../prod/service/log-file.ts";
+import { makeLogger } from "../../prod/service/logging.ts";
+import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
 
 /** Set by a parent process whose services must exit with it. */
 export const boundVariable = "DLOG_BOUND_TO_PARENT";

@@ -6,8 +6,8 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { settled } from "../../prod/ledger/cluster-tools.ts";
 import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
-import { UsageError } from "../usage-error.ts";
-import type { DashArguments, DashOption } from "./dash-options.ts";
+import type { DashArguments, DashOption } from "../command/options.ts";
+import { UsageError } from "../command/usage-error.ts";
 
 const zkTimeoutMs = 10_000;
 const connectMsMax = 10_000;
@@ -35,7 +35,7 @@ export const stream: DashOption = {
 };
 export const force: DashOption = { short: "f", long: "force", about: "do not ask for confirmation" };
 /** DistributedLog's commands accept -f even if they never prompt. */
-export const unasked: DashOption = {
+export const ignoredForce: DashOption = {
   short: "f",
   long: "force",
   about: "ignored: this command does not prompt",
@@ -43,9 +43,9 @@ export const unasked: DashOption = {
 export const json: DashOption = { short: "json", long: "json", about: "one JSON object per line" };
 
 function namespaceOf({ options }: DashArguments): string {
-  const place = options.get("u");
-  if (place === undefined) throw new UsageError("-u is required");
-  return place;
+  const namespaceUri = options.get("u");
+  if (namespaceUri === undefined) throw new UsageError("-u is required");
+  return namespaceUri;
 }
 
 /** Runs `work` with the metadata of a namespace, which need not be bound. */
@@ -55,7 +55,7 @@ export async function withStore<T>(
 ): Promise<T> {
   const cluster = new StreamCluster(namespaceOf(args), zkTimeoutMs);
   try {
-    await cluster.reached(connectMsMax);
+    await cluster.waitUntilConnected(connectMsMax);
     return await work(new StreamStore(cluster.metadata, cluster.namespace), cluster);
   } finally {
     await cluster.close();
@@ -82,7 +82,7 @@ export async function withStream<T>(
     });
   };
   try {
-    await cluster.reached(connectMsMax);
+    await cluster.waitUntilConnected(connectMsMax);
     return await work(await cluster.open(), name, run);
   } finally {
     await cluster.close();
@@ -90,7 +90,7 @@ export async function withStream<T>(
 }
 
 /** `1,0,0`, or as DistributedLog prints it: `DLSN{logSegmentSequenceNo=1, entryId=0, slotId=0}`. */
-export function placeOf(text: string, what: string): Dlsn {
+export function parseDlsn(text: string, what: string): Dlsn {
   const numbers =
     /^(?:DLSN\{logSegmentSequenceNo=)?(\d{1,15}), *(?:entryId=)?(\d{1,15}), *(?:slotId=)?(\d{1,15})\}?$/;
   const [, segment, entryId, slot] = numbers.exec(text.trim()) ?? [];

@@ -3,17 +3,17 @@ import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import type { ScanFrom, ScannedRecord } from "../../core/stream/stream-scan.ts";
 import { countRecords, scanStream } from "../../core/stream/stream-scan.ts";
-import { visible } from "../../prod/base/visible.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { awaited } from "../../prod/ledger/cluster-tools.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { dataFields, write } from "../log/log-output.ts";
-import { UsageError } from "../usage-error.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
 import type { ToolCommand } from "./tool-command.ts";
-import { json, numberOf, placeOf, stream, unasked, uri, withStream } from "./tool-command.ts";
+import { ignoredForce, json, numberOf, parseDlsn, stream, uri, withStream } from "./tool-command.ts";
 
 const limitDefault = 100;
-const behindAll: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
+const afterLast: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
 
 const dumpOptions = [
   uri,
@@ -36,10 +36,10 @@ const dumpOptions = [
   { short: "x", long: "hex", about: "show payloads as hexadecimal digits" },
   { short: "sp", long: "skip-payload", about: "omit payloads" },
   json,
-  unasked,
+  ignoredForce,
 ];
 
-function beginOf(args: DashArguments): ScanFrom {
+function startOf(args: DashArguments): ScanFrom {
   const { options } = args;
   const txid = options.get("o");
   const [segment, entryId = 0, slot = 0] = ["n", "e", "t"].map((name) => numberOf(args, name));
@@ -65,12 +65,12 @@ function recordText(
   const head = `Record (txn = ${txid}, bytes = ${payload.length}, dlsn = ${dlsnText(dlsn)}, sequence id = ${sequenceId})\n`;
   if (options.has("sp")) return head;
   const { data, encoding } = dataFields(payload);
-  const text = encoding === undefined ? visible(data) : `base64:${data}`;
+  const text = encoding === undefined ? escapeControls(data) : `base64:${data}`;
   return `${head}${options.has("x") ? Buffer.from(payload).toString("hex") : text}\n\n`;
 }
 
 async function dump(args: DashArguments): Promise<boolean> {
-  const from = beginOf(args);
+  const from = startOf(args);
   const limit = numberOf(args, "l") ?? limitDefault;
   return await withStream(args, async (ports, name, run) => {
     let count = 0;
@@ -82,7 +82,7 @@ async function dump(args: DashArguments): Promise<boolean> {
     }
     const { all } = await run(ports.store.read(name));
     if (limit > 0) await run(scanStream(ports, all, from, show));
-    complain(
+    printError(
       count < limit
         ? `${count} records; reached the current end of the stream`
         : `${count} records; use -l for more`,
@@ -95,11 +95,11 @@ async function count(args: DashArguments): Promise<boolean> {
   const [start, end, ...more] = args.rest;
   if (start === undefined || more.length > 0)
     throw new UsageError("specify one or two DLSNs, such as 1,0,0 2,0,0");
-  const from = placeOf(start, "the first DLSN");
-  const to = end === undefined ? undefined : placeOf(end, "the second DLSN");
+  const from = parseDlsn(start, "the first DLSN");
+  const to = end === undefined ? undefined : parseDlsn(end, "the second DLSN");
   if (to !== undefined && compareDlsn(from, to) > 0) throw new UsageError(`${end} is before ${start}`);
   // The end is inclusive.
-  const before = to === undefined ? behindAll : { ...to, slot: to.slot + 1 };
+  const before = to === undefined ? afterLast : { ...to, slot: to.slot + 1 };
   return await withStream(args, async (ports, name, run) => {
     const { all } = await run(ports.store.read(name));
     await write(`${await run(countRecords(ports, all, from, before))}\n`);
@@ -113,7 +113,7 @@ export const recordCommands: { readonly [name: string]: ToolCommand } = {
   count: {
     about: "count the records between two DLSNs, inclusive, or to the end",
     rest: "<start> [<end>]",
-    options: [uri, stream, unasked],
+    options: [uri, stream, ignoredForce],
     run: count,
   },
 };

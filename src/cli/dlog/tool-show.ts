@@ -8,13 +8,13 @@ import { openLedger } from "../../core/stream/stream-ports.ts";
 import type { ReadRecord } from "../../core/stream/stream-reader.ts";
 import { activeSegments, countRecords, lastRecordOf, scanStream } from "../../core/stream/stream-scan.ts";
 import { endOfStreamTxid } from "../../core/stream/takeover.ts";
+import type { DashArguments } from "../command/options.ts";
+import { printError } from "../command/report.ts";
 import { write } from "../log/log-output.ts";
-import type { DashArguments } from "./dash-options.ts";
-import { complain } from "./reported.ts";
 import type { ToolCommand } from "./tool-command.ts";
-import { json, numberOf, stream, unasked, uri, withStream } from "./tool-command.ts";
+import { ignoredForce, json, numberOf, stream, uri, withStream } from "./tool-command.ts";
 
-const behindAll: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
+const afterLast: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
 /** As DistributedLog numbers them. */
 const status = { active: 0, partially: 1, truncated: 2 } as const;
 
@@ -27,7 +27,7 @@ interface Overview {
   readonly segments: readonly Segment[];
 }
 
-function* look(ports: StreamPorts, name: string): Task<Overview> {
+function* readOverview(ports: StreamPorts, name: string): Task<Overview> {
   const { all, txid } = yield* ports.store.read(name);
   let first: ReadRecord | undefined;
   // biome-ignore lint/correctness/useYield: a scan waits for each step, and this one is over at once
@@ -36,7 +36,7 @@ function* look(ports: StreamPorts, name: string): Task<Overview> {
     return false;
   });
   const last = yield* lastRecordOf(ports, all);
-  const records = yield* countRecords(ports, all, firstDlsn, behindAll);
+  const records = yield* countRecords(ports, all, firstDlsn, afterLast);
   return { first, last, isEnded: txid.last === endOfStreamTxid, records, segments: all };
 }
 
@@ -51,7 +51,7 @@ function* placement(ports: StreamPorts, segments: readonly Segment[]): Task<Read
       reader.close();
     } catch (fault) {
       if (!(fault instanceof LedgerFault) || fault.code !== "no-such-ledger") throw fault;
-      complain(`log segment ${segment.sequence}: ${fault.message}`);
+      printError(`log segment ${segment.sequence}: ${fault.message}`);
     }
   }
   return new Map([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
@@ -97,21 +97,21 @@ function segmentJson({ ledgerId, sequence, firstTxid, completed, ...more }: Segm
 function overviewText({ first, last, isEnded, records }: Overview): string {
   if (first === undefined || last === undefined)
     return `Stream : (endOfStreamMarked=${isEnded}, recordCount=0)\n`;
-  const places = `firstDlsn=${dlsnText(first.dlsn)}, lastDlsn=${dlsnText(last.dlsn)}`;
-  return `Stream : (firstTxId=${first.txid}, lastTxid=${last.txid}, ${places}, endOfStreamMarked=${isEnded}, recordCount=${records})\n`;
+  const positions = `firstDlsn=${dlsnText(first.dlsn)}, lastDlsn=${dlsnText(last.dlsn)}`;
+  return `Stream : (firstTxId=${first.txid}, lastTxid=${last.txid}, ${positions}, endOfStreamMarked=${isEnded}, recordCount=${records})\n`;
 }
 
 function overviewJson(name: string, { first, last, isEnded, records }: Overview): object {
-  const placeOf = (record: ReadRecord | undefined): object | null =>
+  const positionOf = (record: ReadRecord | undefined): object | null =>
     record === undefined ? null : { dlsn: record.dlsn, txid: String(record.txid) };
-  return { stream: name, first: placeOf(first), last: placeOf(last), isEnded, records };
+  return { stream: name, first: positionOf(first), last: positionOf(last), isEnded, records };
 }
 
 async function show(args: DashArguments): Promise<boolean> {
   const { options } = args;
   const [from = 0, to = Number.MAX_SAFE_INTEGER] = [numberOf(args, "fl"), numberOf(args, "ll")];
   return await withStream(args, async (ports, name, run) => {
-    const overview = await run(look(ports, name));
+    const overview = await run(readOverview(ports, name));
     const segments = overview.segments.filter(({ sequence }) => sequence >= from && sequence <= to);
     const bookies = options.has("lp") ? await run(placement(ports, segments)) : undefined;
     if (options.has("json")) {
@@ -144,7 +144,7 @@ export const showCommand: ToolCommand = {
     { short: "ll", long: "last-ledger", value: "number", about: "the last log segment to show" },
     { short: "lp", long: "placement-stats", about: "show how the segments are spread over the bookies" },
     { ...json, about: "one JSON object" },
-    unasked,
+    ignoredForce,
   ],
   run: show,
 };

@@ -2,16 +2,16 @@ import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { countRecords } from "../../core/stream/stream-scan.ts";
 import { settled } from "../../prod/ledger/cluster-tools.ts";
+import { confirm } from "../command/confirm.ts";
+import { printError } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { write } from "../log/log-output.ts";
-import { UsageError } from "../usage-error.ts";
-import { confirm } from "./confirm.ts";
-import { complain } from "./reported.ts";
 import type { ToolCommand } from "./tool-command.ts";
-import { force, placeOf, stream, unasked, uri, withStore, withStream } from "./tool-command.ts";
+import { force, ignoredForce, parseDlsn, stream, uri, withStore, withStream } from "./tool-command.ts";
 
 const streamsMax = 100_000;
 /** The number of streams created in parallel. */
-const madeAtOnce = 32;
+const createConcurrency = 32;
 
 /** Expands `-r PREFIX -e EXPRESSION`: an inclusive range, or a list. */
 export function namesOf(prefix: string, expression: string): readonly string[] {
@@ -52,15 +52,17 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
         await cluster.open();
         const question = `You are going to create streams : [${names.join(", ")}]`;
         if (!options.has("f") && !(await confirm(question, "-f"))) return false;
-        for (let from = 0; from < names.length; from += madeAtOnce)
-          await Promise.all(names.slice(from, from + madeAtOnce).map((name) => settled(store.create(name))));
+        for (let from = 0; from < names.length; from += createConcurrency)
+          await Promise.all(
+            names.slice(from, from + createConcurrency).map((name) => settled(store.create(name))),
+          );
         return true;
       });
     },
   },
   list: {
     about: "list the streams of a namespace",
-    options: [uri, unasked],
+    options: [uri, ignoredForce],
     run: (args) =>
       withStore(args, async (store) => {
         for (const name of await settled(store.list())) await write(`${name}\n`);
@@ -85,18 +87,18 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
     async run(args) {
       const at = args.options.get("dlsn");
       if (at === undefined) throw new UsageError("-dlsn is required");
-      const place = placeOf(at, "-dlsn");
+      const dlsn = parseDlsn(at, "-dlsn");
       return await withStream(args, async (ports, name, run) => {
         const { all } = await run(ports.store.read(name));
         // An in-progress segment is never truncated.
         const open = all.find(({ completed }) => completed === undefined);
-        const end = open === undefined ? place : { segment: open.sequence, entryId: 0, slot: 0 };
-        const isOpen = compareDlsn(end, place) < 0;
-        const count = await run(countRecords(ports, all, firstDlsn, isOpen ? end : place));
-        const question = `Truncate stream ${name} before ${dlsnText(place)}? Its readers lose ${count} records.`;
+        const end = open === undefined ? dlsn : { segment: open.sequence, entryId: 0, slot: 0 };
+        const isOpen = compareDlsn(end, dlsn) < 0;
+        const count = await run(countRecords(ports, all, firstDlsn, isOpen ? end : dlsn));
+        const question = `Truncate stream ${name} before ${dlsnText(dlsn)}? Its readers lose ${count} records.`;
         if (!args.options.has("f") && !(await confirm(question, "-f"))) return false;
-        await run(truncateStream(ports, name, place));
-        if (isOpen) complain(`Records of log segment ${end.segment} were kept: it is still being written.`);
+        await run(truncateStream(ports, name, dlsn));
+        if (isOpen) printError(`Records of log segment ${end.segment} were kept: it is still being written.`);
         return true;
       });
     },

@@ -1,8 +1,8 @@
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { meant } from "../../prod/base/suggest.ts";
-import { UsageError } from "../usage-error.ts";
-import { describeDashOptions, readDashOptions } from "./dash-options.ts";
-import { complain, reported } from "./reported.ts";
+import { suggestion } from "../../prod/base/suggest.ts";
+import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { printError, runAndReport } from "../command/report.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { ToolCommand } from "./tool-command.ts";
 import { recordCommands } from "./tool-records.ts";
 import { showCommand } from "./tool-show.ts";
@@ -39,14 +39,17 @@ export async function toolCommand([name = "", ...args]: readonly string[]): Prom
   const command = commandOf(name);
   if (command === undefined) {
     if (name === "") process.stderr.write(help());
-    else complain(`dlog tool: unknown command ${name}.${meant(name, Object.keys(commands))}\n\n${help()}`);
+    else
+      printError(
+        `dlog tool: unknown command ${name}.${suggestion(name, Object.keys(commands))}\n\n${help()}`,
+      );
     return exitCodes.usage;
   }
   if (args.some((arg) => arg === "--help" || arg === "-h")) {
     process.stdout.write(help(name));
     return exitCodes.ok;
   }
-  return await reported(`dlog tool ${name}`, help(name), async () => {
+  return await runAndReport(`dlog tool ${name}`, help(name), async () => {
     const read = readDashOptions(command.options, args);
     if (command.rest === undefined && read.rest.length > 0)
       throw new UsageError(`unexpected argument for ${name}: ${read.rest[0]}`);

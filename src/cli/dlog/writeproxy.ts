@@ -2,9 +2,9 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { loadProxySettings } from "../../prod/stream/proxy-config.ts";
-import type { ProxyPlace } from "../../prod/stream/proxy-server.ts";
+import type { ProxyOptions } from "../../prod/stream/proxy-server.ts";
 import { ProxyServer } from "../../prod/stream/proxy-server.ts";
-import { root } from "../called.ts";
+import { root } from "../command/invocation.ts";
 import { runService } from "../run-service.ts";
 
 /** The namespace of the cluster guide, which does not set WP_NAMESPACE. */
@@ -28,19 +28,19 @@ export async function writeproxyCommand(args: readonly string[]): Promise<number
     return isHelp ? exitCodes.ok : exitCodes.usage;
   }
   return await runService("dlog writeproxy", (logger) => {
-    const place = placeOf(process.env);
+    const options = optionsOf(process.env);
     const file = process.env["WP_CONF_FILE"] || path.join(root, "conf/write_proxy.conf");
-    const server = new ProxyServer(loadProxySettings(file), place, logger);
+    const server = new ProxyServer(loadProxySettings(file), options, logger);
     return {
       start: () => server.start(),
       stop: () => server.stop(),
-      serves: () => `write proxy ${place.shard} serves ${place.namespace} on port ${place.port}`,
+      describe: () => `write proxy ${options.shard} serves ${options.namespace} on port ${options.port}`,
     };
   });
 }
 
 /** @throws LogError bad-configuration */
-function placeOf(environment: NodeJS.ProcessEnv): ProxyPlace {
+function optionsOf(environment: NodeJS.ProcessEnv): ProxyOptions {
   const number = (name: string, fallback: number, low: number, high: number): number => {
     const text = environment[name]?.trim() || String(fallback);
     if (/^\d{1,10}$/.test(text) && Number(text) >= low && Number(text) <= high) return Number(text);

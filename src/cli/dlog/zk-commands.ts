@@ -1,20 +1,20 @@
 import type { Stat } from "node-zookeeper-client";
 import { errors } from "../../core/metadata/codes.ts";
-import type { Told, ZkError, ZkSession } from "./zk-session.ts";
+import type { Watcher, ZkError, ZkSession } from "./zk-session.ts";
 import type { Arguments } from "./zk-words.ts";
 import { argumentsOf } from "./zk-words.ts";
 
 /** A command failed. The message is for the user. */
-export class Refused extends Error {
+export class CommandError extends Error {
   override readonly name = "Refused";
 }
 
 export interface Shell {
   readonly session: ZkSession;
   /** Prints a line of output. */
-  say(text: string): void;
+  print(text: string): void;
   /** Called when a watch set with `-w` fires. */
-  readonly told: Told;
+  readonly watcher: Watcher;
 }
 
 interface Command {
@@ -54,30 +54,30 @@ export function statLines(stat: Stat): string[] {
   ];
 }
 
-const watcherOf = ({ told }: Shell, { options }: Arguments): Told | undefined =>
-  options.has("w") ? told : undefined;
+const watcherOf = ({ watcher }: Shell, { options }: Arguments): Watcher | undefined =>
+  options.has("w") ? watcher : undefined;
 
 function versionOf({ options }: Arguments): number {
   const text = options.get("v") ?? String(anyVersion);
   const version = Number(text);
   if (!Number.isInteger(version))
-    throw new Refused(`${JSON.stringify(text)} is not a version: specify a whole number`);
+    throw new CommandError(`${JSON.stringify(text)} is not a version: specify a whole number`);
   return version;
 }
 
-async function below(session: ZkSession, path: string): Promise<string[]> {
+async function subtree(session: ZkSession, path: string): Promise<string[]> {
   const { names } = await session.children(path);
   const found: string[] = [path];
-  for (const name of names) found.push(...(await below(session, `${path === "/" ? "" : path}/${name}`)));
+  for (const name of names) found.push(...(await subtree(session, `${path === "/" ? "" : path}/${name}`)));
   return found;
 }
 
 const commands: readonly Command[] = [
   {
     usage: "create [-s] [-e] path [data]",
-    async run({ session, say }, { options, rest: [path = "", data = ""] }) {
+    async run({ session, print }, { options, rest: [path = "", data = ""] }) {
       const kind = { sequential: options.has("s"), ephemeral: options.has("e") };
-      say(`Created ${await session.create(path, Buffer.from(data), kind)}`);
+      print(`Created ${await session.create(path, Buffer.from(data), kind)}`);
     },
   },
   {
@@ -89,34 +89,34 @@ const commands: readonly Command[] = [
   {
     usage: "deleteall path",
     async run({ session }, { rest: [path = ""] }) {
-      if (path === "/") throw new Refused("the root cannot be deleted");
-      for (const one of (await below(session, path)).reverse()) await session.remove(one, anyVersion);
+      if (path === "/") throw new CommandError("the root cannot be deleted");
+      for (const one of (await subtree(session, path)).reverse()) await session.remove(one, anyVersion);
     },
   },
   {
     usage: "get [-s] [-w] path",
     async run(shell, args) {
       const { data, stat } = await shell.session.get(args.rest[0] ?? "", watcherOf(shell, args));
-      shell.say(data.toString());
-      if (args.options.has("s")) shell.say(statLines(stat).join("\n"));
+      shell.print(data.toString());
+      if (args.options.has("s")) shell.print(statLines(stat).join("\n"));
     },
   },
   {
     usage: "ls [-s] [-w] [-R] path",
     async run(shell, args) {
       const [path = ""] = args.rest;
-      if (args.options.has("R")) return shell.say((await below(shell.session, path)).join("\n"));
+      if (args.options.has("R")) return shell.print((await subtree(shell.session, path)).join("\n"));
       const { names, stat } = await shell.session.children(path, watcherOf(shell, args));
-      shell.say(`[${names.join(", ")}]`);
-      if (args.options.has("s")) shell.say(statLines(stat).join("\n"));
+      shell.print(`[${names.join(", ")}]`);
+      if (args.options.has("s")) shell.print(statLines(stat).join("\n"));
     },
   },
   {
     usage: "set [-s] [-v version] path data",
-    async run({ session, say }, args) {
+    async run({ session, print }, args) {
       const [path = "", data = ""] = args.rest;
       const stat = await session.set(path, Buffer.from(data), versionOf(args));
-      if (args.options.has("s")) say(statLines(stat).join("\n"));
+      if (args.options.has("s")) print(statLines(stat).join("\n"));
     },
   },
   {
@@ -124,15 +124,15 @@ const commands: readonly Command[] = [
     async run(shell, args) {
       const [path = ""] = args.rest;
       const stat = await shell.session.stat(path, watcherOf(shell, args));
-      if (stat === null) throw new Refused(`Node does not exist: ${path}`);
-      shell.say(statLines(stat).join("\n"));
+      if (stat === null) throw new CommandError(`Node does not exist: ${path}`);
+      shell.print(statLines(stat).join("\n"));
     },
   },
   {
     usage: "sync path",
-    async run({ session, say }) {
+    async run({ session, print }) {
       await session.sync();
-      say("Sync is OK");
+      print("Sync is OK");
     },
   },
 ];
@@ -162,19 +162,20 @@ const connectionLoss = -4;
 /** @throws CommandError with a message for the user. */
 export async function runCommand(shell: Shell, [name = "", ...words]: readonly string[]): Promise<void> {
   const command = commands.find(({ usage }) => usage.startsWith(`${name} `));
-  if (command === undefined) throw new Refused(`Command not found: ${name}; \`help\` lists all`);
+  if (command === undefined) throw new CommandError(`Command not found: ${name}; \`help\` lists all`);
   const args = argumentsOf(command.usage, words);
-  if (args === undefined) throw new Refused(command.usage);
+  if (args === undefined) throw new CommandError(command.usage);
   const [path = ""] = args.rest;
-  if (!path.startsWith("/")) throw new Refused("Path must start with / character");
+  if (!path.startsWith("/")) throw new CommandError("Path must start with / character");
   try {
     await command.run(shell, args);
   } catch (error) {
-    if (error instanceof Refused) throw error;
+    if (error instanceof CommandError) throw error;
     const { code } = error as ZkError;
-    if (code === connectionLoss) throw new Refused("the connection was lost: a write may have taken effect");
+    if (code === connectionLoss)
+      throw new CommandError("the connection was lost: a write may have taken effect");
     const format = refusals.get(code ?? 0);
     // The library validates paths with assertions, whose messages describe the problem.
-    throw new Refused(format === undefined ? (error as Error).message : format(path));
+    throw new CommandError(format === undefined ? (error as Error).message : format(path));
   }
 }

@@ -1,12 +1,12 @@
 import type { Client, Event, Exception, Stat } from "node-zookeeper-client";
 import { createFlags, errors } from "../../core/metadata/codes.ts";
-import type { GuardedClient } from "../../prod/metadata/guarded-client.ts";
-import { guardedClient } from "../../prod/metadata/guarded-client.ts";
+import type { GuardedClient } from "../../prod/metadata/client/guarded-client.ts";
+import { guardedClient } from "../../prod/metadata/client/guarded-client.ts";
 
 export type ShellState = "CONNECTING" | "CONNECTED" | "CLOSED";
 /** The library's errors. Its type declarations list more fields than it provides. */
-type Refusal = Error | Exception | null;
-export type Told = (event: Event) => void;
+type LibraryError = Error | Exception | null;
+export type Watcher = (event: Event) => void;
 
 const sessionTimeoutMs = 30_000;
 /** A write to this nonexistent node fails, but only after every earlier write has been applied. */
@@ -21,12 +21,12 @@ export interface ZkError {
 export class ZkSession {
   state: ShellState = "CONNECTING";
   readonly servers: string;
-  private readonly told: (state: "SyncConnected" | "Disconnected" | "Expired") => void;
+  private readonly onState: (state: "SyncConnected" | "Disconnected" | "Expired") => void;
   private guarded: GuardedClient;
 
-  constructor(servers: string, told: ZkSession["told"]) {
+  constructor(servers: string, onState: ZkSession["onState"]) {
     this.servers = servers;
-    this.told = told;
+    this.onState = onState;
     this.guarded = this.begin();
   }
 
@@ -35,16 +35,16 @@ export class ZkSession {
     const { client } = guarded;
     client.on("connected", () => {
       this.state = "CONNECTED";
-      this.told("SyncConnected");
+      this.onState("SyncConnected");
     });
     client.on("disconnected", () => {
       if (this.state !== "CONNECTED") return;
       this.state = "CONNECTING";
-      this.told("Disconnected");
+      this.onState("Disconnected");
     });
     client.on("expired", () => {
       guarded.abandon();
-      this.told("Expired");
+      this.onState("Expired");
       if (this.state !== "CLOSED") this.guarded = this.begin();
     });
     client.connect();
@@ -52,7 +52,7 @@ export class ZkSession {
   }
 
   /** @throws ZkError */
-  private ask<T>(make: (client: Client, done: (error: Refusal, value: T) => void) => void): Promise<T> {
+  private call<T>(make: (client: Client, done: (error: LibraryError, value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       make(this.guarded.client, (error, value) => (error ? reject(error) : resolve(value)));
     });
@@ -61,41 +61,41 @@ export class ZkSession {
   create(path: string, data: Buffer, kind: { sequential: boolean; ephemeral: boolean }): Promise<string> {
     const flags =
       (kind.ephemeral ? createFlags.ephemeral : 0) + (kind.sequential ? createFlags.persistentSequential : 0);
-    return this.ask((client, done) => client.create(path, data, flags, done));
+    return this.call((client, done) => client.create(path, data, flags, done));
   }
 
-  async get(path: string, watcher?: Told): Promise<{ data: Buffer; stat: Stat }> {
-    return await this.ask((client, done) => {
-      const answer = (error: Refusal, data: Buffer | undefined, stat: Stat): void =>
+  async get(path: string, watcher?: Watcher): Promise<{ data: Buffer; stat: Stat }> {
+    return await this.call((client, done) => {
+      const onResponse = (error: LibraryError, data: Buffer | undefined, stat: Stat): void =>
         done(error, { data: data ?? Buffer.alloc(0), stat });
-      if (watcher === undefined) client.getData(path, answer);
-      else client.getData(path, watcher, answer);
+      if (watcher === undefined) client.getData(path, onResponse);
+      else client.getData(path, watcher, onResponse);
     });
   }
 
-  async children(path: string, watcher?: Told): Promise<{ names: string[]; stat: Stat }> {
-    return await this.ask((client, done) => {
-      const answer = (error: Refusal, names: string[] | undefined, stat: Stat): void =>
+  async children(path: string, watcher?: Watcher): Promise<{ names: string[]; stat: Stat }> {
+    return await this.call((client, done) => {
+      const onResponse = (error: LibraryError, names: string[] | undefined, stat: Stat): void =>
         done(error, { names: [...(names ?? [])].sort(), stat });
-      if (watcher === undefined) client.getChildren(path, answer);
-      else client.getChildren(path, watcher, answer);
+      if (watcher === undefined) client.getChildren(path, onResponse);
+      else client.getChildren(path, watcher, onResponse);
     });
   }
 
   /** Null if the node does not exist. */
-  stat(path: string, watcher?: Told): Promise<Stat | null> {
-    return this.ask<Stat | null>((client, done) => {
+  stat(path: string, watcher?: Watcher): Promise<Stat | null> {
+    return this.call<Stat | null>((client, done) => {
       if (watcher === undefined) client.exists(path, done);
       else client.exists(path, watcher, done);
     });
   }
 
   set(path: string, data: Buffer, version: number): Promise<Stat> {
-    return this.ask((client, done) => client.setData(path, data, version, done));
+    return this.call((client, done) => client.setData(path, data, version, done));
   }
 
   remove(path: string, version: number): Promise<void> {
-    return this.ask<void>((client, done) => client.remove(path, version, (error) => done(error, undefined)));
+    return this.call<void>((client, done) => client.remove(path, version, (error) => done(error, undefined)));
   }
 
   async sync(): Promise<void> {
@@ -112,11 +112,11 @@ export class ZkSession {
     this.state = "CLOSED";
     const { client } = this.guarded;
     if (connected) {
-      const gone = new Promise<void>((resolve) => client.once("disconnected", resolve));
+      const disconnected = new Promise<void>((resolve) => client.once("disconnected", resolve));
       client.close();
-      let late: NodeJS.Timeout | undefined;
-      await Promise.race([gone, new Promise((resolve) => (late = setTimeout(resolve, 1_000)))]);
-      clearTimeout(late);
+      let timer: NodeJS.Timeout | undefined;
+      await Promise.race([disconnected, new Promise((resolve) => (timer = setTimeout(resolve, 1_000)))]);
+      clearTimeout(timer);
     }
     this.guarded.abandon();
   }

@@ -1,7 +1,7 @@
 import * as readline from "node:readline";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import type { Shell } from "./zk-commands.ts";
-import { commandNames, helpText, Refused, runCommand } from "./zk-commands.ts";
+import { CommandError, commandNames, helpText, runCommand } from "./zk-commands.ts";
 import { ZkSession } from "./zk-session.ts";
 import { wordsOf } from "./zk-words.ts";
 
@@ -12,7 +12,7 @@ Without a command it reads commands interactively, one per line; \`help\` lists 
 `;
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
-const complain = (text: string): void => void process.stderr.write(`${text}\n`);
+const printError = (text: string): void => void process.stderr.write(`${text}\n`);
 
 function watcherLine(state: string, type: string, path: string | null): string {
   return `\nWATCHER::\n\nWatchedEvent state:${state} type:${type} path:${path}`;
@@ -27,8 +27,8 @@ export async function zkshellCommand(args: readonly string[]): Promise<number> {
     (asked ? process.stdout : process.stderr).write(usage);
     return asked ? exitCodes.ok : exitCodes.usage;
   }
-  const alone = command.length > 0;
-  if (!alone) {
+  const isSingleCommand = command.length > 0;
+  if (!isSingleCommand) {
     print(`Connecting to ${servers}`);
     print("Welcome to ZooKeeper!");
     print(`JLine support is ${process.stdin.isTTY ? "enabled" : "disabled"}`);
@@ -38,24 +38,24 @@ export async function zkshellCommand(args: readonly string[]): Promise<number> {
     connected = resolve;
   });
   const session = new ZkSession(servers, (state) => {
-    if (!alone) print(watcherLine(state, "None", null));
+    if (!isSingleCommand) print(watcherLine(state, "None", null));
     if (state === "SyncConnected") connected();
   });
   const shell: Shell = {
     session,
-    say: print,
-    told: (event) => print(watcherLine("SyncConnected", eventName(event.getName()), event.getPath())),
+    print: print,
+    watcher: (event) => print(watcherLine("SyncConnected", eventName(event.getName()), event.getPath())),
   };
   try {
-    if (!(await isAnswered(ready))) {
+    if (!(await connectsInTime(ready))) {
       // A user at a terminal can wait for a server to start, but a script would hang forever.
-      const waits = !alone && process.stdin.isTTY === true;
-      complain(`no server responds ${waits ? "yet " : ""}at ${servers}`);
+      const waits = !isSingleCommand && process.stdin.isTTY === true;
+      printError(`no server responds ${waits ? "yet " : ""}at ${servers}`);
       if (!waits) return exitCodes.unavailable;
       await ready;
     }
-    if (!alone) return await converse(shell);
-    return (await obey(shell, command)) ? exitCodes.ok : exitCodes.failed;
+    if (!isSingleCommand) return await repl(shell);
+    return (await execute(shell, command)) ? exitCodes.ok : exitCodes.failed;
   } finally {
     await session.close();
   }
@@ -71,7 +71,7 @@ function eventName(name: string): string {
 }
 
 /** Whether a server responds before the timeout. */
-async function isAnswered(ready: Promise<void>): Promise<boolean> {
+async function connectsInTime(ready: Promise<void>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const silent = new Promise<boolean>((resolve) => {
     timer = setTimeout(resolve, connectMsMax, false);
@@ -82,19 +82,19 @@ async function isAnswered(ready: Promise<void>): Promise<boolean> {
 }
 
 /** @returns whether the command succeeded. */
-async function obey(shell: Shell, words: readonly string[]): Promise<boolean> {
+async function execute(shell: Shell, words: readonly string[]): Promise<boolean> {
   try {
     await runCommand(shell, words);
     return true;
   } catch (error) {
-    if (!(error instanceof Refused)) throw error;
-    complain(error.message);
+    if (!(error instanceof CommandError)) throw error;
+    printError(error.message);
     return false;
   }
 }
 
 /** Reads commands to the end of the input, or to `quit`. */
-async function converse(shell: Shell): Promise<number> {
+async function repl(shell: Shell): Promise<number> {
   const terminal = process.stdin.isTTY === true;
   const history: string[] = [];
   const prompt = (): string =>
@@ -117,7 +117,7 @@ async function converse(shell: Shell): Promise<number> {
       if (name === "quit") break;
       if (name === "help") print(helpText());
       else if (name === "history") print(history.map((one, at) => `${at} - ${one}`).join("\n"));
-      else code = (await obey(shell, words)) ? exitCodes.ok : exitCodes.failed;
+      else code = (await execute(shell, words)) ? exitCodes.ok : exitCodes.failed;
     }
     lines.setPrompt(prompt());
     lines.prompt();

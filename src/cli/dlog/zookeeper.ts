@@ -1,7 +1,7 @@
 import { MetadataNode } from "../../prod/metadata/metadata-node.ts";
 import { loadZookeeperConfig } from "../../prod/metadata/zookeeper-config.ts";
+import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";
-import { showUsage } from "../show-usage.ts";
 
 const usage = "Usage: dlog zookeeper <configuration file>\nAn example: conf/zookeeper.conf.template\n";
 
@@ -13,11 +13,11 @@ export async function zookeeperCommand(args: readonly string[]): Promise<number>
     const config = loadZookeeperConfig(file);
     for (const warning of config.warnings) logger.warn(warning);
     const node = new MetadataNode(config, logger);
-    const doors = config.doors.map(({ address }) => address).join(" and ");
+    const addresses = config.listeners.map(({ address }) => address).join(" and ");
     return {
       start: () => node.start(),
       stop: () => node.stop(),
-      serves: () => `serving ZooKeeper clients at ${doors}`,
+      describe: () => `serving ZooKeeper clients at ${addresses}`,
     };
   });
 }

@@ -40,11 +40,14 @@ export async function appendMany(
     }
     return { entries, first, last };
   } catch (error) {
-    const far = `${entries} entries of the input were already appended`;
-    if (signal.aborted && !(error instanceof LogError)) throw new LogError("cancelled", far);
+    const progressText = `${entries} entries of the input were already appended`;
+    if (signal.aborted && !(error instanceof LogError)) throw new LogError("cancelled", progressText);
     if (!(error instanceof LogError))
-      throw new InputError(`${(error as Error).message}; ${far}`, { cause: error });
-    throw new LogError(error.code, `${error.message}\n${far}`, { retry: error.retry, cause: error.cause });
+      throw new InputError(`${(error as Error).message}; ${progressText}`, { cause: error });
+    throw new LogError(error.code, `${error.message}\n${progressText}`, {
+      retry: error.retry,
+      cause: error.cause,
+    });
   } finally {
     // The writer may never stop, and an open input keeps the process alive.
     input.destroy();

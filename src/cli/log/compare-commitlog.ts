@@ -40,7 +40,7 @@ function textOf({ same, to, next, config }: Comparison, names: readonly [string,
       ? [`the commit logs agree: ${same} messages, up to byte ${to}`]
       : [
           `the commit logs differ at byte ${to}, after ${same} equal messages`,
-          ...next.map((message, at) => `  ${names[at]}: ${about(message)}`),
+          ...next.map((message, at) => `  ${names[at]}: ${describeMessage(message)}`),
         ];
   if (config === undefined)
     return [...lines, "the config folders were not compared, because at least one is missing"];
@@ -50,9 +50,9 @@ function textOf({ same, to, next, config }: Comparison, names: readonly [string,
   ];
 }
 
-function about(message: StoredMessage | undefined): string {
+function describeMessage(message: StoredMessage | undefined): string {
   if (message === undefined) return "ends there";
-  const { topic, queue, queueOffset, place, storedAt } = message;
+  const { topic, queue, queueOffset, commitLogOffset, storedAt } = message;
   const at = new Date(storedAt).toISOString();
-  return `byte ${place}, topic ${topic}, queue ${queue}, offset ${queueOffset}, stored at ${at}`;
+  return `byte ${commitLogOffset}, topic ${topic}, queue ${queue}, offset ${queueOffset}, stored at ${at}`;
 }

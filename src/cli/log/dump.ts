@@ -4,11 +4,11 @@ import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import type { Backup } from "../../prod/copy/backup.ts";
 import { makeBackup } from "../../prod/copy/backup.ts";
 import { readClientEntries } from "../../prod/copy/open-to-read.ts";
-import { onStopSignal, stopExitCodes } from "../../prod/server/stop-signals.ts";
-import { tellWhenSlow } from "../slow-notice.ts";
+import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
+import { withSlowNotice } from "../command/slow-notice.ts";
 import { errorJson } from "./log-fault.ts";
 import { indexOf, runCommander } from "./log-options.ts";
-import { endUnread, entryJson, entryLine, write } from "./log-output.ts";
+import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 
 const closing = `
 The node may be running: the log is read as of the start of the command, and the directory is not modified. The last
@@ -43,16 +43,16 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
   if (code !== undefined) return code;
   const { data, from, out, json = false } = program.opts<Values>();
   let interrupted: number | undefined;
-  let telling = false;
+  let isPrinting = false;
   onStopSignal((signal, again) => {
     interrupted = stopExitCodes[signal];
     // Until output has begun, there is nothing to finish gracefully.
-    if (again || !telling) process.exit(interrupted);
-    endUnread(interrupted);
+    if (again || !isPrinting) process.exit(interrupted);
+    exitIfOutputStalls(interrupted);
   });
   try {
     if (out !== undefined) {
-      const backup = await tellWhenSlow(
+      const backup = await withSlowNotice(
         () => `copying the log to ${out}; this may take a while`,
         () => makeBackup(data, out),
       );
@@ -60,7 +60,7 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
       return exitCodes.ok;
     }
     for await (const entry of readClientEntries(data, from)) {
-      telling = true;
+      isPrinting = true;
       await write(`${json ? entryJson(entry) : entryLine(entry)}\n`);
       if (interrupted !== undefined) break;
     }

@@ -53,7 +53,7 @@ const [newline, carriageReturn] = [0x0a, 0x0d];
  * @throws InputError if it cannot be read, LogError entry-too-large.
  */
 export async function* linesOf(source: AppendSource, input: Readable): AsyncGenerator<Uint8Array> {
-  let begun: Uint8Array[] = [];
+  let pending: Uint8Array[] = [];
   let bytes = 0;
   let line = 1;
   const check = (length: number): void => {
@@ -62,16 +62,16 @@ export async function* linesOf(source: AppendSource, input: Readable): AsyncGene
     throw new LogError("entry-too-large", text);
   };
   const add = (part: Uint8Array): void => {
-    begun.push(part);
+    pending.push(part);
     bytes += part.length;
     // The last byte may be the `\r` of a line ending.
     check(bytes - 1);
   };
   const finished = (ends: boolean): Uint8Array => {
-    const whole = Buffer.concat(begun);
+    const whole = Buffer.concat(pending);
     const body = ends && whole.at(-1) === carriageReturn ? whole.subarray(0, -1) : whole;
     check(body.length);
-    begun = [];
+    pending = [];
     bytes = 0;
     line += 1;
     return body;

@@ -1,26 +1,26 @@
 import { LogError } from "../../core/base/errors.ts";
 import { defaultGroup } from "../../prod/base/defaults.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
-import { meant } from "../../prod/base/suggest.ts";
-import { visible } from "../../prod/base/visible.ts";
+import { suggestion } from "../../prod/base/suggest.ts";
 import { batchEntriesMax } from "../../prod/client/append-all.ts";
 import type { InputError } from "./entry-source.ts";
 import type { LogRequest } from "./log-options.ts";
 import { isStream } from "./log-options.ts";
-import { lostForGood } from "./log-output.ts";
+import { recoveryHint } from "./log-output.ts";
 
 /** What failed, why, and what to do: a line each. */
 export function faultText(request: LogRequest, error: LogError): string {
   // The message may come from a server, so escape it.
-  const lines = error.message.split("\n").map(visible);
+  const lines = error.message.split("\n").map(escapeControls);
   const text = [`quorumlog log ${request.command}: ${error.code}`, ...lines, advice(request, error)].join(
     "\n  ",
   );
   return `${text}\n${request.json ? errorJson(error) : ""}`;
 }
 
-interface Told {
+interface ErrorFields {
   /** One of LogError's, or `unreadable-input`. */
   readonly code: LogError["code"] | "unreadable-input";
   readonly retry: LogError["retry"];
@@ -28,9 +28,9 @@ interface Told {
 }
 
 /** The machine-readable error: one line, printed last on standard error. */
-export function errorJson({ code, retry, message }: Told): string {
+export function errorJson({ code, retry, message }: ErrorFields): string {
   // The escapes are also valid JSON escapes for the same characters.
-  return `${visible(JSON.stringify({ error: { code, retry, message } }))}\n`;
+  return `${escapeControls(JSON.stringify({ error: { code, retry, message } }))}\n`;
 }
 
 /** The same for entries that cannot be read. */
@@ -83,7 +83,7 @@ function advice(request: LogRequest, error: LogError): string {
     const nodes = (parseNodes(request.peers) ?? []).map(({ node }) => node).filter((node) => node !== "");
     return nodes.length === 0
       ? "Nothing was changed. `quorumlog log status` shows the nodes."
-      : `Nothing was changed.${meant(named, nodes)}`;
+      : `Nothing was changed.${suggestion(named, nodes)}`;
   }
   if (error.code === "not-authorised")
     return "Nothing was changed. A client's permissions come from its certificate: --tls-ca, --tls-cert, --tls-key (`quorumlog certs` creates them).";
@@ -106,9 +106,9 @@ function advice(request: LogRequest, error: LogError): string {
         "Check the leader with `quorumlog log status`"
       : "Nothing was changed";
   if (causeOf(error) === "no-quorum")
-    return `${unchanged}; use \`quorumlog log status\` to find the nodes that do not respond, restart them, and try again. ${lostForGood}`;
+    return `${unchanged}; use \`quorumlog log status\` to find the nodes that do not respond, restart them, and try again. ${recoveryHint}`;
   if (error.code === "timeout" && causeOf(error) === "not-leader")
-    return `${unchanged}; there is no leader: \`quorumlog log status\` shows the state of each node. ${lostForGood}`;
+    return `${unchanged}; there is no leader: \`quorumlog log status\` shows the state of each node. ${recoveryHint}`;
   if (error.code === "timeout")
     return `${unchanged}; try again, or wait longer with --timeout (it was ${request.timeoutMs}ms).`;
   return `${unchanged}; try again.`;

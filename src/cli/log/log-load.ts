@@ -16,23 +16,23 @@ export async function* printedEntries(input: Readable): AsyncGenerator<Uint8Arra
 }
 
 async function* linesOf(input: Readable): AsyncGenerator<string> {
-  let begun: string[] = [];
+  let pending: string[] = [];
   let length = 0;
   const decoder = new TextDecoder("utf-8", { fatal: true });
   for await (const chunk of input as AsyncIterable<Uint8Array>) {
     const [end = "", ...next] = decoded(decoder, chunk).split("\n");
-    begun.push(end);
+    pending.push(end);
     length += end.length;
     if (length > lineCharsMax) throw new InputError("a line is longer than any entry");
     if (next.length === 0) continue;
-    yield begun.join("");
+    yield pending.join("");
     const rest = next.pop() ?? "";
     yield* next;
-    begun = [rest];
+    pending = [rest];
     length = rest.length;
   }
   decoded(decoder);
-  if (length > 0) yield begun.join("");
+  if (length > 0) yield pending.join("");
 }
 
 /** @throws InputError for invalid UTF-8, which would otherwise be stored altered. */

@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { meant } from "../../prod/base/suggest.ts";
-import { visible } from "../../prod/base/visible.ts";
+import { suggestion } from "../../prod/base/suggest.ts";
 import type { LogClient, MemberStatus } from "../../prod/index.ts";
 import type { LogRequest } from "./log-options.ts";
 import { table, write } from "./log-output.ts";
@@ -14,13 +14,13 @@ export async function members(
   request: MembersRequest,
   signal: AbortSignal,
 ): Promise<number> {
-  const seen = await asked(client, request, { signal });
+  const seen = await execute(client, request, { signal });
   const { group, json } = request;
   await write(json ? `${JSON.stringify({ group, members: seen.map(row) })}\n` : `${membersTable(seen)}\n`);
   return exitCodes.ok;
 }
 
-async function asked(
+async function execute(
   client: LogClient,
   request: MembersRequest,
   options: { readonly signal: AbortSignal },
@@ -30,15 +30,15 @@ async function asked(
   const seen = await client.members(options);
   if (command === "members") return seen;
   const { node } = request;
-  if (seen.every((member) => member.node !== node)) throw notThere(node, seen);
+  if (seen.every((member) => member.node !== node)) throw notMemberError(node, seen);
   return await client.removeMember(node, options).catch((error: LogError) => {
-    throw error.code === "no-quorum" ? refused(node, seen, error) : error;
+    throw error.code === "no-quorum" ? removalError(node, seen, error) : error;
   });
 }
 
 /** Lists the members, because a repeated command may already have taken effect. */
-function notThere(node: string, seen: readonly MemberStatus[]): LogError {
-  const near = meant(
+function notMemberError(node: string, seen: readonly MemberStatus[]): LogError {
+  const near = suggestion(
     node,
     seen.map((member) => member.node),
   );
@@ -46,7 +46,7 @@ function notThere(node: string, seen: readonly MemberStatus[]): LogError {
 }
 
 /** Adds advice, based on the other members, to the leader's reason for refusing a removal. */
-function refused(node: string, seen: readonly MemberStatus[], error: LogError): LogError {
+function removalError(node: string, seen: readonly MemberStatus[], error: LogError): LogError {
   const others = seen.filter((member) => member.node !== node);
   const instead =
     others.length === 0
@@ -70,7 +70,7 @@ function membersTable(seen: readonly MemberStatus[]): string {
     address,
     directory === "" ? "no" : "yes",
     lag < 0 ? "" : String(lag),
-    visible(reason),
+    escapeControls(reason),
   ]);
   return table(head, rows);
 }

@@ -1,5 +1,5 @@
 import Table from "cli-table3";
-import { visible } from "../../prod/base/visible.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import type { LogEntry, NodeStatus } from "../../prod/index.ts";
 
 type Known = Pick<
@@ -47,25 +47,25 @@ export function entryJson({ index, term, data }: LogEntry): string {
 /** One entry as a human-readable line, with control characters escaped. */
 export function entryLine({ index, term, data }: LogEntry): string {
   const { data: text, encoding } = dataFields(data);
-  const shown = encoding === undefined ? visible(text) : `base64:${text}`;
+  const shown = encoding === undefined ? escapeControls(text) : `base64:${text}`;
   return `${String(index).padStart(8)}  term ${term}  ${shown}`;
 }
 
 /** Advice for a group that restarting its nodes cannot bring back. */
-export const lostForGood =
+export const recoveryHint =
   "If the directories of a majority are permanently lost, see `quorumlog recover --help`.";
 
-const unreadMsMax = 500;
+const stallMsMax = 500;
 
 /** For an interrupted command: exits if the reader of standard output has stalled. */
-export function endUnread(exitCode: number): void {
+export function exitIfOutputStalls(exitCode: number): void {
   let unread = process.stdout.writableLength;
-  const look = (): void => {
+  const check = (): void => {
     const { writableLength } = process.stdout;
     if (writableLength > 0 && writableLength >= unread) process.exit(exitCode);
     unread = writableLength;
   };
-  setInterval(look, unreadMsMax).unref();
+  setInterval(check, stallMsMax).unref();
 }
 
 /** Writes to standard output, with backpressure. */
@@ -92,18 +92,20 @@ export function statusTable({ group, leader, nodes }: StatusReport): string {
           String(node.pid),
         ],
   );
-  const unheard = nodes.flatMap((node) =>
-    node.role === "unreachable" ? [`${node.id}: ${visible(node.error)}`] : [],
+  const unreachable = nodes.flatMap((node) =>
+    node.role === "unreachable" ? [`${node.id}: ${escapeControls(node.error)}`] : [],
   );
-  return [`group ${group}, leader ${leader ?? "unknown"}`, table(statusHead, rows), ...unheard].join("\n");
+  return [`group ${group}, leader ${leader ?? "unknown"}`, table(statusHead, rows), ...unreachable].join(
+    "\n",
+  );
 }
 
 /** Whether there is a leader and a majority can vote. It determines the exit code. */
 export function isHealthy({ leader, nodes }: StatusReport): boolean {
   const voting = nodes.filter(canVote);
   // Nodes keep naming a leader that just died or failed until they notice.
-  const led = leader !== null && !nodes.some((node) => node.id === leader && !canVote(node));
-  return led && voting.length * 2 > nodes.length;
+  const hasLeader = leader !== null && !nodes.some((node) => node.id === leader && !canVote(node));
+  return hasLeader && voting.length * 2 > nodes.length;
 }
 
 function canVote(node: StatusRow): boolean {
@@ -112,9 +114,9 @@ function canVote(node: StatusRow): boolean {
 
 /** Advice if too few nodes can vote to elect a leader; "" otherwise. */
 export function statusAdvice({ nodes }: StatusReport): string {
-  const able = nodes.filter(canVote);
-  if (able.length * 2 > nodes.length) return "";
-  return `A majority cannot vote, so there is no leader: start the nodes that are unreachable. ${lostForGood}`;
+  const voters = nodes.filter(canVote);
+  if (voters.length * 2 > nodes.length) return "";
+  return `A majority cannot vote, so there is no leader: start the nodes that are unreachable. ${recoveryHint}`;
 }
 
 /** A table with borders on a terminal, and space-aligned columns otherwise. */

@@ -24,36 +24,36 @@ export async function tail(client: LogClient, request: TailRequest, signal: Abor
   if (last !== undefined) from = await startOfLast(client, last, { signal });
   // A tail survives any later outage, but an unreachable group at the start is probably a mistake.
   else if (follow) await client.readIndex({ signal });
-  const over = new AbortController();
-  if (follow) void tellOutages(client, AbortSignal.any([signal, over.signal]));
-  let told = 0;
+  const finished = new AbortController();
+  if (follow) void reportOutages(client, AbortSignal.any([signal, finished.signal]));
+  let printed = 0;
   try {
     for await (const entry of client.tail({ ...(from !== undefined && { from }), follow, signal })) {
       await write(`${json ? entryJson(entry) : entryLine(entry)}\n`);
-      told += 1;
-      if (told >= count) break;
+      printed += 1;
+      if (printed >= count) break;
     }
   } finally {
-    over.abort();
+    finished.abort();
   }
   return exitCodes.ok;
 }
 
 /** Reports outages on standard error, because a group without a majority looks the same as an idle log. */
-async function tellOutages(client: LogClient, signal: AbortSignal): Promise<void> {
-  let out = false;
+async function reportOutages(client: LogClient, signal: AbortSignal): Promise<void> {
+  let isDown = false;
   try {
     for await (const _ of setInterval(watchMs, undefined, { signal })) {
       const fault = await client.readIndex({ signal }).then(
         () => undefined,
         (error: Error) => error,
       );
-      if (signal.aborted || out === (fault !== undefined)) continue;
-      out = fault !== undefined;
-      const news = out
+      if (signal.aborted || isDown === (fault !== undefined)) continue;
+      isDown = fault !== undefined;
+      const message = isDown
         ? `the log is unavailable; still waiting: ${fault?.message}`
         : "the log is available again";
-      process.stderr.write(`${news}\n`);
+      process.stderr.write(`${message}\n`);
     }
   } catch {
     // The tail has ended.

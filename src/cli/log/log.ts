@@ -1,14 +1,14 @@
 import type { Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
-import { visible } from "../../prod/base/visible.ts";
 import { LogClient } from "../../prod/client/log-client.ts";
 import { settingsOf } from "../../prod/client/tls-options.ts";
 import type { CallOptions, NodeStatus } from "../../prod/index.ts";
-import { endBy, onStopSignal, stopExitCodes } from "../../prod/server/stop-signals.ts";
+import { exitBySignal, onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { readTls } from "../../prod/tls/tls-files.ts";
-import { tellWhenSlow } from "../slow-notice.ts";
+import { withSlowNotice } from "../command/slow-notice.ts";
 import { appendMany } from "./append-many.ts";
 import { InputError, inputOf, linesOf, readSource } from "./entry-source.ts";
 import { faultExitCode, faultText, inputFaultText } from "./log-fault.ts";
@@ -19,8 +19,8 @@ import { isStream, parseLog } from "./log-options.ts";
 import type { StatusReport, StatusRow } from "./log-output.ts";
 import {
   dataFields,
-  endUnread,
   entryJson,
+  exitIfOutputStalls,
   isHealthy,
   statusAdvice,
   statusTable,
@@ -40,41 +40,41 @@ export async function logCommand(args: readonly string[]): Promise<number> {
   let interrupted: number | undefined;
   const reading: Reading = { source: undefined };
   onStopSignal((signal, again) => {
-    if (reading.source === "file") endBy(signal);
+    if (reading.source === "file") exitBySignal(signal);
     if (reading.source !== undefined || again) process.exit(stopExitCodes[signal]);
     interrupted = stopExitCodes[signal];
     abort.abort(signal);
-    endUnread(interrupted);
+    exitIfOutputStalls(interrupted);
   });
   try {
-    return await tellWhenSlow(
-      () => waitsFor(request, reading),
-      () => carryOut(request, abort.signal, reading),
+    return await withSlowNotice(
+      () => slowNoticeOf(request, reading),
+      () => execute(request, abort.signal, reading),
     );
   } catch (error) {
     if (interrupted !== undefined) {
       const changes = request.command === "add" || request.command === "remove";
       const matters = isStream(request) || changes || (error as LogError).code === "outcome-unknown";
-      if (error instanceof LogError && matters) tell(faultText(request, error));
+      if (error instanceof LogError && matters) writeError(faultText(request, error));
       return interrupted;
     }
     if (error instanceof InputError) {
-      tell(inputFaultText(request, error));
+      writeError(inputFaultText(request, error));
       return exitCodes.noInput;
     }
     if (!(error instanceof LogError)) throw error;
-    tell(faultText(request, error));
+    writeError(faultText(request, error));
     return faultExitCode(error);
   }
 }
 
 /** The notice for a slow command; undefined if it is reading its input or shows its own progress. */
-function waitsFor(request: LogRequest, reading: Reading): string | undefined {
+function slowNoticeOf(request: LogRequest, reading: Reading): string | undefined {
   if (reading.source !== undefined || isStream(request) || request.command === "tail") return undefined;
   return `no response yet; waiting for up to ${request.timeoutMs / 1_000} s (--timeout)`;
 }
 
-async function carryOut(request: LogRequest, signal: AbortSignal, reading: Reading): Promise<number> {
+async function execute(request: LogRequest, signal: AbortSignal, reading: Reading): Promise<number> {
   const { peers, group, timeoutMs, tls } = request;
   // A single append does without a session, which saves a round trip.
   const sessions = request.command !== "append" || request.lines;
@@ -86,13 +86,19 @@ async function carryOut(request: LogRequest, signal: AbortSignal, reading: Readi
       case "append":
         if (request.lines) {
           const { source } = request;
-          return await many(client, request, inputOf(source), (input) => linesOf(source, input), signal);
+          return await appendStream(
+            client,
+            request,
+            inputOf(source),
+            (input) => linesOf(source, input),
+            signal,
+          );
         }
         return await append(client, request, signal, reading);
       case "get":
         return await get(client, request, signal);
       case "load":
-        return await many(client, request, process.stdin, printedEntries, signal);
+        return await appendStream(client, request, process.stdin, printedEntries, signal);
       case "tail":
         return await tail(client, request, signal);
       case "status":
@@ -139,7 +145,8 @@ async function append(
   const { index, term, outcome } = await client.append(entry, { signal });
   const { data, encoding } = outcome === undefined ? {} : dataFields(outcome);
   if (json) print(JSON.stringify({ index, term, outcome: data, encoding }));
-  else print(`appended at index ${index}, term ${term}${data === undefined ? "" : `\n${visible(data)}`}`);
+  else
+    print(`appended at index ${index}, term ${term}${data === undefined ? "" : `\n${escapeControls(data)}`}`);
   return exitCodes.ok;
 }
 
@@ -148,14 +155,14 @@ async function get(client: LogClient, { index, json }: Of<"get">, signal: AbortS
   if (json) print(entryJson(entry));
   else if (process.stdout.isTTY) {
     const { data, encoding } = dataFields(entry.data);
-    print(encoding === undefined ? visible(data) : `base64:${data}`);
+    print(encoding === undefined ? escapeControls(data) : `base64:${data}`);
   } else await write(entry.data);
   return exitCodes.ok;
 }
 
 const progressMs = 100;
 
-async function many(
+async function appendStream(
   client: LogClient,
   { json }: LogRequest,
   input: Readable,
@@ -167,7 +174,7 @@ async function many(
   let shown = 0;
   const show = (entries: number, now: number): void => {
     const rate = Math.round((entries * 1_000) / Math.max(1, now - since));
-    tell(`\r${entries} entries, ${rate}/s`);
+    writeError(`\r${entries} entries, ${rate}/s`);
     [shownAt, shown] = [now, entries];
   };
   let appended = 0;
@@ -186,7 +193,7 @@ async function many(
   } finally {
     if (shown > 0) {
       show(appended, performance.now());
-      tell("\n");
+      writeError("\n");
     }
   }
 }
@@ -199,27 +206,27 @@ async function status(
   // A node that hangs mid-response should not delay the others for the whole timeout.
   const options = { signal, timeoutMs: Math.min(timeoutMs, 3_000) };
   const named = await nodesOf(client, peers, options);
-  const heard = await statusesOf(client, named, options);
-  const nodes = votersBy(heard) ?? named;
-  const unasked = nodes.filter((node) => !named.includes(node));
+  const responses = await statusesOf(client, named, options);
+  const nodes = latestVoters(responses) ?? named;
+  const remaining = nodes.filter((node) => !named.includes(node));
   // Keep a listed node that belongs to another cluster: it was not simply removed, and the user needs to
   // know.
-  const answers = [...heard, ...(await statusesOf(client, unasked, options))].filter(
-    (answer) => nodes.includes(answer.id) || ("error" in answer && answer.error.code === "wrong-cluster"),
+  const results = [...responses, ...(await statusesOf(client, remaining, options))].filter(
+    (result) => nodes.includes(result.id) || ("error" in result && result.error.code === "wrong-cluster"),
   );
-  const errors = answers.flatMap((answer) => ("error" in answer ? [answer.error] : []));
+  const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
   const refused = errors.find(({ code }) => code === "unknown-group");
   if (refused !== undefined) throw refused;
-  if (errors.length === answers.length) throw nobodyAnswers(nodes, errors, options.timeoutMs);
-  const seen = answers.flatMap((answer) => ("error" in answer ? [] : [answer]));
+  if (errors.length === results.length) throw noResponseError(nodes, errors, options.timeoutMs);
+  const seen = results.flatMap((result) => ("error" in result ? [] : [result]));
   const highest = Math.max(...seen.map(({ commitIndex }) => commitIndex));
   // A node that has not joined yet has no cluster id.
   const cluster = seen.find(({ cluster: id }) => id !== "")?.cluster ?? null;
-  const rows = answers.map((answer): StatusRow => {
-    if ("error" in answer) return unreachableRow(answer.id, answer.error.message);
-    const { id, role, term, commitIndex, lastIndex, chainCrc, readOnly, intake, pid, standing } = answer;
+  const rows = results.map((result): StatusRow => {
+    if ("error" in result) return unreachableRow(result.id, result.error.message);
+    const { id, role, term, commitIndex, lastIndex, chainCrc, readOnly, intake, pid, standing } = result;
     // Measure lag against the whole group, not only against the node's own commit index.
-    const lag = highest - (commitIndex - answer.lag);
+    const lag = highest - (commitIndex - result.lag);
     const row = { id, role, term, commitIndex, lastIndex, chainCrc, lag, readOnly, intake, pid };
     return standing === "member" ? row : { ...row, standing };
   });
@@ -240,9 +247,13 @@ async function nodesOf(client: LogClient, peers: string, options: CallOptions): 
   return named.every((node) => voters.some((voter) => voter === node)) ? named : voters;
 }
 
-type Answer = NodeStatus | { readonly id: string; readonly error: LogError };
+type StatusResult = NodeStatus | { readonly id: string; readonly error: LogError };
 
-function statusesOf(client: LogClient, nodes: readonly string[], options: CallOptions): Promise<Answer[]> {
+function statusesOf(
+  client: LogClient,
+  nodes: readonly string[],
+  options: CallOptions,
+): Promise<StatusResult[]> {
   return Promise.all(
     nodes.map((node) => client.status(node, options).catch((error: LogError) => ({ id: node, error }))),
   );
@@ -252,8 +263,8 @@ function statusesOf(client: LogClient, nodes: readonly string[], options: CallOp
  * The voters according to the most up-to-date node. Membership may have changed since the peer list was
  * written.
  */
-function votersBy(answers: readonly Answer[]): readonly string[] | undefined {
-  const seen = answers.flatMap((answer) => ("error" in answer ? [] : [answer]));
+function latestVoters(results: readonly StatusResult[]): readonly string[] | undefined {
+  const seen = results.flatMap((result) => ("error" in result ? [] : [result]));
   seen.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex);
   return seen[0]?.voters;
 }
@@ -265,12 +276,12 @@ function newestLeader(seen: readonly NodeStatus[]): string | null {
 }
 
 /** The error when no node returned a status: all are unreachable, or the call timed out first. */
-function nobodyAnswers(nodes: readonly string[], errors: readonly LogError[], timeoutMs: number): LogError {
-  const late = errors.find(({ code }) => code !== "unavailable");
+function noResponseError(nodes: readonly string[], errors: readonly LogError[], timeoutMs: number): LogError {
+  const otherError = errors.find(({ code }) => code !== "unavailable");
   const who = nodes.join(", ");
-  if (late === undefined)
+  if (otherError === undefined)
     return new LogError("unavailable", `none of ${who} can be reached: ${errors[0]?.message}`);
-  if (late.code !== "timeout") return late;
+  if (otherError.code !== "timeout") return otherError;
   return new LogError("timeout", `none of ${who} responded within ${timeoutMs}ms`);
 }
 
@@ -280,15 +291,15 @@ async function transfer(
   signal: AbortSignal,
 ): Promise<number> {
   await client.transfer(to, { signal }).catch(async (error: LogError) => {
-    throw error.code === "transfer-failed" ? await explained(client, to, error) : error;
+    throw error.code === "transfer-failed" ? await explainTransferFailure(client, to, error) : error;
   });
   print(json ? JSON.stringify({ leader: to }) : `${to} is now the leader`);
   return exitCodes.ok;
 }
 
 /** The leader knows only that the target did not take over in time. The target itself may know why. */
-async function explained(client: LogClient, to: string, error: LogError): Promise<LogError> {
-  const seen = await client.status(to, { timeoutMs: 1_000 }).catch((unheard: LogError) => unheard);
+async function explainTransferFailure(client: LogClient, to: string, error: LogError): Promise<LogError> {
+  const seen = await client.status(to, { timeoutMs: 1_000 }).catch((fault: LogError) => fault);
   const because = (why: string, retry = error.retry): LogError =>
     new LogError(error.code, `${error.message}\n${to} ${why}`, { retry, cause: error });
   if (seen instanceof LogError) return because(`does not respond: ${seen.message}`);
@@ -307,8 +318,8 @@ async function setReadOnly(
   signal: AbortSignal,
 ): Promise<number> {
   await client.setReadOnly(node, readOnly, { signal });
-  const said = readOnly ? "is read-only until it restarts" : "accepts appends again";
-  print(json ? JSON.stringify({ node, readOnly }) : `${node} ${said}`);
+  const mode = readOnly ? "is read-only until it restarts" : "accepts appends again";
+  print(json ? JSON.stringify({ node, readOnly }) : `${node} ${mode}`);
   return exitCodes.ok;
 }
 
@@ -323,6 +334,6 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function tell(text: string): void {
+function writeError(text: string): void {
   process.stderr.write(text);
 }

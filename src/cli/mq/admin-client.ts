@@ -1,13 +1,13 @@
 import { LogError } from "../../core/base/errors.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { looseJson } from "../../core/broker/loose-json.ts";
 import type { Fields } from "../../core/broker/remoting.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
 import { settingsOf } from "../../prod/client/tls-options.ts";
 import { readTls } from "../../prod/tls/tls-files.ts";
 import type { WireTls } from "../../prod/wire/wire-tcp.ts";
-import type { DashArguments, DashOption } from "../dlog/dash-options.ts";
-import { UsageError } from "../usage-error.ts";
+import type { DashArguments, DashOption } from "../command/options.ts";
+import { UsageError } from "../command/usage-error.ts";
 
 export type Options = DashArguments["options"];
 
@@ -37,7 +37,7 @@ export interface AdminCommand {
 }
 export type AdminCommands = { readonly [name: string]: AdminCommand };
 
-export const say = (text: string): void => void process.stdout.write(`${text}\n`);
+export const print = (text: string): void => void process.stdout.write(`${text}\n`);
 export const namesrv: DashOption = {
   short: "n",
   long: "namesrvAddr",
@@ -90,8 +90,8 @@ interface TopicGroup {
   /** The leader's address. */
   readonly address: string | undefined;
 }
-export type LedGroup = TopicGroup & { readonly address: string };
-const isLed = (group: TopicGroup): group is LedGroup => group.address !== undefined;
+export type GroupWithLeader = TopicGroup & { readonly address: string };
+const hasLeader = (group: TopicGroup): group is GroupWithLeader => group.address !== undefined;
 
 const certificates = {
   ca: "QUORUMLOG_CLIENT_CA",
@@ -112,36 +112,36 @@ function clientTls(): WireTls | undefined {
 /** The cluster requests that the commands share. */
 export class Admin {
   readonly client: RemotingClient = new RemotingClient(clientTls());
-  private readonly service: string;
+  private readonly nameServer: string;
 
-  constructor(service: string) {
-    this.service = service;
+  constructor(nameServer: string) {
+    this.nameServer = nameServer;
   }
 
   /** @throws LogError with the response's remark if it is not a success. */
-  async ask(
+  async request(
     address: string,
     code: number,
     fields: Fields = {},
     body?: Uint8Array,
   ): Promise<{ fields: Fields; body: Uint8Array }> {
-    const answer = await this.client.ask(address, code, fields, body);
-    if (answer.code !== answers.success)
-      throw new LogError("unavailable", answer.remark ?? `${address} returned code ${answer.code}`);
-    return answer;
+    const response = await this.client.send(address, code, fields, body);
+    if (response.code !== responseCodes.success)
+      throw new LogError("unavailable", response.remark ?? `${address} returned code ${response.code}`);
+    return response;
   }
 
-  async askService<T>(code: number, fields: Fields = {}): Promise<T> {
-    return jsonOf<T>((await this.ask(this.service, code, fields)).body);
+  async queryNameServer<T>(code: number, fields: Fields = {}): Promise<T> {
+    return jsonOf<T>((await this.request(this.nameServer, code, fields)).body);
   }
 
   /** Queries the leader of each group that hosts a topic. */
-  async askLeaders<T>(topic: string, code: number, fields: Fields): Promise<readonly T[]> {
+  async queryLeaders<T>(topic: string, code: number, fields: Fields): Promise<readonly T[]> {
     const found: T[] = [];
     for (const { brokerName, brokerAddrs } of (await this.route(topic)).brokerDatas) {
       const address = brokerAddrs["0"];
       if (address === undefined) throw new LogError("unavailable", `${brokerName} currently has no leader`);
-      found.push(jsonOf<T>((await this.ask(address, code, fields)).body));
+      found.push(jsonOf<T>((await this.request(address, code, fields)).body));
     }
     return found;
   }
@@ -158,11 +158,11 @@ export class Admin {
   }
 
   async brokers(): Promise<Cluster["brokerAddrTable"]> {
-    return (await this.askService<Cluster>(requests.getClusterInfo)).brokerAddrTable;
+    return (await this.queryNameServer<Cluster>(requests.getClusterInfo)).brokerAddrTable;
   }
 
   route(topic: string): Promise<Route> {
-    return this.askService<Route>(requests.getRouteOfTopic, { topic });
+    return this.queryNameServer<Route>(requests.getRouteOfTopic, { topic });
   }
 
   /** The groups that host the topic or, if it does not exist yet, those that would create it. */
@@ -176,8 +176,8 @@ export class Admin {
   }
 
   /** A random group that has a leader and accepts messages for the topic. */
-  async leaderFor(topic: string): Promise<LedGroup> {
-    const led = (await this.groupsFor(topic)).filter(isLed);
+  async leaderFor(topic: string): Promise<GroupWithLeader> {
+    const led = (await this.groupsFor(topic)).filter(hasLeader);
     const chosen = led[Math.floor(Math.random() * led.length)];
     if (chosen === undefined)
       throw new LogError(
@@ -191,10 +191,10 @@ export class Admin {
    * Calls the leader of each group that hosts the topic. @throws LogError if a group has no leader, after the
    * others have responded.
    */
-  async eachLeader(topic: string, ask: (group: LedGroup) => Promise<void>): Promise<void> {
+  async eachLeader(topic: string, request: (group: GroupWithLeader) => Promise<void>): Promise<void> {
     const groups = await this.groupsFor(topic);
-    for (const group of groups.filter(isLed)) await ask(group);
-    const missing = groups.filter((group) => !isLed(group)).map(({ name }) => name);
+    for (const group of groups.filter(hasLeader)) await request(group);
+    const missing = groups.filter((group) => !hasLeader(group)).map(({ name }) => name);
     if (missing.length > 0)
       throw new LogError("unavailable", `currently without a leader: ${missing.join(", ")}`);
   }

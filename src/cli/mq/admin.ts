@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { describeDashOptions, readDashOptions } from "../dlog/dash-options.ts";
-import { UsageError } from "../usage-error.ts";
+import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { AdminCommands } from "./admin-client.ts";
 import { Admin } from "./admin-client.ts";
 import { brokerCommands } from "./brokers.ts";

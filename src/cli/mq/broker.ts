@@ -1,7 +1,7 @@
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
 import { BrokerServer } from "../../prod/broker/broker-server.ts";
+import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";
-import { showUsage } from "../show-usage.ts";
 
 /** `mqbroker -c FILE`. */
 export async function brokerCommand(args: readonly string[]): Promise<number> {
@@ -18,7 +18,7 @@ export async function brokerCommand(args: readonly string[]): Promise<number> {
         await server.start();
       },
       stop: async () => await server?.stop(),
-      serves: () => `broker ${settings.self} of ${settings.name} serves on port ${settings.port}`,
+      describe: () => `broker ${settings.self} of ${settings.name} serves on port ${settings.port}`,
     };
   });
 }

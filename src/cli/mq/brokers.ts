@@ -1,12 +1,12 @@
 import { requests } from "../../core/broker/codes.ts";
 import { fromJson } from "../../core/broker/entries.ts";
 import type { Fields } from "../../core/broker/remoting.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { columns, namesrv, option, say } from "./admin-client.ts";
+import { columns, namesrv, option, print } from "./admin-client.ts";
 
 async function tableOf(admin: Admin, address: string): Promise<Fields> {
-  const { body } = await admin.ask(address, requests.getBrokerRuntimeInfo);
+  const { body } = await admin.request(address, requests.getBrokerRuntimeInfo);
   return fromJson<{ table: Fields }>(body).table;
 }
 
@@ -23,7 +23,7 @@ async function clusterList(admin: Admin): Promise<void> {
   const more = ["#Timer(Progress)", "#PCWait(ms)", "#Hour", "#SPACE", "#ACTIVATED"];
   const widths = [22, 22, 4, 22, 16, -16, -30, 22, -11, 12, 8, -10];
   const row = (cells: readonly string[]): void =>
-    say(columns(cells.map((text, at) => [text, widths[at] ?? 0])));
+    print(columns(cells.map((text, at) => [text, widths[at] ?? 0])));
   row([...head, ...more]);
   const order = ({ cluster, brokerName }: { cluster: string; brokerName: string }): string =>
     `${cluster} ${brokerName}`;
@@ -67,7 +67,7 @@ async function brokerStatus(admin: Admin, options: Options): Promise<void> {
     for (const [name, value] of Object.entries(await tableOf(admin, one)).sort(([a], [b]) =>
       a < b ? -1 : 1,
     ))
-      say(`${address === undefined ? `${one.padEnd(24)} ` : ""}${name.padEnd(32)}: ${value}`);
+      print(`${address === undefined ? `${one.padEnd(24)} ` : ""}${name.padEnd(32)}: ${value}`);
 }
 
 export const brokerCommands: AdminCommands = {

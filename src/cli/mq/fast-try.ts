@@ -3,9 +3,9 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
-import { root } from "../called.ts";
-import type { DaemonSetup } from "../dlog/daemon.ts";
-import { daemonCommand } from "../dlog/daemon.ts";
+import type { DaemonSetup } from "../command/daemon.ts";
+import { daemonCommand } from "../command/daemon.ts";
+import { root } from "../command/invocation.ts";
 
 const files = ["n0", "n1", "n2"].map((id) => path.join(root, `conf/dledger/broker-${id}.conf`));
 const portVariable = "MQ_PORT";
@@ -35,7 +35,12 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
   const run = (name: string, port: number, args: readonly string[]): Promise<number> => {
     const setup: DaemonSetup = {
       services: [
-        { name, title: `${name} ${port}`, mayRun: true, port: { variable: portVariable, fallback: "0" } },
+        {
+          name,
+          title: `${name} ${port}`,
+          mayAlreadyRun: true,
+          port: { variable: portVariable, fallback: "0" },
+        },
       ],
       program: path.join(root, "dist/cli/mq.js"),
       home: root,
@@ -44,13 +49,13 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
     };
     return daemonCommand([action, name, ...args], setup);
   };
-  const beside = [
+  const otherServices = [
     { name: "mqnamesrv", port: 9_876 },
     { name: "mqproxy", port: 8_081 },
   ];
   const codes = await Promise.all([
     ...brokers.map(({ file, port }) => run("mqbroker", port, action === "start" ? ["-c", file] : [])),
-    ...beside.map(({ name, port }) => run(name, port, [])),
+    ...otherServices.map(({ name, port }) => run(name, port, [])),
   ]);
   return codes.find((code) => code !== exitCodes.ok) ?? exitCodes.ok;
 }

@@ -1,19 +1,19 @@
 import { randomBytes } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
-import { answers, defaultTopic, propertyNames, requests } from "../../core/broker/codes.ts";
+import { defaultTopic, propertyNames, requests, responseCodes } from "../../core/broker/codes.ts";
 import type { StoredMessage } from "../../core/broker/message.ts";
 import {
+  commitLogOffsetOf,
   decodeMessages,
   hostOfId,
   messageId,
-  placeOf,
   propertiesOf,
   propertyOf,
 } from "../../core/broker/message.ts";
-import { plainBody } from "../../prod/broker/message-form.ts";
-import { UsageError } from "../usage-error.ts";
-import type { Admin, AdminCommands, LedGroup, Options } from "./admin-client.ts";
-import { columns, namesrv, option, required, say, timeText, topicOption } from "./admin-client.ts";
+import { plainBody } from "../../prod/broker/message-format.ts";
+import { UsageError } from "../command/usage-error.ts";
+import type { Admin, AdminCommands, GroupWithLeader, Options } from "./admin-client.ts";
+import { columns, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
 
 async function sendMessage(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
@@ -26,7 +26,7 @@ async function sendMessage(admin: Admin, options: Options): Promise<void> {
     ["TAGS", options.get("c")],
     ["WAIT", "true"],
   ].flatMap(([key, value]) => (value === undefined ? [] : [`${key}\u0001${value}`]));
-  const { fields } = await admin.ask(
+  const { fields } = await admin.request(
     address,
     requests.sendMessageV2,
     {
@@ -45,8 +45,8 @@ async function sendMessage(admin: Admin, options: Options): Promise<void> {
     },
     body,
   );
-  say("#Broker Name                      #QID  #Send Result            #MsgId");
-  say(
+  print("#Broker Name                      #QID  #Send Result            #MsgId");
+  print(
     columns([
       [name, 32],
       [fields["queueId"] ?? "", 4],
@@ -68,7 +68,7 @@ async function consumeMessage(admin: Admin, options: Options): Promise<void> {
 async function consumeGroup(
   admin: Admin,
   topic: string,
-  { address, queues }: LedGroup,
+  { address, queues }: GroupWithLeader,
   countMax: number,
 ): Promise<number> {
   let left = countMax;
@@ -81,15 +81,15 @@ async function consumeGroup(
         maxMsgNums: `${left}`,
         sysFlag: "0",
       };
-      const answer = await admin.client.ask(address, requests.pullMessage, asked);
-      if (answer.code === answers.pullNotFound) break;
+      const answer = await admin.client.send(address, requests.pullMessage, asked);
+      if (answer.code === responseCodes.pullNotFound) break;
       // The oldest messages have expired.
-      const isMoved = answer.code === answers.pullOffsetMoved;
-      if (answer.code !== answers.success && !isMoved)
+      const isMoved = answer.code === responseCodes.pullOffsetMoved;
+      if (answer.code !== responseCodes.success && !isMoved)
         throw new LogError("unavailable", answer.remark ?? "the messages cannot be read");
       for (const message of isMoved ? [] : decodeMessages(answer.body)) {
         const body = new TextDecoder().decode(plainBody(message));
-        say(
+        print(
           `MSGID: ${uniqueIdOf(message)} queueId=${queue} queueOffset=${message.queueOffset} BODY: ${body}`,
         );
         left -= 1;
@@ -100,20 +100,21 @@ async function consumeGroup(
 }
 
 const uniqueIdOf = (message: StoredMessage): string =>
-  propertyOf(message.properties, propertyNames.uniqueId) ?? messageId(message.storeHost, message.place);
+  propertyOf(message.properties, propertyNames.uniqueId) ??
+  messageId(message.storeHost, message.commitLogOffset);
 
 function show(message: StoredMessage): void {
   const properties = propertiesOf(message.properties);
   const host = ({ ip, port }: StoredMessage["bornHost"]): string => `${ip}:${port}`;
   const { tag, keys } = propertyNames;
   const lines: readonly (readonly [string, string | number])[] = [
-    ["OffsetID:", messageId(message.storeHost, message.place)],
+    ["OffsetID:", messageId(message.storeHost, message.commitLogOffset)],
     ["Topic:", message.topic],
     ["Tags:", `[${properties.get(tag) ?? "null"}]`],
     ["Keys:", `[${properties.get(keys) ?? "null"}]`],
     ["Queue ID:", message.queue],
     ["Queue Offset:", message.queueOffset],
-    ["CommitLog Offset:", message.place],
+    ["CommitLog Offset:", message.commitLogOffset],
     ["Reconsume Times:", message.reconsumed],
     ["Born Timestamp:", timeText(message.bornAt)],
     ["Store Timestamp:", timeText(message.storedAt)],
@@ -123,26 +124,28 @@ function show(message: StoredMessage): void {
     ["Properties:", `{${[...properties].map((pair) => pair.join("=")).join(", ")}}`],
     ["Message Body:", new TextDecoder().decode(plainBody(message))],
   ];
-  for (const [name, value] of lines) say(`${name.padEnd(20)} ${value}`);
+  for (const [name, value] of lines) print(`${name.padEnd(20)} ${value}`);
 }
 
 async function queryById(admin: Admin, options: Options): Promise<void> {
   const id = required(options, "i");
-  const place = placeOf(id);
-  if (place === undefined)
+  const commitLogOffset = commitLogOffsetOf(id);
+  if (commitLogOffset === undefined)
     throw new UsageError("-i must be the id that the broker assigned: 32 hexadecimal digits");
   const topic = required(options, "t");
   const { ip, port } = hostOfId(id);
-  const found: { readonly isIts: boolean; readonly messages: readonly StoredMessage[] }[] = [];
+  const found: { readonly isOrigin: boolean; readonly messages: readonly StoredMessage[] }[] = [];
   await admin.eachLeader(topic, async ({ address, addresses }) => {
-    const answer = await admin.client.ask(address, requests.viewMessageById, { offset: String(place) });
-    const messages = answer.code === answers.success ? decodeMessages(answer.body) : [];
-    const isIts = addresses.includes(`${ip}:${port}`);
-    found.push({ isIts, messages: messages.filter((message) => message.topic === topic) });
+    const answer = await admin.client.send(address, requests.viewMessageById, {
+      offset: String(commitLogOffset),
+    });
+    const messages = answer.code === responseCodes.success ? decodeMessages(answer.body) : [];
+    const isOrigin = addresses.includes(`${ip}:${port}`);
+    found.push({ isOrigin, messages: messages.filter((message) => message.topic === topic) });
   });
   // Offsets are per group. The id names the broker that stored the message; if that broker is gone, search
   // all groups.
-  const named = found.filter(({ isIts }) => isIts);
+  const named = found.filter(({ isOrigin }) => isOrigin);
   const seen = (named.length > 0 ? named : found).flatMap(({ messages }) => messages);
   if (seen.length === 0) throw new LogError("unavailable", `topic ${topic} has no message ${id}`);
   for (const message of seen) show(message);
@@ -161,8 +164,8 @@ async function found(admin: Admin, options: Options, key: string): Promise<reado
   const messages: StoredMessage[] = [];
   let why: string | undefined;
   await admin.eachLeader(topic, async ({ address }) => {
-    const { code, remark, body } = await admin.client.ask(address, requests.queryMessage, fields);
-    if (code === answers.success) messages.push(...decodeMessages(body));
+    const { code, remark, body } = await admin.client.send(address, requests.queryMessage, fields);
+    if (code === responseCodes.success) messages.push(...decodeMessages(body));
     else why = remark;
   });
   if (messages.length === 0) throw new LogError("unavailable", why ?? "there is no such message");
@@ -171,7 +174,7 @@ async function found(admin: Admin, options: Options, key: string): Promise<reado
 
 async function queryByKey(admin: Admin, options: Options): Promise<void> {
   const row = (id: string, queue: string, offset: string): void =>
-    say(`${id.padEnd(50)} ${queue.padStart(4)} ${offset.padStart(40)}`);
+    print(`${id.padEnd(50)} ${queue.padStart(4)} ${offset.padStart(40)}`);
   const messages = await found(admin, options, required(options, "k"));
   row("#Message ID", "#QID", "#Offset");
   for (const message of messages)

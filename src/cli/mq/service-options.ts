@@ -22,7 +22,7 @@ export function optionsOf(
 }
 
 /** Logs a configuration's warnings, and lets the command line override its port. */
-export function placeOf<Settings extends PortSettings>(
+export function effectiveSettings<Settings extends PortSettings>(
   options: Options,
   settings: Settings,
   logger: Logger,

@@ -1,16 +1,16 @@
 import { execFileSync } from "node:child_process";
 import * as path from "node:path";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { root } from "../called.ts";
+import { root } from "../command/invocation.ts";
 
 const programs: { readonly [name: string]: string } = {
   broker: "mqbroker",
   namesrv: "mqnamesrv",
   proxy: "mqproxy",
 };
-const lookMs = 100;
+const pollMs = 100;
 /** A service kills itself if it has not stopped within 10 s. */
-const endMsMax = 15_000;
+const exitMsMax = 15_000;
 
 /** The processes of this installation that run a program, as far as `ps` shows them to the caller. */
 function running(program: string): readonly number[] {
@@ -37,12 +37,12 @@ export async function shutdownCommand([name = "", ...more]: readonly string[]): 
   process.stdout.write(`The ${program}(${pids.join(" ")}) is running...\n`);
   for (const pid of pids) process.kill(pid, "SIGTERM");
   process.stdout.write(`Send shutdown request to ${program}(${pids.join(" ")}) OK\n`);
-  for (const late = performance.now() + endMsMax; running(program).some((pid) => pids.includes(pid)); ) {
-    if (performance.now() > late) {
-      process.stderr.write(`${program} has not exited within ${endMsMax / 1_000} s\n`);
+  for (const deadline = performance.now() + exitMsMax; running(program).some((pid) => pids.includes(pid)); ) {
+    if (performance.now() > deadline) {
+      process.stderr.write(`${program} has not exited within ${exitMsMax / 1_000} s\n`);
       return exitCodes.failed;
     }
-    await new Promise((resolve) => setTimeout(resolve, lookMs));
+    await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
   return exitCodes.ok;
 }

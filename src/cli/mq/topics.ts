@@ -1,6 +1,6 @@
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { clusterOption, namesrv, option, required, say, timeText, topicOption } from "./admin-client.ts";
+import { clusterOption, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
 
 /** Keyed by queue. The key is itself JSON. */
 interface OffsetTable<Row> {
@@ -41,8 +41,8 @@ async function updateTopic(admin: Admin, options: Options): Promise<void> {
     perm: options.get("p") ?? "6",
   };
   for (const address of await admin.leadersOf(required(options, "c"))) {
-    await admin.ask(address, requests.createTopic, fields);
-    say(`create topic to ${address} success.`);
+    await admin.request(address, requests.createTopic, fields);
+    print(`create topic to ${address} success.`);
   }
 }
 
@@ -50,17 +50,17 @@ async function deleteTopic(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
   const cluster = required(options, "c");
   for (const address of await admin.leadersOf(cluster))
-    await admin.ask(address, requests.deleteTopicInBroker, { topic });
-  say(`delete topic [${topic}] from cluster [${cluster}] success.`);
-  await admin.askService(requests.deleteTopicInNameService, { topic });
-  say(`delete topic [${topic}] from NameServer success.`);
+    await admin.request(address, requests.deleteTopicInBroker, { topic });
+  print(`delete topic [${topic}] from cluster [${cluster}] success.`);
+  await admin.queryNameServer(requests.deleteTopicInNameService, { topic });
+  print(`delete topic [${topic}] from NameServer success.`);
 }
 
 async function topicStatus(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
-  const tables = await admin.askLeaders<OffsetTable<TopicRow>>(topic, requests.getTopicStats, { topic });
+  const tables = await admin.queryLeaders<OffsetTable<TopicRow>>(topic, requests.getTopicStats, { topic });
   const row = (name: string, id: string, min: string, max: string, last: string): void =>
-    say(`${name.padEnd(32)}  ${id.padEnd(4)}  ${min.padEnd(20)}  ${max.padEnd(20)}    ${last}`.trimEnd());
+    print(`${name.padEnd(32)}  ${id.padEnd(4)}  ${min.padEnd(20)}  ${max.padEnd(20)}    ${last}`.trimEnd());
   row("#Broker Name", "#QID", "#Min Offset", "#Max Offset", "#Last Updated");
   for (const one of rowsOf(tables)) {
     const last = one.lastUpdateTimestamp > 0 ? timeText(one.lastUpdateTimestamp) : "";
@@ -70,14 +70,14 @@ async function topicStatus(admin: Admin, options: Options): Promise<void> {
 
 /** Finds the consumer groups from the names of their retry topics. */
 async function groupsOf(admin: Admin): Promise<readonly string[]> {
-  const { topicList } = await admin.askService<{ topicList: readonly string[] }>(requests.getAllTopics);
+  const { topicList } = await admin.queryNameServer<{ topicList: readonly string[] }>(requests.getAllTopics);
   return topicList.filter((topic) => topic.startsWith("%RETRY%")).map((topic) => topic.slice(7));
 }
 
 async function progressOf(admin: Admin, group: string): Promise<readonly (Queue & ConsumeRow)[]> {
   const fields = { consumerGroup: group };
   return rowsOf(
-    await admin.askLeaders<OffsetTable<ConsumeRow>>(`%RETRY%${group}`, requests.getConsumeStats, fields),
+    await admin.queryLeaders<OffsetTable<ConsumeRow>>(`%RETRY%${group}`, requests.getConsumeStats, fields),
   );
 }
 
@@ -93,7 +93,7 @@ async function consumerProgress(admin: Admin, options: Options): Promise<void> {
   if (only !== undefined) return await groupProgress(admin, only);
   const widths = [64, 6, 24, 5, 14, 7, 0];
   const gaps = ["  ", "  ", " ", "  ", "  ", "  ", ""];
-  const row = (cells: readonly string[]): void => say(spaced(cells, widths, gaps));
+  const row = (cells: readonly string[]): void => print(spaced(cells, widths, gaps));
   row(["#Group", "#Count", "#Version", "#Type", "#Model", "#TPS", "#Diff Total"]);
   for (const group of await groupsOf(admin)) {
     const left = (await progressOf(admin, group)).reduce(
@@ -102,9 +102,9 @@ async function consumerProgress(admin: Admin, options: Options): Promise<void> {
     );
     const { brokerDatas } = await admin.route(`%RETRY%${group}`);
     const address = brokerDatas[0]?.brokerAddrs["0"] ?? "";
-    const about = await admin.client.ask(address, requests.getConsumerConnections, { consumerGroup: group });
+    const about = await admin.client.send(address, requests.getConsumerConnections, { consumerGroup: group });
     const { connectionSet, consumeType, messageModel } =
-      about.code === answers.success
+      about.code === responseCodes.success
         ? (JSON.parse(new TextDecoder().decode(about.body)) as {
             connectionSet: readonly unknown[];
             consumeType?: string;
@@ -123,7 +123,7 @@ async function groupProgress(admin: Admin, group: string): Promise<void> {
   const row = (cells: readonly string[], last: number): void => {
     const widths = [64, 32, 4, 20, 20, 20, last];
     const gaps = ["  ", "  ", "  ", "  ", "  ", " ", ""];
-    say(spaced(cells, widths, gaps));
+    print(spaced(cells, widths, gaps));
   };
   const names = ["#Topic", "#Broker Name", "#QID", "#Broker Offset", "#Consumer Offset", "#Diff"];
   row([...names, "#Inflight", "#LastTime"], 20);
@@ -137,10 +137,10 @@ async function groupProgress(admin: Admin, group: string): Promise<void> {
     const last = one.lastTimestamp > 0 ? timeText(one.lastTimestamp, false) : "N/A";
     row([one.topic, one.brokerName, ...numbers, last], 21);
   }
-  say("");
-  say("Consume TPS: 0.00");
-  say(`Consume Diff Total: ${left}`);
-  say(`Consume Inflight Total: ${held}`);
+  print("");
+  print("Consume TPS: 0.00");
+  print(`Consume Diff Total: ${left}`);
+  print(`Consume Inflight Total: ${held}`);
 }
 
 export const topicCommands: AdminCommands = {
@@ -148,15 +148,17 @@ export const topicCommands: AdminCommands = {
     about: "list all topics",
     options: [namesrv],
     async run(admin) {
-      const { topicList } = await admin.askService<{ topicList: readonly string[] }>(requests.getAllTopics);
-      for (const topic of topicList) say(topic);
+      const { topicList } = await admin.queryNameServer<{ topicList: readonly string[] }>(
+        requests.getAllTopics,
+      );
+      for (const topic of topicList) print(topic);
     },
   },
   topicRoute: {
     about: "show which brokers have a topic",
     options: [namesrv, topicOption],
     run: async (admin, options) =>
-      say(JSON.stringify(await admin.route(required(options, "t")), undefined, 2)),
+      print(JSON.stringify(await admin.route(required(options, "t")), undefined, 2)),
   },
   topicStatus: {
     about: "show the offsets of a topic's queues",

@@ -1,25 +1,25 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Remains } from "../../prod/copy/new-group.ts";
-import { isLonger } from "../../prod/copy/new-group.ts";
+import type { RecoverableLog } from "../../prod/copy/new-group.ts";
+import { isMoreUpToDate } from "../../prod/copy/new-group.ts";
 import { table } from "../log/log-output.ts";
 
 /** A directory that was inspected. */
-export interface Found {
+export interface Candidate {
   readonly directory: string;
-  readonly remains: Remains;
+  readonly remains: RecoverableLog;
 }
 
 const head = ["directory", "node", "first", "last", "term", ""];
 
-function longestOf(found: readonly Found[]): Found | undefined {
-  return found.reduce<Found | undefined>(
-    (best, one) => (best === undefined || isLonger(one.remains, best.remains) ? one : best),
+function longestOf(found: readonly Candidate[]): Candidate | undefined {
+  return found.reduce<Candidate | undefined>(
+    (best, one) => (best === undefined || isMoreUpToDate(one.remains, best.remains) ? one : best),
     undefined,
   );
 }
 
 /** Each directory's recoverable entries, with the longest log marked. */
-export function remainsTable(found: readonly Found[]): string {
+export function candidatesTable(found: readonly Candidate[]): string {
   const longest = longestOf(found);
   const rows = found.map((one) => {
     const { node, first, last, term, flaw } = one.remains;
@@ -33,11 +33,11 @@ export function remainsTable(found: readonly Found[]): string {
  * The directory with a more up-to-date log than `own`, if any.
  * @throws LogError wrong-cluster if they belong to different groups, whose logs are not comparable.
  */
-export function longerThan(own: Found, others: readonly Found[]): Found | undefined {
+export function longerThan(own: Candidate, others: readonly Candidate[]): Candidate | undefined {
   const { cluster, group } = own.remains;
-  const stranger = others.find(({ remains }) => remains.cluster !== cluster || remains.group !== group);
-  if (stranger !== undefined) {
-    const text = `${stranger.directory} belongs to a different group than ${own.directory}: their logs cannot be compared`;
+  const foreign = others.find(({ remains }) => remains.cluster !== cluster || remains.group !== group);
+  if (foreign !== undefined) {
+    const text = `${foreign.directory} belongs to a different group than ${own.directory}: their logs cannot be compared`;
     throw new LogError("wrong-cluster", text);
   }
   const longest = longestOf([own, ...others]);

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { mebibyte } from "../../core/base/units.ts";
-import type { Remains } from "../../prod/copy/new-group.ts";
+import type { RecoverableLog } from "../../prod/copy/new-group.ts";
 
 /** What the command is about to do. */
 export interface Plan {
@@ -8,7 +8,7 @@ export interface Plan {
   readonly from: string;
   /** The new group's first node. */
   readonly node: NodeId;
-  readonly remains: Remains;
+  readonly remains: RecoverableLog;
   /** The last entry of the new log. */
   readonly last: number;
 }

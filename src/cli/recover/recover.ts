@@ -2,16 +2,16 @@ import { Command } from "commander";
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import type { Remains } from "../../prod/copy/new-group.ts";
-import { finishInterrupted, makeNewGroup, ownerOf, remainsOf } from "../../prod/copy/new-group.ts";
+import type { RecoverableLog } from "../../prod/copy/new-group.ts";
+import { finishInterrupted, makeNewGroup, ownerOf, recoverableLogOf } from "../../prod/copy/new-group.ts";
 import type { ReadableLog } from "../../prod/copy/open-to-read.ts";
 import { openToRead } from "../../prod/copy/open-to-read.ts";
-import { confirm } from "../dlog/confirm.ts";
+import { confirm } from "../command/confirm.ts";
+import { withSlowNotice } from "../command/slow-notice.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { idOf, indexOf, runCommander } from "../log/log-options.ts";
 import { write } from "../log/log-output.ts";
-import { tellWhenSlow } from "../slow-notice.ts";
-import { UsageError } from "../usage-error.ts";
-import { longerThan, remainsTable } from "./compare.ts";
+import { candidatesTable, longerThan } from "./compare.ts";
 import type { Plan } from "./plan.ts";
 import { outcomeText, planText } from "./plan.ts";
 
@@ -76,10 +76,10 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   for (const directory of new Set([from, ...compare])) {
     const log = await openToRead(directory, "stopped");
     open.push(log);
-    found.push({ directory, log, remains: remainsOf(log) });
+    found.push({ directory, log, remains: recoverableLogOf(log) });
   }
   const [own, ...others] = found as [(typeof found)[0], ...typeof found];
-  if (others.length > 0) await write(remainsTable(found));
+  if (others.length > 0) await write(candidatesTable(found));
   const longer = longerThan(own, others);
   if (longer !== undefined) {
     const { directory } = longer;
@@ -98,7 +98,7 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   if (!yes && !process.stdin.isTTY)
     throw new UsageError("standard input is not a terminal; use --yes to skip the prompt");
   if (!yes && !(await confirm("Continue?", "--yes"))) return exitCodes.failed;
-  const former = await tellWhenSlow(
+  const former = await withSlowNotice(
     () => "copying the log; this may take a while",
     () => makeNewGroup(own.log, plan),
   );
@@ -107,7 +107,7 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
 }
 
 /** @throws LogError damaged if entries would be lost without the user's consent. */
-function lastOf({ first, last, end, flaw }: Remains, until: number | undefined): number {
+function lastOf({ first, last, end, flaw }: RecoverableLog, until: number | undefined): number {
   if (until !== undefined && (until < first - 1 || until > last))
     throw new UsageError(`--until is ${until}; allowed: an index from ${first} to ${last}`);
   if (flaw === undefined || until !== undefined) return until ?? last;

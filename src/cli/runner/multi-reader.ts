@@ -1,8 +1,8 @@
 import { dlsnText } from "../../core/stream/dlsn.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { StreamClient } from "../../prod/stream/stream-client.ts";
-import { Interrupt } from "../interrupt.ts";
-import { UsageError } from "../usage-error.ts";
+import { Interrupt } from "../command/interrupt.ts";
+import { UsageError } from "../command/usage-error.ts";
 
 /** Prints the records of several streams as they arrive, starting with each stream's last record. */
 export async function multiReader([namespace, names, ...more]: readonly string[]): Promise<number> {
@@ -16,10 +16,10 @@ export async function multiReader([namespace, names, ...more]: readonly string[]
   const follow = async (stream: string): Promise<void> => {
     for await (const { dlsn, data } of client.read(stream, { from: "last", signal })) {
       const text = new TextDecoder().decode(data);
-      const isTaken = process.stdout.write(
+      const canWriteMore = process.stdout.write(
         `"""\nReceived record ${dlsnText(dlsn)} from stream ${stream}\n"""\n${text}\n`,
       );
-      if (!isTaken) await new Promise((resolve) => process.stdout.once("drain", resolve));
+      if (!canWriteMore) await new Promise((resolve) => process.stdout.once("drain", resolve));
     }
   };
   try {

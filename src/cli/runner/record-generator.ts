@@ -7,12 +7,12 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { Turns } from "../../prod/base/turn.ts";
 import type { TlsOptions } from "../../prod/client/client-options.ts";
 import { contextFor } from "../../prod/client/tls-options.ts";
-import { whenAnswered } from "../../prod/metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../../prod/metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../../prod/metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../../prod/metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../../prod/ports/clock.ts";
 import { GrpcProxies } from "../../prod/stream/grpc-proxies.ts";
-import { Interrupt } from "../interrupt.ts";
-import { UsageError } from "../usage-error.ts";
+import { Interrupt } from "../command/interrupt.ts";
+import { UsageError } from "../command/usage-error.ts";
 
 const rateMax = 1_000_000;
 const stepMs = 5;
@@ -20,7 +20,7 @@ const stepMs = 5;
 const stepMsMax = 100;
 const connectMsMax = 10_000;
 /** After this long without progress, the reason is printed. */
-const quietMsMax = 1_000;
+const stallNoticeMs = 1_000;
 
 /**
  * Writes records at a fixed rate, without waiting for responses, until it is stopped. Then it waits for those
@@ -35,12 +35,12 @@ export async function recordGenerator([name, stream, rateText, ...more]: readonl
   const turns = new Turns();
   const clock = new SystemClock(turns);
   const proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(tlsOptions(process.env))));
-  const leave = await find(name, turns, clock, proxies);
+  const stopDiscovery = await discoverProxies(name, turns, clock, proxies);
   const interrupt = new Interrupt();
-  let [sent, open, acknowledged] = [0, 0, 0];
+  let [sent, inFlight, acknowledged] = [0, 0, 0];
   const faults = new Map<string, number>();
-  const answered = (error: Error | undefined): void => {
-    open -= 1;
+  const onResult = (error: Error | undefined): void => {
+    inFlight -= 1;
     if (error === undefined) acknowledged += 1;
     else {
       const { message } = error as StreamFault;
@@ -48,37 +48,37 @@ export async function recordGenerator([name, stream, rateText, ...more]: readonl
       faults.set(message, (faults.get(message) ?? 0) + 1);
     }
   };
-  const begunAt = performance.now();
-  const quiet = new Quiet(begunAt);
+  const startedAt = performance.now();
+  const stalls = new StallReporter(startedAt);
   while (!interrupt.requested) {
-    quiet.watch(acknowledged, () => proxies.whyWaiting(stream));
+    stalls.watch(acknowledged, () => proxies.whyWaiting(stream));
     turns.enter();
-    const due = Math.floor(((performance.now() - begunAt) / 1_000) * rate) + 1;
+    const due = Math.floor(((performance.now() - startedAt) / 1_000) * rate) + 1;
     for (; sent < due; sent++) {
-      open += 1;
-      proxies.write(stream, new TextEncoder().encode(`record-${Date.now()}`), undefined, answered);
+      inFlight += 1;
+      proxies.write(stream, new TextEncoder().encode(`record-${Date.now()}`), undefined, onResult);
     }
     // At a low rate, sleep until the next record is due.
-    const nextMs = (sent / rate) * 1_000 - (performance.now() - begunAt);
+    const nextMs = (sent / rate) * 1_000 - (performance.now() - startedAt);
     await pause(Math.min(stepMsMax, Math.max(stepMs, nextMs)));
   }
-  const last = new Quiet(performance.now());
-  for (; open > 0; await pause(stepMs))
-    last.watch(0, () => `${open} records are still in flight; press Ctrl-C again to exit without them`);
+  const last = new StallReporter(performance.now());
+  for (; inFlight > 0; await pause(stepMs))
+    last.watch(0, () => `${inFlight} records are still in flight; press Ctrl-C again to exit without them`);
   process.stdout.write(`${acknowledged} records acknowledged\n`);
   const failed = sent - acknowledged;
   if (failed > 0) process.stderr.write(`${failed} records not acknowledged\n`);
   proxies.close();
-  await leave();
+  await stopDiscovery();
   interrupt.release();
   return failed > 0 ? exitCodes.failed : exitCodes.ok;
 }
 
 /** Prints why there is no progress, once for each reason. */
-class Quiet {
+class StallReporter {
   private since: number;
   private count = 0;
-  private said = "";
+  private lastReason = "";
 
   constructor(now: number) {
     this.since = now;
@@ -86,11 +86,11 @@ class Quiet {
 
   /** @param count the number of records completed so far. */
   watch(count: number, why: () => string | undefined): void {
-    if (count > this.count) [this.count, this.since, this.said] = [count, performance.now(), ""];
-    if (performance.now() - this.since < quietMsMax) return;
+    if (count > this.count) [this.count, this.since, this.lastReason] = [count, performance.now(), ""];
+    if (performance.now() - this.since < stallNoticeMs) return;
     const reason = why();
-    if (reason === undefined || reason === this.said) return;
-    this.said = reason;
+    if (reason === undefined || reason === this.lastReason) return;
+    this.lastReason = reason;
     process.stderr.write(`waiting: ${reason}\n`);
   }
 }
@@ -102,7 +102,7 @@ function tlsOptions(environment: NodeJS.ProcessEnv): TlsOptions | undefined {
 }
 
 /** @param name `zk!HOST:PORT,...!PATH` or `inet!HOST:PORT`. @returns a function that stops the discovery. */
-async function find(
+async function discoverProxies(
   name: string,
   turns: Turns,
   clock: SystemClock,
@@ -110,7 +110,7 @@ async function find(
 ): Promise<() => Promise<void>> {
   const [kind, servers = "", path = "", ...more] = name.split("!");
   if (kind === "inet" && /:\d{1,5}$/.test(servers) && path === "") {
-    proxies.know(servers.split(","));
+    proxies.setProxies(servers.split(","));
     return async () => undefined;
   }
   if (kind !== "zk" || !/^(\/[^/\s]+)+$/.test(path) || more.length > 0)
@@ -120,19 +120,19 @@ async function find(
   const metadata = new ZookeeperMetadata({ servers, sessionTimeoutMs: connectMsMax }, clock, turns);
   const close = (): Promise<void> => new Promise((resolve) => metadata.close(() => resolve()));
   try {
-    await whenAnswered(metadata, servers, connectMsMax);
+    await waitForMetadata(metadata, servers, connectMsMax);
   } catch (error) {
     await close();
     throw error;
   }
-  let isThere = false;
-  const quiet = new Quiet(performance.now());
+  let hasProxy = false;
+  const stalls = new StallReporter(performance.now());
   const members = new ProxyMembers({ clock, metadata }, path, (addresses) => {
-    isThere ||= addresses.length > 0;
-    proxies.know(addresses);
+    hasProxy ||= addresses.length > 0;
+    proxies.setProxies(addresses);
   });
-  for (const until = performance.now() + connectMsMax; !isThere; await pause(stepMs)) {
-    quiet.watch(0, () => `there is no write proxy at ${name} yet`);
+  for (const until = performance.now() + connectMsMax; !hasProxy; await pause(stepMs)) {
+    stalls.watch(0, () => `there is no write proxy at ${name} yet`);
     if (performance.now() < until) continue;
     members.close();
     await close();

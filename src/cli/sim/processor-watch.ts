@@ -5,7 +5,7 @@ import { limitSignal } from "./processor-limit.ts";
  * The thread that monitors its process's runs; see `limitRuns`. It receives a message at the start of each.
  */
 const microsecondsMax = (workerData as number) * 1e6;
-const lookEveryMs = 100;
+const pollEveryMs = 100;
 let before = process.cpuUsage();
 
 parentPort?.on("message", () => {
@@ -15,4 +15,4 @@ parentPort?.on("message", () => {
 setInterval(() => {
   const { user, system } = process.cpuUsage(before);
   if (user + system > microsecondsMax) process.kill(process.pid, limitSignal);
-}, lookEveryMs);
+}, pollEveryMs);

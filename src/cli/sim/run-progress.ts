@@ -14,11 +14,11 @@ export class ProgressLine {
   show(text: () => string | undefined): void {
     const now = performance.now();
     if (!process.stderr.isTTY || now - this.shownAt < everyMs) return;
-    const told = text();
-    if (told === undefined) return;
+    const line = text();
+    if (line === undefined) return;
     this.shownAt = now;
     this.shown = true;
-    process.stderr.write(`${eraseLine}${told}`);
+    process.stderr.write(`${eraseLine}${line}`);
   }
 
   clear(): void {

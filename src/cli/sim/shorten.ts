@@ -2,8 +2,8 @@ import type { Micros } from "../../core/base/units.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Candidate } from "../../sim/shrink/shrink.ts";
-import { quoted, simulatorFrom } from "../called.ts";
-import type { Interrupt } from "../interrupt.ts";
+import type { Interrupt } from "../command/interrupt.ts";
+import { quoted, simulatorFrom } from "../command/invocation.ts";
 import { Messages } from "./page/messages.ts";
 import type { ShortRun } from "./page/page.ts";
 import type { Smallest } from "./shrinking.ts";
@@ -11,7 +11,7 @@ import { shrinkRun } from "./shrinking.ts";
 import type { ShrunkFiles } from "./shrunk-files.ts";
 import { writeShrunk } from "./shrunk-files.ts";
 import type { SimArguments } from "./sim-args.ts";
-import { rehearse } from "./sim-seed.ts";
+import { simulateSeed } from "./sim-seed.ts";
 import { count, wrapped } from "./story/lines.ts";
 import { Story } from "./story/story.ts";
 
@@ -42,7 +42,7 @@ export async function shorten(
   const story = new Story(true);
   let run: SimRun | undefined;
   let messages: Messages | undefined;
-  const again = await rehearse(args.rehearsal, smallest.seed, {
+  const again = await simulateSeed(args.simulation, smallest.seed, {
     run: {
       ...optionsOf(smallest),
       assertions: args.plan.assertions,
@@ -58,10 +58,10 @@ export async function shorten(
   const files = writeShrunk(again, { plan: args.plan, durationMicros: smallest.duration });
   const { minimal } = smallest;
   const needed = minimal ? smallest.decisions.length : 0;
-  const told = story.shortFailure(again.violation, { histories: run?.histories ?? [], needed });
+  const report = story.shortFailure(again.violation, { histories: run?.histories ?? [], needed });
   return {
     lines: [
-      ...told,
+      ...report,
       "",
       ...wrapped("", sizeText(smallest, found.decisions.length)),
       ...commands(args, files),

@@ -4,11 +4,11 @@ import type { SimRun } from "../../sim/run.ts";
 import type { RunResult, RunViolation } from "../../sim/scenario.ts";
 import type { Candidate } from "../../sim/shrink/shrink.ts";
 import { shrink } from "../../sim/shrink/shrink.ts";
-import type { Interrupt } from "../interrupt.ts";
-import type { Rehearsal } from "./rehearsal.ts";
+import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "./run-progress.ts";
 import type { SimArguments } from "./sim-args.ts";
-import { rehearse } from "./sim-seed.ts";
+import { simulateSeed } from "./sim-seed.ts";
+import type { Simulation } from "./simulation.ts";
 import { propertyOf } from "./story/properties.ts";
 
 /** The user is waiting for the report, and the smallest run found by then is small enough. */
@@ -30,11 +30,11 @@ export interface Smallest extends Candidate {
 
 /** Shrinks a failed run until it is minimal, the time limit expires or the user interrupts. */
 export async function shrinkRun(
-  { rehearsal, plan }: SimArguments,
+  { simulation, plan }: SimArguments,
   failed: RunResult & { readonly violation: RunViolation },
   { found, interrupt }: { readonly found: Candidate; readonly interrupt: Interrupt },
 ): Promise<Smallest> {
-  const broken = nameOf(failed.violation);
+  const property = nameOf(failed.violation);
   const waited = performance.now();
   const begun = process.cpuUsage();
   const seconds = (): number => processorSeconds(begun);
@@ -43,23 +43,23 @@ export async function shrinkRun(
   let smallest = found;
   let runs = 0;
   const progress = new ProgressLine();
-  const trying = shrink(found, failed.violation.atMicros, {
-    seeds: seedsLike(rehearsal, found),
-    nodes: found.nodes === 0 ? [] : rehearsal.scenario.nodes,
-    rolesMin: scenarioOf(rehearsal.scenario, found.seed, found.nodes).rolesMin ?? {},
+  const search = shrink(found, failed.violation.atMicros, {
+    seeds: seedsLike(simulation, found),
+    nodes: found.nodes === 0 ? [] : simulation.scenario.nodes,
+    rolesMin: scenarioOf(simulation.scenario, found.seed, found.nodes).rolesMin ?? {},
     progress: (candidate) => {
       smallest = candidate;
     },
   });
   const stopped = (): boolean => interrupt.requested || performance.now() - waited > timeMaxMs;
   try {
-    for (let step = trying.next(); ; ) {
+    for (let step = search.next(); ; ) {
       if (step.done === true)
         return { ...step.value.smallest, minimal: step.value.minimal, runs, seconds: seconds() };
       const { seed, ...run } = step.value;
       let current: SimRun | undefined;
       const isPast = (): boolean => isEarly && (current?.now ?? 0) > run.duration + laterMax;
-      const result = await rehearse(rehearsal, seed, {
+      const result = await simulateSeed(simulation, seed, {
         run: { ...run, assertions: plan.assertions },
         checkDeterminism: false,
         stopped: () => isPast() || stopped(),
@@ -72,8 +72,8 @@ export async function shrinkRun(
       runs += 1;
       progress.show(() => progressText(smallest, runs));
       const violation = result?.violation;
-      const same = violation !== undefined && nameOf(violation) === broken;
-      step = trying.next(
+      const same = violation !== undefined && nameOf(violation) === property;
+      step = search.next(
         same ? { at: violation.atMicros, decisions: result?.decisions ?? run.decisions } : undefined,
       );
     }
@@ -99,7 +99,7 @@ function nameOf(violation: RunViolation): string {
  * The first seeds that simulate the same thing as the failed one, since a scenario may alternate between
  * services.
  */
-function seedsLike({ scenario }: Rehearsal, { seed, nodes }: Candidate): number[] {
+function seedsLike({ scenario }: Simulation, { seed, nodes }: Candidate): number[] {
   const { summary } = scenarioOf(scenario, seed, nodes);
   const seeds: number[] = [];
   for (let one = 1; seeds.length < otherSeeds; one++)

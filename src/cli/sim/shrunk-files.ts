@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import type { RunResult } from "../../sim/scenario.ts";
-import { program } from "../called.ts";
+import { program } from "../command/invocation.ts";
 import { formatDecisionFile } from "./decision-file.ts";
-import { isModule } from "./rehearsal.ts";
 import type { SimPlan } from "./sim-args.ts";
+import { isModule } from "./simulation.ts";
 import { propertyOf } from "./story/properties.ts";
 
 /** Where failing runs are saved, relative to the working directory. */
@@ -30,15 +30,18 @@ export function writeShrunk(
     decisions: path.join(directory, `${name}.json`),
     test: path.join(directory, `${name}.test.mjs`),
   };
-  const seenFromThere = isModule(scenario) ? path.relative(directory, scenario) : scenario;
+  const relativeScenario = isModule(scenario) ? path.relative(directory, scenario) : scenario;
   fs.mkdirSync(directory, { recursive: true });
-  fs.writeFileSync(files.decisions, formatDecisionFile(result, { scenario: seenFromThere, durationMicros }));
+  fs.writeFileSync(
+    files.decisions,
+    formatDecisionFile(result, { scenario: relativeScenario, durationMicros }),
+  );
   fs.writeFileSync(files.test, testText(result, name, plan.assertions));
   return files;
 }
 
 function testText({ scenario, seed, violation }: RunResult, name: string, assertions: boolean): string {
-  const holds = violation === undefined ? "It passes." : propertyOf(violation).sentence;
+  const title = violation === undefined ? "It passes." : propertyOf(violation).sentence;
   const simulator = path.relative(directory, program).split(path.sep).join("/");
   const options = ["--no-shrink", ...(assertions ? [] : ["--no-assertions"])];
   return `import assert from "node:assert/strict";
@@ -47,7 +50,7 @@ import { fileURLToPath } from "node:url";
 
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 
-it(${JSON.stringify(`${holds.replace(/\.$/, "")} (${scenario}, seed ${seed})`)}, function () {
+it(${JSON.stringify(`${title.replace(/\.$/, "")} (${scenario}, seed ${seed})`)}, function () {
   this.timeout(60_000);
   const run = [here(${JSON.stringify(simulator)}), "sim", "--replay", here(${JSON.stringify(`./${name}.json`)}), ...${JSON.stringify(options)}];
   const { status, stdout, stderr } = spawnSync(process.execPath, run, { encoding: "utf8" });

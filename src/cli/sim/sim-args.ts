@@ -2,16 +2,16 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { Micros } from "../../core/base/units.ts";
-import { meant } from "../../prod/base/suggest.ts";
+import { suggestion } from "../../prod/base/suggest.ts";
 import { parseOverrides, SettingError } from "../../sim/overrides.ts";
 import type { RunOptions } from "../../sim/scenario.ts";
 import { nodeCounts } from "../../sim/scenario.ts";
 import { knobPaths, parseMicros } from "../../sim/settings.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { DecisionFile } from "./decision-file.ts";
 import { parseDecisionFile } from "./decision-file.ts";
-import type { Rehearsal } from "./rehearsal.ts";
-import { findRehearsal, isModule } from "./rehearsal.ts";
+import type { Simulation } from "./simulation.ts";
+import { findSimulation, isModule } from "./simulation.ts";
 
 /** The options of `quorumlog sim` as commander parses them. */
 export interface RawSimOptions {
@@ -48,7 +48,7 @@ export interface SimPlan {
 
 export interface SimArguments {
   readonly plan: SimPlan;
-  readonly rehearsal: Rehearsal;
+  readonly simulation: Simulation;
   readonly firstSeed: number;
   readonly lastSeed: number;
   /** Whether to run many seeds and print a summary, instead of one seed and its report. */
@@ -97,7 +97,7 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
       checkDeterminism: raw.checkDeterminism === true,
       assertions: raw.assertions !== false,
     },
-    rehearsal: await findRehearsal(scenario),
+    simulation: await findSimulation(scenario),
     firstSeed,
     lastSeed,
     many,
@@ -108,7 +108,7 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
     decisions: raw.decisions,
     replay,
     replayFile: raw.replay,
-    shrink: raw.shrink ?? (raw.report !== undefined || shrinksUnasked(raw)),
+    shrink: raw.shrink ?? (raw.report !== undefined || shrinksByDefault(raw)),
     page: raw.report,
   };
 }
@@ -117,7 +117,7 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
  * Shrink by default on a terminal, where a user wants to understand the failure. A replayed run has been
  * shrunk already.
  */
-function shrinksUnasked({ seeds, json, replay }: RawSimOptions): boolean {
+function shrinksByDefault({ seeds, json, replay }: RawSimOptions): boolean {
   return seeds === undefined && json !== true && replay === undefined && process.stdout.isTTY === true;
 }
 
@@ -191,7 +191,7 @@ function overridesOf(list: readonly string[]): Readonly<Record<string, string>> 
     parseOverrides(overrides);
   } catch (error) {
     if (!(error instanceof SettingError)) throw error;
-    const hint = error.unknown ? `.${meant(error.path, knobPaths)}` : "";
+    const hint = error.unknown ? `.${suggestion(error.path, knobPaths)}` : "";
     throw new UsageError(`--override: ${error.message}${hint}`);
   }
   return overrides;

@@ -2,11 +2,11 @@ import { performance } from "node:perf_hooks";
 import { Worker } from "node:worker_threads";
 import type { SingleBar } from "cli-progress";
 import type { RunResult } from "../../sim/scenario.ts";
-import type { Interrupt } from "../interrupt.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Interrupt } from "../command/interrupt.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { runOptionsOf } from "./sim-args.ts";
-import { rehearse } from "./sim-seed.ts";
+import { simulateSeed } from "./sim-seed.ts";
 import { Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";
 
@@ -16,7 +16,7 @@ import { summaryReport } from "./summary-report.ts";
  * @returns the exit code, or undefined if interrupted.
  */
 export async function simulateMany(args: SimArguments, interrupt: Interrupt): Promise<number | undefined> {
-  const summary = new Summary(args.rehearsal.scenario);
+  const summary = new Summary(args.simulation.scenario);
   const started = performance.now();
   const total = args.lastSeed - args.firstSeed + 1;
   const bar = await progressBar(total);
@@ -59,7 +59,7 @@ async function inThisThread(
   add: (result: RunResult) => void,
 ): Promise<void> {
   for (let seed = args.firstSeed; seed <= args.lastSeed; seed++) {
-    const result = await rehearse(args.rehearsal, seed, {
+    const result = await simulateSeed(args.simulation, seed, {
       run: runOptionsOf(args.plan),
       checkDeterminism: args.plan.checkDeterminism,
       stopped: () => interrupt.requested,
@@ -84,7 +84,7 @@ async function inWorkers(
   let next = args.firstSeed;
   const work = (worker: Worker): Promise<void> =>
     new Promise((resolve, reject) => {
-      const give = (): void => {
+      const sendNext = (): void => {
         if (next > args.lastSeed || interrupt.requested) resolve();
         else worker.postMessage(next++);
       };
@@ -100,9 +100,9 @@ async function inWorkers(
       worker.on("message", (result: RunResult) => {
         if (interrupt.requested) return;
         add(result);
-        give();
+        sendNext();
       });
-      give();
+      sendNext();
     });
   const terminate = async (): Promise<void> => {
     await Promise.all(workers.map((worker) => worker.terminate()));

@@ -1,7 +1,7 @@
 import type { Floor, RunResult } from "../../sim/scenario.ts";
 
 /** Routine network and disk faults are not counted: they would mask a run in which nothing else happened. */
-const everyday: ReadonlySet<string> = new Set([
+const routineFaults: ReadonlySet<string> = new Set([
   "duplicate",
   "half-open",
   "late",
@@ -19,7 +19,9 @@ export class Medians {
   add(result: RunResult): void {
     this.simulated.push(result.simulatedMicros);
     this.acked.push(result.acked);
-    const counts = Object.entries(result.faults).map(([fault, count]) => (everyday.has(fault) ? 0 : count));
+    const counts = Object.entries(result.faults).map(([fault, count]) =>
+      routineFaults.has(fault) ? 0 : count,
+    );
     this.faults.push(counts.reduce((sum, count) => sum + count, 0));
   }
 

@@ -2,7 +2,7 @@ import { scenarioOf } from "../../sim/effective.ts";
 import type { History } from "../../sim/history/history.ts";
 import type { RunResult, Scenario, Verdict } from "../../sim/scenario.ts";
 import { formatMicros } from "../../sim/settings.ts";
-import { quoted, simulatorFrom } from "../called.ts";
+import { quoted, simulatorFrom } from "../command/invocation.ts";
 import { colours } from "./colours.ts";
 import type { SimArguments, SimPlan } from "./sim-args.ts";
 import { settingsLines } from "./sim-settings.ts";
@@ -71,7 +71,7 @@ export function report(options: {
   const { result, wallMs, args, story, histories, short } = options;
   const { scenario, seed, nodes, machines, violation } = result;
   const size = machines > nodes ? count(machines, "machine") : count(nodes, "node");
-  const about = scenarioOf(args.rehearsal.scenario, seed, nodes).summary;
+  const about = scenarioOf(args.simulation.scenario, seed, nodes).summary;
   const lines = [...wrapped("", `${scenario}, seed ${seed}, ${size}${about === "" ? "" : `: ${about}`}`), ""];
   if (args.settings) lines.push(...settingsLines(result), "");
   const end = `${(result.simulatedMicros / 1e6).toFixed(1)} s simulated in ${(wallMs / 1e3).toFixed(1)} s; trace hash ${result.traceHash}`;
@@ -82,7 +82,7 @@ export function report(options: {
     lines.push(`  ${replayCommand(args.plan, seed, args.replayFile)}`);
   } else {
     lines.push(...story.lines(result, histories), "");
-    lines.push(`${verdictText("pass")}  ${passedText(result, args.rehearsal.scenario)}`, `      ${end}`);
+    lines.push(`${verdictText("pass")}  ${passedText(result, args.simulation.scenario)}`, `      ${end}`);
     lines.push(...checked.map((text) => `      ${text}`), ...nextLines(args));
   }
   return `${lines.join("\n")}\n`;

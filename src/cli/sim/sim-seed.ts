@@ -2,11 +2,11 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { DeterminismCheck } from "../../sim/determinism.ts";
 import { SimRun } from "../../sim/run.ts";
 import type { RunOptions, RunResult } from "../../sim/scenario.ts";
-import type { Rehearsal } from "./rehearsal.ts";
 import { verdictExitCodes } from "./sim-report.ts";
+import type { Simulation } from "./simulation.ts";
 
 /** Events between two checks for Ctrl-C: a few hundredths of a second. */
-const usualSlice = 20_000;
+const defaultSlice = 20_000;
 
 export interface SeedOptions {
   readonly run: RunOptions;
@@ -20,30 +20,30 @@ export interface SeedOptions {
 }
 
 /** Runs one seed, yielding to the event loop periodically. @returns undefined if it was stopped. */
-export async function rehearse(
-  { scenario, own, service }: Rehearsal,
+export async function simulateSeed(
+  { scenario, isCustom, service }: Simulation,
   seed: number,
   options: SeedOptions,
 ): Promise<RunResult | undefined> {
   // In a determinism check, only the first run gets the listener.
-  let made = 0;
-  const make = (): SimRun => {
+  let created = 0;
+  const createRun = (): SimRun => {
     const { listener, ...rest } = options.run;
-    made += 1;
-    const heard = made > 1 || listener === undefined ? rest : { ...rest, listener };
-    const run = new SimRun(scenario, seed, { ...heard, ...service });
-    if (made === 1) options.begun?.(run);
+    created += 1;
+    const runOptions = created > 1 || listener === undefined ? rest : { ...rest, listener };
+    const run = new SimRun(scenario, seed, { ...runOptions, ...service });
+    if (created === 1) options.begun?.(run);
     return run;
   };
-  const run = options.checkDeterminism ? new DeterminismCheck(make) : make();
-  if (!own) {
-    while (!run.advance(options.sliceEvents ?? usualSlice)) {
+  const run = options.checkDeterminism ? new DeterminismCheck(createRun) : createRun();
+  if (!isCustom) {
+    while (!run.advance(options.sliceEvents ?? defaultSlice)) {
       await nextTurn();
       if (options.stopped?.() === true) return undefined;
     }
     return run.result();
   }
-  const strays = new Strays(seed, () => options.stopped?.() === true);
+  const guard = new ProcessGuard(seed, () => options.stopped?.() === true);
   try {
     // Custom code may use promises, which resolve only between turns of the event loop. Yield after every
     // event, including the last.
@@ -51,11 +51,11 @@ export async function rehearse(
       over = run.advance(1);
       await nextTurn();
       if (options.stopped?.() === true) return undefined;
-      if (strays.rejected !== undefined) return broken(run.result(), strays.rejected);
+      if (guard.rejected !== undefined) return withRejection(run.result(), guard.rejected);
     }
     return run.result();
   } finally {
-    strays.release();
+    guard.release();
   }
 }
 
@@ -63,7 +63,7 @@ export async function rehearse(
  * Catches unhandled rejections and process exits caused by custom code, and attributes them to the current
  * seed.
  */
-class Strays {
+class ProcessGuard {
   /** An unhandled rejection, which would otherwise terminate the process. */
   rejected: { readonly reason: unknown } | undefined;
   private readonly onRejection = (reason: unknown): void => {
@@ -88,7 +88,7 @@ class Strays {
 }
 
 /** An earlier violation takes precedence. */
-function broken(result: RunResult, { reason }: { readonly reason: unknown }): RunResult {
+function withRejection(result: RunResult, { reason }: { readonly reason: unknown }): RunResult {
   if (result.violation !== undefined) return result;
   const [message, explanation] =
     reason instanceof Error ? [reason.message, reason.stack ?? ""] : [String(reason), ""];

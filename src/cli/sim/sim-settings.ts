@@ -1,14 +1,12 @@
-import type { Disturbance } from "../../sim/nemesis/disturbances.ts";
-import { disturbanceNames, hasPartFor } from "../../sim/nemesis/disturbances.ts";
+import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
+import { faultNames, isApplicable } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult } from "../../sim/scenario.ts";
-import { formatKnob, isDisturbance, knobPaths, knobs } from "../../sim/settings.ts";
+import { formatKnob, isNemesisKnob, knobPaths, knobs } from "../../sim/settings.ts";
 import { colours } from "./colours.ts";
 
 /** The nemesis faults that were enabled in a run. */
-export function disturbancesOf({ settings, nodes, machines }: RunResult): readonly Disturbance[] {
-  return disturbanceNames.filter(
-    (name) => settings[`nemesis.${name}`] > 0 && hasPartFor(name, nodes, machines),
-  );
+export function enabledFaults({ settings, nodes, machines }: RunResult): readonly Disturbance[] {
+  return faultNames.filter((name) => settings[`nemesis.${name}`] > 0 && isApplicable(name, nodes, machines));
 }
 
 /**
@@ -17,14 +15,14 @@ export function disturbancesOf({ settings, nodes, machines }: RunResult): readon
  */
 export function settingsLines(result: RunResult): string[] {
   // List only the nemesis faults that are enabled.
-  const inEffect = knobPaths.filter((path) => !isDisturbance(path) || result.settings[path] !== 0);
+  const inEffect = knobPaths.filter((path) => !isNemesisKnob(path) || result.settings[path] !== 0);
   const width = Math.max(...inEffect.map((path) => path.length));
   const lines = inEffect.map((path) => {
     const value = result.settings[path];
     const line = `  ${path.padEnd(width)} ${formatKnob(path, value).padEnd(9)} ${knobs[path].about}`;
     return value === knobs[path].calm ? colours.dim(line) : line;
   });
-  const idle = disturbancesOf(result).filter((name) => result.disturbances[name] === undefined);
+  const idle = enabledFaults(result).filter((name) => result.disturbances[name] === undefined);
   return [
     "Settings in effect:",
     ...lines,

@@ -5,19 +5,19 @@ import { scenarioOf } from "../../sim/effective.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunOptions, RunResult } from "../../sim/scenario.ts";
 import { traceEnd, traceHeader, traceLine } from "../../sim/trace-json.ts";
-import type { Interrupt } from "../interrupt.ts";
-import { writeFully } from "../output-fault.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Interrupt } from "../command/interrupt.ts";
+import { writeFully } from "../command/output-fault.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { formatDecisionFile } from "./decision-file.ts";
 import type { PageOptions } from "./page/page.ts";
 import { page } from "./page/page.ts";
-import { isModule } from "./rehearsal.ts";
 import { ProgressLine, progressOf } from "./run-progress.ts";
 import { shorten } from "./shorten.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { runOptionsOf } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
-import { rehearse } from "./sim-seed.ts";
+import { simulateSeed } from "./sim-seed.ts";
+import { isModule } from "./simulation.ts";
 import { Story } from "./story/story.ts";
 
 /** A trace file, written in blocks. */
@@ -69,7 +69,7 @@ function writePage(
     ...others,
     run: { result, moments: story.remembered, course: story.course, histories: run.histories },
     nodes: run.cluster.machines,
-    summary: scenarioOf(args.rehearsal.scenario, seed, nodes).summary,
+    summary: scenarioOf(args.simulation.scenario, seed, nodes).summary,
     command: replayCommand(args.plan, seed, args.replayFile),
   });
   writeFully(file, `--report ${args.page}`, text);
@@ -77,7 +77,7 @@ function writePage(
 }
 
 /** A decision file names a module by relative path, so that the two can be moved together. */
-function seenFrom(file = "", scenario: string): string {
+function relativeScenario(file = "", scenario: string): string {
   return isModule(scenario) ? path.relative(path.dirname(file), scenario) : scenario;
 }
 
@@ -117,7 +117,7 @@ export async function simulateOne(
   const { result, run, story, wallMs } = ended;
   const { histories, duration } = run;
   if (decisions !== undefined) {
-    const scenario = seenFrom(args.decisions, args.plan.scenario);
+    const scenario = relativeScenario(args.decisions, args.plan.scenario);
     const text = formatDecisionFile(result, { scenario, durationMicros: duration });
     writeFully(decisions, `--decisions ${args.decisions}`, text);
     fs.closeSync(decisions);
@@ -135,23 +135,23 @@ export async function simulateOne(
 
 /** Runs the seed and writes its trace. @returns undefined if interrupted. */
 async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended | undefined> {
-  const { plan, rehearsal, firstSeed: seed } = args;
+  const { plan, simulation, firstSeed: seed } = args;
   const trace = args.trace === undefined ? undefined : new TraceFile(args.trace);
   const story = new Story();
-  const told = !args.json || args.page !== undefined;
+  const needsStory = !args.json || args.page !== undefined;
   let header = (): void => undefined;
   let current: SimRun | undefined;
   const progress = new ProgressLine();
   const options = recorded(args);
   // The header needs the run, which already emits events while it is being constructed.
-  if (trace !== undefined || told)
+  if (trace !== undefined || needsStory)
     options.listener = (event) => {
       header();
-      if (told) story.listen(event);
+      if (needsStory) story.listen(event);
       trace?.line(traceLine(event));
     };
   const started = performance.now();
-  const result = await rehearse(rehearsal, seed, {
+  const result = await simulateSeed(simulation, seed, {
     run: options,
     checkDeterminism: plan.checkDeterminism,
     stopped: () => {

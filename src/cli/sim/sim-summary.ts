@@ -1,20 +1,20 @@
 import type { Situation } from "../../sim/log/situations.ts";
 import { situations } from "../../sim/log/situations.ts";
-import type { Disturbance } from "../../sim/nemesis/disturbances.ts";
-import { disturbances } from "../../sim/nemesis/disturbances.ts";
+import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
+import { disturbances } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/scenario.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
 import { mostSerious, rate, verdictExitCodes } from "./sim-report.ts";
-import { disturbancesOf } from "./sim-settings.ts";
+import { enabledFaults } from "./sim-settings.ts";
 
 /**
  * Every run passed, but coverage is too low: a rare situation was never reached, or the median run is below
  * the floor.
  */
-const exitTooTame = 6;
+const exitLowCoverage = 6;
 /** Coverage is enforced from this many seeds on. Fewer may miss something by chance. */
-export const seedsToJudge = 500;
+export const coverageSeedsMin = 500;
 
 export interface Failed {
   readonly seed: number;
@@ -49,7 +49,7 @@ export class Summary {
 
   add(result: RunResult): void {
     this.situations.add(result.situations, this.scenario.reaches ?? []);
-    this.disturbances.add(result.disturbances, disturbancesOf(result));
+    this.disturbances.add(result.disturbances, enabledFaults(result));
     this.medians.add(result);
     this.seeds += 1;
     this.acked += result.acked;
@@ -73,18 +73,18 @@ export class Summary {
 
   /** Rare situations that were never reached and faults that were never injected, given enough seeds. */
   get missed(): readonly string[] {
-    return this.seeds < seedsToJudge ? [] : [...this.situations.missing, ...this.disturbances.missing];
+    return this.seeds < coverageSeedsMin ? [] : [...this.situations.missing, ...this.disturbances.missing];
   }
 
   /** The medians that are below the floor, given enough seeds. */
   get belowFloor(): readonly string[] {
     const { floor } = this.scenario;
-    return this.seeds < seedsToJudge || floor === undefined ? [] : this.medians.below(floor);
+    return this.seeds < coverageSeedsMin || floor === undefined ? [] : this.medians.below(floor);
   }
 
   get exitCode(): number {
-    const tooTame = this.missed.length > 0 || this.belowFloor.length > 0;
-    return this.verdict === "pass" && tooTame ? exitTooTame : verdictExitCodes[this.verdict];
+    const lowCoverage = this.missed.length > 0 || this.belowFloor.length > 0;
+    return this.verdict === "pass" && lowCoverage ? exitLowCoverage : verdictExitCodes[this.verdict];
   }
 
   get faultCounts(): Readonly<Record<string, number>> {

@@ -1,8 +1,8 @@
 import { Command, CommanderError } from "commander";
 import { scenarios } from "#scenarios/index";
 import { nodeCounts } from "../../sim/scenario.ts";
-import { Interrupt } from "../interrupt.ts";
-import { UsageError } from "../usage-error.ts";
+import { Interrupt } from "../command/interrupt.ts";
+import { UsageError } from "../command/usage-error.ts";
 import type { RawSimOptions } from "./sim-args.ts";
 import { defaultScenario, parseSimArguments } from "./sim-args.ts";
 

@@ -2,7 +2,7 @@ import type { SimArguments } from "./sim-args.ts";
 import { rate, replayCommand, verdictText } from "./sim-report.ts";
 import { faultsText } from "./sim-settings.ts";
 import type { Failed, Summary } from "./sim-summary.ts";
-import { seedsToJudge } from "./sim-summary.ts";
+import { coverageSeedsMin } from "./sim-summary.ts";
 import { happened } from "./story/failure.ts";
 import { focusOf } from "./story/focus.ts";
 import { count, wrapped } from "./story/lines.ts";
@@ -15,7 +15,7 @@ const otherSeedsMax = 12;
 export function summaryReport(summary: Summary, args: SimArguments, wallMs: number): string {
   const { seeds, passed, failed } = summary;
   const seconds = wallMs / 1e3;
-  const judged = seeds >= seedsToJudge;
+  const checksCoverage = seeds >= coverageSeedsMin;
   const left = args.lastSeed - args.firstSeed + 1 - seeds;
   const head = `${args.plan.scenario}, seeds ${args.firstSeed} to ${args.lastSeed}`;
   if (seeds === 0) return `${head}: none has finished yet\n`;
@@ -29,8 +29,10 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
     `      ${(summary.simulatedMicros / 1e6).toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${(seeds / seconds).toFixed(1)} seeds/s, ${rate(summary.events, wallMs)} events/s`,
     `      The median seed: ${count(acked, "append")}, ${count(faults, "fault")}, ${(simulatedMs / 1e3).toFixed(1)} s`,
   ];
-  if (args.settings || judged) lines.push("", ...wrapped("Faults: ", faultsText(summary.faultCounts)));
-  if (args.settings || judged) lines.push(...summary.situations.lines(), ...summary.disturbances.lines());
+  if (args.settings || checksCoverage)
+    lines.push("", ...wrapped("Faults: ", faultsText(summary.faultCounts)));
+  if (args.settings || checksCoverage)
+    lines.push(...summary.situations.lines(), ...summary.disturbances.lines());
   const { missed, belowFloor } = summary;
   if (missed.length > 0) lines.push("", `Never reached in ${count(seeds, "seed")}: ${missed.join(", ")}`);
   if (belowFloor.length > 0) lines.push("", `The median seed is below the floor: ${belowFloor.join("; ")}`);

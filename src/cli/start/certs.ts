@@ -13,7 +13,7 @@ import { runCommander } from "../log/log-options.ts";
 import { table } from "../log/log-output.ts";
 
 const daysMax = 3_650;
-const usualClients: readonly ClientCredential[] = [
+const defaultClients: readonly ClientCredential[] = [
   { name: "reader", role: "read" },
   { name: "writer", role: "append" },
   { name: "admin", role: "admin" },
@@ -61,7 +61,7 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
   if (code !== undefined) return code;
   const { out, peers, client, host, days, renew = false, json = false } = program.opts<Values>();
   try {
-    const clients = client ?? usualClients;
+    const clients = client ?? defaultClients;
     const made = makeCredentials({
       directory: out,
       peers: checkedPeers(peers),
@@ -82,18 +82,18 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
 
 function report(made: readonly Credential[], peers: string): string {
   const rows = made.map((one) => [one.name, one.role, one.certificate, one.key, one.made ? "made" : "kept"]);
-  const [authority] = made;
+  const [ca] = made;
   const node = made.find(({ role }) => role === "node");
   const client = made.find(({ role }) => role !== "node" && role !== "authority");
   const lines = [table(["name", "role", "certificate", "key", ""], rows)];
   if (node !== undefined)
     lines.push(
-      `\nIn the configuration of ${node.name}:\n  tlsCa=${authority?.certificate}\n  tlsCert=${node.certificate}\n  tlsKey=${node.key}`,
+      `\nIn the configuration of ${node.name}:\n  tlsCa=${ca?.certificate}\n  tlsCert=${node.certificate}\n  tlsKey=${node.key}`,
     );
   const where = peers === defaultPeers ? "" : ` --peers "${peers}"`;
   if (client !== undefined)
     lines.push(
-      `For a client:\n  quorumlog log status${where} --tls-ca ${authority?.certificate} --tls-cert ${client.certificate} --tls-key ${client.key}`,
+      `For a client:\n  quorumlog log status${where} --tls-ca ${ca?.certificate} --tls-cert ${client.certificate} --tls-key ${client.key}`,
     );
   return `${lines.join("\n")}\n`;
 }

@@ -2,16 +2,16 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage, isNoRoom } from "../../prod/base/host-error.ts";
-import { configKeys } from "../../prod/config/config-keys.ts";
+import { hostMessage, isOutOfSpace } from "../../prod/base/host-error.ts";
+import { configKeys } from "../../prod/log/config-keys.ts";
 import type { DirectorySetting } from "../../prod/ports/directory.ts";
 import { directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
-import { onRotateSignal } from "../../prod/server/rotate-signals.ts";
-import { onStopSignal, stopExitCodes } from "../../prod/server/stop-signals.ts";
+import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
+import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { isPem } from "../../prod/tls/tls-files.ts";
-import { commandFrom, program, quoted } from "../called.ts";
+import { commandFrom, program, quoted } from "../command/invocation.ts";
+import { withSlowNotice } from "../command/slow-notice.ts";
 import { table } from "../log/log-output.ts";
-import { tellWhenSlow } from "../slow-notice.ts";
 import type { NodePlan, Running, Started } from "./start-node.ts";
 import { codeOfFailure, startNode } from "./start-node.ts";
 import type { StartRequest } from "./start-options.ts";
@@ -20,19 +20,19 @@ import { defaultBasePort, httpOffset } from "./start-options.ts";
 /** How long three nodes may take to elect a leader before the table is printed without one. */
 const leaderMsMax = 10_000;
 /** A start that takes longer is probably reading a large log. */
-const startMsUsual = 5_000;
+const startNoticeMs = 5_000;
 /** A node that has not stopped by then is killed. */
 const stopMsMax = 10_000;
 
 /** Starts three nodes, watches them, and stops them at the first signal. @returns the exit code. */
 export async function startCluster(request: StartRequest): Promise<number> {
-  tellLeftOut();
+  warnIgnoredVariables();
   const setting = dataSetting(request);
   const plans = planNodes(request, setting.value);
   // Check all nodes before starting any, so that a bad directory leaves nothing to stop.
   for (const plan of plans) checkLog(plan, setting);
   // The commands that we print must work in another terminal, which lacks this one's variables.
-  const told = { ...request, flags: { ...ofVariables(), ...request.flags } };
+  const effectiveRequest = { ...request, flags: { ...flagsFromVariables(), ...request.flags } };
   const signal = firstSignal();
   const running: Running[] = [];
   const starts: Promise<Started>[] = [];
@@ -46,14 +46,14 @@ export async function startCluster(request: StartRequest): Promise<number> {
     for (const node of running) node.child.kill("SIGKILL");
     process.exit(signal.code);
   };
-  const outcome = await tellWhenSlow(
+  const outcome = await withSlowNotice(
     () => `still starting: each node reads its log first; ${readyPage(plans)} shows its progress`,
     () => Promise.race([Promise.all(starts), signal.first]),
-    { afterMs: startMsUsual },
+    { afterMs: startNoticeMs },
   );
   if (typeof outcome === "string") return stopAll(running);
   if (outcome.some((started) => started !== "started")) {
-    tellFailure(running, outcome);
+    reportFailure(running, outcome);
     const code = await codeOfFailure(running, outcome);
     await stopAll(running);
     return code;
@@ -66,9 +66,9 @@ export async function startCluster(request: StartRequest): Promise<number> {
   for (const node of running)
     void node.exited.then(() => {
       left -= 1;
-      if (!stopping) tellDeath(node, left, told);
+      if (!stopping) reportExit(node, left, effectiveRequest);
     });
-  await showCluster(running, told, signal.first);
+  await showCluster(running, effectiveRequest, signal.first);
   const allDead = Promise.all(running.map((node) => node.exited)).then(() => "dead" as const);
   const end = await Promise.race([signal.first, allDead]);
   if (end === "dead") {
@@ -88,12 +88,12 @@ function readyPage([first]: readonly NodePlan[]): string {
  * The settings that all three nodes take from variables. Inline PEM values are omitted, so that no key is
  * printed.
  */
-function ofVariables(): StartRequest["flags"] {
-  const ofOne = ["dLegerPeers", "dLegerSelfId", "httpPort"];
+function flagsFromVariables(): StartRequest["flags"] {
+  const perNodeKeys = ["dLegerPeers", "dLegerSelfId", "httpPort"];
   return Object.fromEntries(
     configKeys.flatMap(({ key, env }) => {
       const value = process.env[env];
-      return value === undefined || ofOne.includes(key) || isPem(value) ? [] : [[key, value]];
+      return value === undefined || perNodeKeys.includes(key) || isPem(value) ? [] : [[key, value]];
     }),
   );
 }
@@ -102,7 +102,7 @@ function ofVariables(): StartRequest["flags"] {
  * Warns about per-node variables, which three nodes cannot share. A shell may set them for another purpose,
  * so they are not an error.
  */
-function tellLeftOut(): void {
+function warnIgnoredVariables(): void {
   for (const { key, env } of configKeys) {
     if (!["dLegerPeers", "httpPort"].includes(key) || process.env[env] === undefined) continue;
     process.stderr.write(
@@ -175,7 +175,7 @@ function checkLog(plan: NodePlan, setting: DirectorySetting): void {
   } catch (error) {
     const failed = error as NodeJS.ErrnoException;
     if (failed.code === undefined) throw error;
-    const fault = isNoRoom(failed) ? "disk-full" : "disk-error";
+    const fault = isOutOfSpace(failed) ? "disk-full" : "disk-error";
     throw (
       directoryFault(setting, failed) ??
       new LogError(fault, `the log ${plan.log}: ${hostMessage(failed)}`, { cause: error })
@@ -184,20 +184,20 @@ function checkLog(plan: NodePlan, setting: DirectorySetting): void {
 }
 
 /** Reports a failure that several nodes share, such as a bad setting, only once. */
-function tellFailure(running: readonly Running[], outcome: readonly Started[]): void {
+function reportFailure(running: readonly Running[], outcome: readonly Started[]): void {
   const failed = new Map<string, string[]>();
   outcome.forEach((started, at) => {
     const node = running[at];
     if (started === "started" || node === undefined) return;
     // A node that exited without sending a message may still have written to standard error.
-    const said = node.ended === started.failed && node.said !== "" ? `\n${node.said.trimEnd()}` : "";
-    const why = started.failed + said;
+    const stderr = node.ended === started.failed && node.stderr !== "" ? `\n${node.stderr.trimEnd()}` : "";
+    const why = started.failed + stderr;
     failed.set(why, [...(failed.get(why) ?? []), node.plan.id]);
   });
   for (const [why, ids] of failed) process.stderr.write(`${ids.join(", ")} could not start: ${why}\n`);
 }
 
-function tellDeath({ plan, child, ended }: Running, left: number, request: StartRequest): void {
+function reportExit({ plan, child, ended }: Running, left: number, request: StartRequest): void {
   const others =
     left === 0
       ? "no other node is left"
@@ -227,20 +227,20 @@ async function showCluster(
   stop: Promise<string>,
 ): Promise<void> {
   const agreed = new Promise<void>((resolve) => {
-    const look = (): void => {
+    const check = (): void => {
       const left = running.filter((node) => node.ended === undefined);
       const leader = left.find(({ role }) => role === "leader");
       if (leader !== undefined && left.every((node) => node.leader === leader.plan.id)) resolve();
     };
-    for (const node of running) node.onRole = look;
-    look();
+    for (const node of running) node.onRole = check;
+    check();
   });
-  let late: NodeJS.Timeout | undefined;
+  let timer: NodeJS.Timeout | undefined;
   const tooLong = new Promise<void>((resolve) => {
-    late = setTimeout(resolve, leaderMsMax);
+    timer = setTimeout(resolve, leaderMsMax);
   });
   const stopped = await Promise.race([agreed, tooLong, stop]);
-  clearTimeout(late);
+  clearTimeout(timer);
   if (stopped !== undefined) return;
   const rows = running.map(({ plan, child, role }) => [
     plan.id,
@@ -251,10 +251,10 @@ async function showCluster(
     plan.data,
   ]);
   process.stdout.write(`${table(["node", "role", "pid", "address", "HTTP", "data"], rows)}\n`);
-  process.stdout.write(whatNext(running, request));
+  process.stdout.write(nextStepsText(running, request));
 }
 
-function whatNext(running: readonly Running[], request: StartRequest): string {
+function nextStepsText(running: readonly Running[], request: StartRequest): string {
   const [first] = running;
   if (first === undefined) return "";
   const group = request.flags["dLegerGroup"];
@@ -280,9 +280,9 @@ async function stopAll(running: readonly Running[]): Promise<number> {
     const next = left.find((node) => node.role === "leader") ?? left[0];
     if (next === undefined) return exitCodes.ok;
     next.child.kill("SIGTERM");
-    const late = setTimeout(() => next.child.kill("SIGKILL"), stopMsMax);
+    const timer = setTimeout(() => next.child.kill("SIGKILL"), stopMsMax);
     await next.exited;
-    clearTimeout(late);
+    clearTimeout(timer);
   }
 }
 

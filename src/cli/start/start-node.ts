@@ -2,12 +2,12 @@ import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { logFileVariable } from "../../prod/server/log-file.ts";
-import type { ServerNews } from "../../prod/server/server-news.ts";
+import { logFileVariable } from "../../prod/service/log-file.ts";
+import type { ServerMessage } from "../../prod/service/server-message.ts";
 
 /** How long a node that has reported a startup failure may take to exit. */
-const leaveMsMax = 3_000;
-const saidCharsMax = 8_192;
+const exitMsMax = 3_000;
+const stderrCharsMax = 8_192;
 
 export interface NodePlan {
   readonly id: string;
@@ -26,7 +26,7 @@ export interface Running {
   code: number;
   role: string;
   /** The last of its standard error output before it started. */
-  said: string;
+  stderr: string;
   /** The leader according to this node; empty if unknown. */
   leader: string;
   /** Called on each change of role or leader. */
@@ -51,37 +51,44 @@ export function startNode(
     detached: true,
     env,
   });
-  let tell: (started: Started) => void = () => undefined;
+  let resolveStarted: (started: Started) => void = () => undefined;
   const started = new Promise<Started>((resolve) => {
-    tell = resolve;
+    resolveStarted = resolve;
   });
-  let leave: () => void = () => undefined;
+  let resolveExited: () => void = () => undefined;
   const exited = new Promise<void>((resolve) => {
-    leave = resolve;
+    resolveExited = resolve;
   });
-  const none = { ended: undefined, code: 0, role: "unknown", leader: "", said: "", onRole: () => undefined };
+  const none = {
+    ended: undefined,
+    code: 0,
+    role: "unknown",
+    leader: "",
+    stderr: "",
+    onRole: () => undefined,
+  };
   const node: Running = { plan, child, exited, ...none };
-  let runs = false;
+  let isRunning = false;
   // Once running, it logs to its own file. Standard error carries only startup failures and runtime messages.
   child.stderr?.on("data", (bytes: Buffer) => {
-    if (runs) process.stderr.write(bytes);
-    else node.said = (node.said + bytes.toString()).slice(-saidCharsMax);
+    if (isRunning) process.stderr.write(bytes);
+    else node.stderr = (node.stderr + bytes.toString()).slice(-stderrCharsMax);
   });
-  child.on("message", (news: ServerNews) => {
-    if (news.type === "role") {
-      node.role = news.role;
-      node.leader = news.role === "leader" ? plan.id : news.leader;
+  child.on("message", (message: ServerMessage) => {
+    if (message.type === "role") {
+      node.role = message.role;
+      node.leader = message.role === "leader" ? plan.id : message.leader;
       node.onRole();
       return;
     }
-    runs = news.type === "started";
-    tell(news.type === "started" ? "started" : { failed: news.message });
+    isRunning = message.type === "started";
+    resolveStarted(message.type === "started" ? "started" : { failed: message.message });
   });
   const end = (how: string, code: number): void => {
     node.ended = how;
     node.code = code;
-    tell({ failed: how });
-    leave();
+    resolveStarted({ failed: how });
+    resolveExited();
   };
   child.once("error", (error) => end(error.message, exitCodes.internal));
   // `close` fires after it has exited and all its output has been read.
@@ -101,9 +108,9 @@ export async function codeOfFailure(
 ): Promise<number> {
   const failed = running.filter((_, at) => outcome[at] !== "started");
   // Unreferenced, because a running child keeps this process alive anyway.
-  const tooLong = pause(leaveMsMax, undefined, { ref: false });
+  const tooLong = pause(exitMsMax, undefined, { ref: false });
   await Promise.race([Promise.all(failed.map(({ exited }) => exited)), tooLong]);
-  const told = failed.find(({ ended }) => ended !== undefined);
+  const firstExited = failed.find(({ ended }) => ended !== undefined);
   // A node that was stopped during startup exits with 0.
-  return told === undefined ? exitCodes.internal : told.code || exitCodes.failed;
+  return firstExited === undefined ? exitCodes.internal : firstExited.code || exitCodes.failed;
 }

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { configKeys } from "../../prod/config/config-keys.ts";
+import { configKeys } from "../../prod/log/config-keys.ts";
 import { runCommander } from "../log/log-options.ts";
 
 export interface StartRequest {
@@ -53,10 +53,10 @@ export function parseStart(
     )
     .addHelpText("after", closing);
   for (const { flag, doc, allowed, fallback } of configKeys) {
-    const usual = fallback === undefined ? "" : `; default ${fallback}`;
+    const defaultText = fallback === undefined ? "" : `; default ${fallback}`;
     // A boolean flag may omit its value.
     const value = allowed === "true or false" ? "[value]" : "<value>";
-    program.addOption(new Option(`--${flag} ${value}`, `${doc} (${allowed}${usual})`).preset("true"));
+    program.addOption(new Option(`--${flag} ${value}`, `${doc} (${allowed}${defaultText})`).preset("true"));
   }
   const code = runCommander(program, args);
   if (code !== undefined) return code;
@@ -78,7 +78,7 @@ export function parseStart(
         : environment[selfIdVariable] !== undefined
           ? `the variable ${selfIdVariable}`
           : undefined;
-  const wrong = misfit(one, program.getOptionValueSource("basePort") === "cli", flags);
+  const wrong = conflictingOption(one, program.getOptionValueSource("basePort") === "cli", flags);
   if (wrong !== undefined) {
     process.stderr.write(`error: ${wrong}\n(add --help for usage)\n`);
     return exitCodes.usage;
@@ -90,7 +90,7 @@ export function parseStart(
  * Rejects an option that belongs to the other mode, so that it is not ignored silently. Undefined if there is
  * none.
  */
-function misfit(
+function conflictingOption(
   one: string | undefined,
   basePortGiven: boolean,
   flags: StartRequest["flags"],

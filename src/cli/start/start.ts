@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf } from "../../prod/base/exit-codes.ts";
-import { LogFile, logFileVariable } from "../../prod/server/log-file.ts";
-import type { ServerNews } from "../../prod/server/server-news.ts";
+import { LogFile, logFileVariable } from "../../prod/service/log-file.ts";
+import type { ServerMessage } from "../../prod/service/server-message.ts";
 import { parseStart } from "./start-options.ts";
 
 /** `quorumlog start`: three nodes, or one. @returns the exit code once they have stopped. */
@@ -14,16 +14,16 @@ export async function startCommand(args: readonly string[]): Promise<number> {
       const { startCluster } = await import("./start-cluster.ts");
       return await startCluster(request);
     }
-    const { loadConfig } = await import("../../prod/config/config.ts");
+    const { loadConfig } = await import("../../prod/log/config.ts");
     const config = loadConfig({ file: request.config, environment: process.env, flags: request.flags });
     // Load the server only now, so that a configuration error is reported immediately.
-    const { runServer } = await import("../../prod/server/server.ts");
+    const { runServer } = await import("../../prod/log/server.ts");
     const logFile = process.env[logFileVariable];
-    return await runServer(config, tellParent, logFile === undefined ? undefined : new LogFile(logFile));
+    return await runServer(config, notifyParent, logFile === undefined ? undefined : new LogFile(logFile));
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     process.stderr.write(`quorumlog start: ${error.code}\n${error.message.replace(/^/gm, "  ")}\n`);
-    tellParent({ type: "failed", message: error.message });
+    notifyParent({ type: "failed", message: error.message });
     return exitCodeOf(error);
   } finally {
     if (process.connected) process.disconnect();
@@ -31,6 +31,6 @@ export async function startCommand(args: readonly string[]): Promise<number> {
 }
 
 /** Sends a message to the `quorumlog start` process that started this node, if there is one. */
-function tellParent(news: ServerNews): void {
-  if (process.connected) process.send?.(news);
+function notifyParent(message: ServerMessage): void {
+  if (process.connected) process.send?.(message);
 }

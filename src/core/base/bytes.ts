@@ -64,23 +64,23 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /** Concatenates the parts into a new buffer. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let bytes = 0;
   for (const part of parts) bytes += part.length;
-  const whole = new Uint8Array(bytes);
+  const result = new Uint8Array(bytes);
   let at = 0;
   for (const part of parts) {
-    whole.set(part, at);
+    result.set(part, at);
     at += part.length;
   }
-  return whole;
+  return result;
 }
 
 /**
  * Allocates small byte ranges from shared blocks, because allocating a buffer for each costs more than
  * filling it. A retained range keeps its whole block alive.
  */
-export class BlockSpace {
+export class SlabAllocator {
   /** The block that holds the latest allocation. */
   block: Uint8Array = new Uint8Array(0);
   /** A view of `block`. */
@@ -107,7 +107,7 @@ export class BlockSpace {
 }
 
 /** Allocates `bytes` zeroed bytes and returns a view of them. */
-export function pieceOf(space: BlockSpace, bytes: number): Uint8Array {
+export function allocateSlice(space: SlabAllocator, bytes: number): Uint8Array {
   const at = space.take(bytes);
   return space.block.subarray(at, at + bytes);
 }
@@ -132,23 +132,23 @@ export class ByteWriter {
   }
 
   private grow(more: number): number {
-    if (this.end + more > this.buffer.length) this.renew(more);
+    if (this.end + more > this.buffer.length) this.startNewBlock(more);
     const at = this.end;
     this.end = at + more;
     return at;
   }
 
   /** Allocates a new block and copies the partial message to its start. */
-  private renew(more: number): void {
-    const begun = this.buffer.subarray(this.start, this.end);
-    this.buffer = new Uint8Array(Math.max(this.blockBytes, 2 * begun.length + more));
-    this.buffer.set(begun);
+  private startNewBlock(more: number): void {
+    const partial = this.buffer.subarray(this.start, this.end);
+    this.buffer = new Uint8Array(Math.max(this.blockBytes, 2 * partial.length + more));
+    this.buffer.set(partial);
     this.start = 0;
-    this.end = begun.length;
+    this.end = partial.length;
   }
 
   /** Reserves space for fields that the caller writes directly. @returns the offset in `block`. */
-  room(bytes: number): number {
+  reserve(bytes: number): number {
     return this.grow(bytes);
   }
 
@@ -308,7 +308,7 @@ export class ByteReader {
   }
 
   /** Skips the next `ascii` field if it equals `text`. @returns whether it did. */
-  passes(text: string): boolean {
+  skipIfMatches(text: string): boolean {
     const { length } = text;
     const at = this.at + 2;
     if (length + 2 > this.end - this.at || getU16(this.buffer, this.at) !== length) return false;

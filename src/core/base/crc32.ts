@@ -21,13 +21,13 @@ function makeTables(): Int32Array[] {
 
 const [t0, t1, t2, t3] = tables as [Int32Array, Int32Array, Int32Array, Int32Array];
 
-type WholeCrc32 = (bytes: Uint8Array, seed: number) => number;
-let provided: WholeCrc32 | undefined;
+type NativeCrc32 = (bytes: Uint8Array, seed: number) => number;
+let provided: NativeCrc32 | undefined;
 /** Below this size, the overhead of a native call outweighs its gain. */
 const providedBytesMin = 128;
 
 /** Installs a faster implementation from the host. It must return the same values. */
-export function provideCrc32(faster: WholeCrc32 | undefined): void {
+export function provideCrc32(faster: NativeCrc32 | undefined): void {
   provided = faster;
 }
 

@@ -1,5 +1,5 @@
 import { assert } from "./assert.ts";
-import { BlockSpace, getU32, getU64, setU64 } from "./bytes.ts";
+import { getU32, getU64, SlabAllocator, setU64 } from "./bytes.ts";
 import { crcOf, crcStart, crcUpdate, crcUpdateU32 } from "./crc32c.ts";
 
 /**
@@ -133,7 +133,7 @@ export function encodeEntries(
   end: LogEnd,
   term: number,
   contents: readonly EntryContent[],
-  space: BlockSpace = new BlockSpace(0),
+  space: SlabAllocator = new SlabAllocator(0),
 ): Entry[] {
   let total = 0;
   for (const content of contents) total += recordBytes(content);
@@ -211,7 +211,7 @@ function chainCrcOf(block: Uint8Array, view: DataView | undefined, at: number, p
 /**
  * Why the bytes are not a valid next record. `short` includes a size field that exceeds the available bytes.
  */
-export type RecordFlaw = "short" | "magic" | "size" | "order" | "chain" | "body";
+export type RecordError = "short" | "magic" | "size" | "order" | "chain" | "body";
 
 /**
  * Decodes the record at `at` as the successor of `end`, checking every field and both checksums.
@@ -224,7 +224,7 @@ export function decodeEntry(
   limit: number,
   end: LogEnd,
   view?: DataView,
-): Entry | RecordFlaw {
+): Entry | RecordError {
   if (limit - at < recordHeaderBytes) return "short";
   const kind = kinds[getU32(block, at)];
   if (kind === undefined) return "magic";

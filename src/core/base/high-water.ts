@@ -1,5 +1,5 @@
 /** Tracks the maximum of a value. */
-export class HighWater {
+export class HighWaterMark {
   private mark = 0;
 
   /** Records `size`. @returns whether it is a new maximum. */

@@ -17,7 +17,7 @@ const free = -1;
  */
 export class NumberMap<T> {
   private keys: number[] = new Array<number>(slotsMin).fill(free);
-  private held: (T | undefined)[] = new Array<T | undefined>(slotsMin).fill(undefined);
+  private slotValues: (T | undefined)[] = new Array<T | undefined>(slotsMin).fill(undefined);
   private count = 0;
 
   get size(): number {
@@ -36,17 +36,17 @@ export class NumberMap<T> {
     const { keys } = this;
     const slots = keys.length;
     let slot = key % slots;
-    for (let away = 0; ; away++) {
-      const known = keys[slot] as number;
-      if (known === key) return slot;
-      if (known === free || this.distance(known, slot) < away) return -1;
+    for (let probeDistance = 0; ; probeDistance++) {
+      const residentKey = keys[slot] as number;
+      if (residentKey === key) return slot;
+      if (residentKey === free || this.distance(residentKey, slot) < probeDistance) return -1;
       slot = slot + 1 === slots ? 0 : slot + 1;
     }
   }
 
   get(key: number): T | undefined {
     const slot = this.slotOf(key);
-    return slot < 0 ? undefined : this.held[slot];
+    return slot < 0 ? undefined : this.slotValues[slot];
   }
 
   has(key: number): boolean {
@@ -57,7 +57,7 @@ export class NumberMap<T> {
     assert(Number.isSafeInteger(key) && key >= 0, "keys are non-negative integers");
     const slot = this.slotOf(key);
     if (slot >= 0) {
-      this.held[slot] = value;
+      this.slotValues[slot] = value;
       return;
     }
     if (2 * (this.count + 1) > this.keys.length) this.grow();
@@ -67,22 +67,22 @@ export class NumberMap<T> {
 
   /** Inserts an absent key, displacing entries that have a shorter probe distance. */
   private put(newKey: number, newValue: T | undefined): void {
-    const { keys, held } = this;
+    const { keys, slotValues } = this;
     const slots = keys.length;
     let key = newKey;
     let value = newValue;
     let slot = key % slots;
-    for (let away = 0; ; away++) {
-      const known = keys[slot] as number;
-      const other = held[slot];
-      const its = known === free ? -1 : this.distance(known, slot);
-      if (its < away) {
+    for (let probeDistance = 0; ; probeDistance++) {
+      const residentKey = keys[slot] as number;
+      const other = slotValues[slot];
+      const residentDistance = residentKey === free ? -1 : this.distance(residentKey, slot);
+      if (residentDistance < probeDistance) {
         keys[slot] = key;
-        held[slot] = value;
-        if (known === free) return;
-        key = known;
+        slotValues[slot] = value;
+        if (residentKey === free) return;
+        key = residentKey;
         value = other;
-        away = its;
+        probeDistance = residentDistance;
       }
       slot = slot + 1 === slots ? 0 : slot + 1;
     }
@@ -90,21 +90,21 @@ export class NumberMap<T> {
 
   /** @returns whether the key was present. */
   delete(key: number): boolean {
-    const { keys, held } = this;
+    const { keys, slotValues } = this;
     const slots = keys.length;
     let gap = this.slotOf(key);
     if (gap < 0) return false;
     // Shift the following entries back, up to the first one that is in its home slot.
     for (;;) {
       const next = gap + 1 === slots ? 0 : gap + 1;
-      const known = keys[next] as number;
-      if (known === free || this.distance(known, next) === 0) break;
-      keys[gap] = known;
-      held[gap] = held[next];
+      const residentKey = keys[next] as number;
+      if (residentKey === free || this.distance(residentKey, next) === 0) break;
+      keys[gap] = residentKey;
+      slotValues[gap] = slotValues[next];
       gap = next;
     }
     keys[gap] = free;
-    held[gap] = undefined;
+    slotValues[gap] = undefined;
     this.count -= 1;
     return true;
   }
@@ -116,9 +116,9 @@ export class NumberMap<T> {
   }
 
   private grow(): void {
-    const { keys, held } = this;
+    const { keys, slotValues } = this;
     this.keys = new Array<number>(2 * keys.length).fill(free);
-    this.held = new Array<T | undefined>(2 * keys.length).fill(undefined);
-    for (const [at, key] of keys.entries()) if (key !== free) this.put(key, held[at]);
+    this.slotValues = new Array<T | undefined>(2 * keys.length).fill(undefined);
+    for (const [at, key] of keys.entries()) if (key !== free) this.put(key, slotValues[at]);
   }
 }

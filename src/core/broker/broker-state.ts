@@ -1,22 +1,31 @@
-import { joined, putU64 } from "../base/bytes.ts";
+import { concatBytes, putU64 } from "../base/bytes.ts";
 import type { Application, Command } from "../commitlog/application.ts";
 import { noOutcome, snapshotChunkBytesMax } from "../commitlog/application.ts";
 import { defaultTopic, permissions, retryTopicOf } from "./codes.ts";
+import { ConsumeQueue, queueKey, queueOfKey } from "./consume-queue.ts";
 import type { Receipt, Take } from "./deliveries.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { ConsumerOffset, Topic } from "./entries.ts";
-import { fromJson, kinds, messageOf, noteOf, refusals, toJson, usualQueues, usualTopic } from "./entries.ts";
-import type { Inherited } from "./inheritance.ts";
+import {
+  defaultQueueCount,
+  fromJson,
+  kinds,
+  messageOf,
+  noteOf,
+  refusals,
+  toJson,
+  topicWithDefaults,
+} from "./entries.ts";
+import type { ImportedState } from "./legacy-import.ts";
 import { positionsMax, topicsMax, topicTableBytesMax } from "./limits.ts";
 import { decodeMessage } from "./message.ts";
-import { QueueIndex, queueKey, queueOfKey } from "./queue-index.ts";
 import { Schedule } from "./schedule.ts";
 
 /** Messages per snapshot chunk. */
 const chunkMessages = 10_000;
 /** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
-const emptyQueue = new QueueIndex();
+const emptyQueue = new ConsumeQueue();
 
 /** The header of a snapshot. The queues follow it, in the order listed here. */
 interface SnapshotHead {
@@ -39,15 +48,15 @@ export class BrokerState implements Application {
       defaultTopic,
       {
         name: defaultTopic,
-        readQueues: usualQueues,
-        writeQueues: usualQueues,
+        readQueues: defaultQueueCount,
+        writeQueues: defaultQueueCount,
         permission: permissions.inherit | permissions.write | permissions.read,
       },
     ],
   ]);
   /** Total length of the topics' names. */
   private topicNameBytes = defaultTopic.length;
-  private readonly queues = new Map<string, QueueIndex>();
+  private readonly queues = new Map<string, ConsumeQueue>();
   private readonly offsets = new Map<string, number>();
   readonly deliveries: Deliveries = new Deliveries();
   readonly delayed: Schedule = new Schedule();
@@ -57,23 +66,23 @@ export class BrokerState implements Application {
    * The commit log offset of the group's first entry. Lower offsets belong to messages imported from a legacy
    * master.
    */
-  private readonly firstPlace: number;
+  private readonly firstCommitLogOffset: number;
   /** Called for each message once it is readable. */
   arrived: (topic: string, queue: number) => void = () => undefined;
   topicsChanged: () => void = () => undefined;
   roleChanged: () => void = () => undefined;
   /** Called with the commit log offset before which nothing will be read again. */
-  forgotten: (place: number) => void = () => undefined;
+  forgotten: (commitLogOffset: number) => void = () => undefined;
 
-  constructor(firstPlace = 0) {
-    this.firstPlace = firstPlace;
+  constructor(firstCommitLogOffset = 0) {
+    this.firstCommitLogOffset = firstCommitLogOffset;
   }
 
   /** Initializes the state from a legacy master's data. */
-  inherit({ topics, queues, offsets, delayed, held }: Inherited): void {
+  importLegacy({ topics, queues, offsets, delayed, held }: ImportedState): void {
     for (const topic of topics) this.putTopic(topic);
     for (const [key, queue] of queues) this.queues.set(key, queue);
-    this.note(offsets);
+    this.storeOffsets(offsets);
     for (const one of delayed) this.delayed.add(one);
     for (const one of held) {
       this.beginDeliveries(one);
@@ -87,7 +96,7 @@ export class BrokerState implements Application {
     this.deliveries.begin({ group, topic }, (queue) => this.consumed(group, topic, queue), queues);
   }
 
-  private note(offsets: readonly ConsumerOffset[]): void {
+  private storeOffsets(offsets: readonly ConsumerOffset[]): void {
     for (const { group, topic, queue, offset } of offsets)
       if (this.topics.has(topic)) this.offsets.set(`${group}@${topic}@${queue}`, offset);
   }
@@ -96,7 +105,7 @@ export class BrokerState implements Application {
     const content = body.subarray(1);
     switch (body[0]) {
       case kinds.message:
-        return this.add(this.firstPlace + index, body);
+        return this.add(this.firstCommitLogOffset + index, body);
       case kinds.topic:
         this.setTopic(fromJson<Topic>(content));
         return noOutcome;
@@ -104,13 +113,13 @@ export class BrokerState implements Application {
         this.deleteTopic(fromJson<string>(content));
         return noOutcome;
       case kinds.offsets:
-        this.note(fromJson<ConsumerOffset[]>(content));
+        this.storeOffsets(fromJson<ConsumerOffset[]>(content));
         return noOutcome;
       case kinds.take: {
         const take = fromJson<Take>(content);
-        const again = retryTopicOf(take.group);
+        const retryTopic = retryTopicOf(take.group);
         // Admin tools discover consumer groups by their retry topics.
-        if (!this.topics.has(again)) this.setTopic(usualTopic(again, 1));
+        if (!this.topics.has(retryTopic)) this.setTopic(topicWithDefaults(retryTopic, 1));
         this.beginDeliveries(take);
         return toJson(this.deliveries.take(take, this.queuesOf(take.topic)));
       }
@@ -165,35 +174,35 @@ export class BrokerState implements Application {
     this.topicsChanged();
   }
 
-  private add(place: number, body: Uint8Array): Uint8Array {
+  private add(commitLogOffset: number, body: Uint8Array): Uint8Array {
     const { topic, queue, storedAt } = decodeMessage(messageOf(body) ?? noOutcome);
     const { queues, tag = 0, order = 0, due, released, settles } = noteOf(body);
     if (released !== undefined && !this.delayed.remove(released)) return refusals.stale;
     if (!this.topics.has(topic)) {
       if (queues === undefined) return refusals.noTopic;
-      this.setTopic(usualTopic(topic, queues));
+      this.setTopic(topicWithDefaults(topic, queues));
     }
     if (settles !== undefined && !this.deliveries.acknowledge(settles)) return refusals.stale;
     const outcome = new Uint8Array(8);
     if (due !== undefined) {
-      this.delayed.add({ place, due });
+      this.delayed.add({ commitLogOffset, due });
       return outcome;
     }
     const key = queueKey(topic, queue);
-    const known = this.queues.get(key) ?? new QueueIndex();
+    const known = this.queues.get(key) ?? new ConsumeQueue();
     this.queues.set(key, known);
     putU64(outcome, 0, known.end);
-    known.add({ place, storedAt, tag, order });
+    known.add({ commitLogOffset, storedAt, tag, order });
     this.arrived(topic, queue);
     return outcome;
   }
 
-  queue(topic: string, queue: number): QueueIndex {
+  queue(topic: string, queue: number): ConsumeQueue {
     return this.queues.get(queueKey(topic, queue)) ?? emptyQueue;
   }
 
   /** A topic's read queues. */
-  queuesOf(topic: string): readonly QueueIndex[] {
+  queuesOf(topic: string): readonly ConsumeQueue[] {
     const queues = this.topics.get(topic)?.readQueues ?? 0;
     return Array.from({ length: queues }, (_, queue) => this.queue(topic, queue));
   }
@@ -238,7 +247,7 @@ export class BrokerState implements Application {
   }
 
   restore(parts: Iterable<Uint8Array>): void {
-    const bytes = joined([...parts]);
+    const bytes = concatBytes([...parts]);
     const end = bytes.indexOf(0);
     const head = fromJson<SnapshotHead>(bytes.subarray(0, end));
     this.expired = head.expired;
@@ -251,9 +260,9 @@ export class BrokerState implements Application {
     this.deliveries.load(head.deliveries);
     this.delayed.load(head.delayed);
     let at = end + 1;
-    for (const { key, first, end: behind } of head.queues) {
-      const queue = new QueueIndex();
-      at += queue.load(first, behind - first, bytes.subarray(at));
+    for (const { key, first, end: endOffset } of head.queues) {
+      const queue = new ConsumeQueue();
+      at += queue.load(first, endOffset - first, bytes.subarray(at));
       this.queues.set(key, queue);
     }
     this.topicsChanged();

@@ -3,16 +3,17 @@ import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
+import { AdminRequests } from "./admin-requests.ts";
 import type { BrokerState } from "./broker-state.ts";
-import { answers, defaultTopic, requests } from "./codes.ts";
+import { defaultTopic, requests, responseCodes } from "./codes.ts";
 import { ConsumerGroups } from "./consumers.ts";
 import type { BrokerContext } from "./context.ts";
-import { doesNotLead, tooManyTopics } from "./context.ts";
+import { notLeader, tooManyTopics } from "./context.ts";
+import { DelayedDelivery } from "./delayed-delivery.ts";
 import type { Topic } from "./entries.ts";
-import { barrier, deleteTopicEntry, toJson, topicEntry, usualTopic } from "./entries.ts";
-import type { BrokerGroup, OldLog } from "./group-log.ts";
+import { barrier, deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./entries.ts";
+import type { BrokerGroup, LegacyLog } from "./group-log.ts";
 import { GroupLog } from "./group-log.ts";
-import { Inspection } from "./inspection.ts";
 import { releaseBytesMax } from "./limits.ts";
 import type { Host } from "./message.ts";
 import { decodeMessage } from "./message.ts";
@@ -20,7 +21,6 @@ import { Pops, receiptOf } from "./pops.ts";
 import { Pulls } from "./pulls.ts";
 import { QueueLocks } from "./queue-locks.ts";
 import { Rate } from "./rate.ts";
-import { Releases } from "./releases.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Reply } from "./remoting-server.ts";
 import { RemotingConnection, refuse } from "./remoting-server.ts";
@@ -35,7 +35,7 @@ export interface BrokerOptions {
   readonly address: Host;
   readonly group: () => BrokerGroup | undefined;
   /** The commit log that the group imported from a legacy master. */
-  readonly old?: OldLog | undefined;
+  readonly old?: LegacyLog | undefined;
   readonly clock: Clock;
   readonly state: BrokerState;
   /** The longest delay of a message. The log must retain the message for that long. */
@@ -53,7 +53,7 @@ export interface BrokerOptions {
  * Leadership is checked on every role change and also at this interval, because a new leader's barrier entry
  * may be refused.
  */
-const lookEvery: Micros = second;
+const roleCheckInterval: Micros = second;
 /** Retry topics that one heartbeat creates. The next heartbeat creates more. */
 const retryTopicsMax = 1_024;
 
@@ -64,28 +64,28 @@ const retryTopicsMax = 1_024;
 export class Broker {
   private readonly options: BrokerOptions;
   private readonly context: BrokerContext;
-  private readonly given: Rate;
+  private readonly deliveryRate: Rate;
   private readonly sends: Sends;
   private readonly pulls: Pulls;
   private readonly pops: Pops;
   private readonly consumers: ConsumerGroups;
   private readonly locks: QueueLocks;
-  private readonly releases: Releases;
-  private readonly inspection: Inspection;
+  private readonly delayedDelivery: DelayedDelivery;
+  private readonly adminRequests: AdminRequests;
   /** The term in which this broker was last elected. */
   term = 0;
-  private looks: Timer | undefined;
+  private roleTimer: Timer | undefined;
   private isServing = false;
   private isPreparing = false;
 
   constructor(options: BrokerOptions) {
     this.options = options;
     const { state, clock, changed } = options;
-    this.given = new Rate(clock);
+    this.deliveryRate = new Rate(clock);
     this.context = {
       ...options,
       log: new GroupLog(options.group, options.old),
-      given: this.given,
+      deliveryRate: this.deliveryRate,
       releaseBytesMax: options.releaseBytesMax ?? releaseBytesMax,
     };
     this.sends = new Sends(this.context);
@@ -93,8 +93,8 @@ export class Broker {
     this.pops = new Pops(this.context, this.sends);
     this.consumers = new ConsumerGroups(this.context);
     this.locks = new QueueLocks(clock);
-    this.releases = new Releases(this.context);
-    this.inspection = new Inspection(this.context);
+    this.delayedDelivery = new DelayedDelivery(this.context);
+    this.adminRequests = new AdminRequests(this.context);
     state.arrived = (topic, queue) => {
       this.pulls.arrived(topic, queue);
       this.pops.arrived(topic);
@@ -113,23 +113,23 @@ export class Broker {
 
   start(): void {
     const { clock, state } = this.options;
-    const look = (): void => {
-      this.looks?.cancel();
-      this.looks = clock.at(clock.monotonic() + lookEvery, look);
-      this.look();
+    const checkRole = (): void => {
+      this.roleTimer?.cancel();
+      this.roleTimer = clock.at(clock.monotonic() + roleCheckInterval, checkRole);
+      this.checkRole();
     };
-    state.roleChanged = look;
-    look();
+    state.roleChanged = checkRole;
+    checkRole();
   }
 
   stop(): void {
     this.options.state.roleChanged = () => undefined;
-    this.looks?.cancel();
-    this.cease();
+    this.roleTimer?.cancel();
+    this.stepDown();
   }
 
   /** Whether this broker is the leader and has applied all entries from earlier terms. */
-  get serves(): boolean {
+  get isLeaderReady(): boolean {
     return this.isServing;
   }
 
@@ -138,24 +138,24 @@ export class Broker {
   }
 
   /** Messages per second, in the format that RocketMQ's tools expect. */
-  get rates(): { readonly taken: string; readonly given: string } {
-    return { taken: this.sends.rate.text, given: this.given.text };
+  get rates(): { readonly taken: string; readonly deliveryRate: string } {
+    return { taken: this.sends.rate.text, deliveryRate: this.deliveryRate.text };
   }
 
-  private cease(): void {
+  private stepDown(): void {
     this.isServing = false;
-    this.releases.stop();
+    this.delayedDelivery.stop();
     this.pulls.close();
     this.pops.close();
     this.locks.clear();
   }
 
-  private look(): void {
+  private checkRole(): void {
     const { self, group: groupOf, changed } = this.options;
     const group = groupOf();
     const leads = group?.leader === self;
     if (!leads && this.isServing) {
-      this.cease();
+      this.stepDown();
       changed();
     }
     if (!leads || this.isServing || this.isPreparing || group === undefined) return;
@@ -163,10 +163,10 @@ export class Broker {
     this.context.log.append([barrier], (refusal, [applied]) => {
       this.isPreparing = false;
       if (refusal !== undefined || group.leader !== self) return;
-      this.term = this.context.log.termAt(applied?.place ?? -1);
+      this.term = this.context.log.termAt(applied?.commitLogOffset ?? -1);
       this.isServing = true;
       this.pops.open();
-      this.releases.start();
+      this.delayedDelivery.start();
       changed();
     });
   }
@@ -175,7 +175,7 @@ export class Broker {
     return new RemotingConnection(connection, {
       rules: brokerRules,
       handle: (request, reply) => this.handle(connection, request, reply),
-      gone: () => {
+      onClosed: () => {
         this.pulls.gone(connection);
         this.pops.gone(connection);
         this.consumers.gone(connection);
@@ -188,11 +188,11 @@ export class Broker {
       case requests.getBrokerRuntimeInfo:
         return reply({ body: toJson({ table: this.options.about() }) });
       case requests.heartBeat:
-        reply(this.consumers.answer(connection, request));
+        reply(this.consumers.handle(connection, request));
         if (this.isServing) {
           const missing = [...this.consumers.missingRetryTopics()].slice(0, retryTopicsMax);
           this.context.log.append(
-            missing.map((topic) => topicEntry(usualTopic(topic, 1))),
+            missing.map((topic) => topicEntry(topicWithDefaults(topic, 1))),
             () => undefined,
           );
         }
@@ -200,9 +200,9 @@ export class Broker {
       case requests.unregisterClient:
       case requests.getConsumerListByGroup:
       case requests.getConsumerConnections:
-        return reply(this.consumers.answer(connection, request));
+        return reply(this.consumers.handle(connection, request));
     }
-    if (!this.isServing) return reply(doesNotLead);
+    if (!this.isServing) return reply(notLeader);
     this.serve(connection, request, reply);
   }
 
@@ -215,9 +215,9 @@ export class Broker {
         return this.sends.send(connection, request, reply);
       case requests.sendMessageBack:
         if (fields["extraInfo"] === undefined) return this.sends.sendBack(request, reply);
-        return this.bury(fields, reply);
+        return this.sendToDeadLetter(fields, reply);
       case requests.endTransaction:
-        return reply(refuse(answers.forbidden, "transactions are not supported"));
+        return reply(refuse(responseCodes.forbidden, "transactions are not supported"));
       case requests.pullMessage:
       case requests.litePullMessage: {
         const subscribed = (group: string, topic: string) => this.consumers.subscription(group, topic);
@@ -232,7 +232,7 @@ export class Broker {
         return this.consumers.offsets(request, reply);
       case requests.lockQueues:
       case requests.unlockQueues:
-        return reply(this.locks.answer(request));
+        return reply(this.locks.handle(request));
       case requests.createTopic:
         return this.createTopic(fields, reply);
       case requests.deleteTopicInBroker:
@@ -254,18 +254,24 @@ export class Broker {
       case requests.searchOffsetByTime:
         return offset(queue.offsetAt(Number(timestamp)));
       default:
-        return this.inspection.answer(request, reply);
+        return this.adminRequests.handle(request, reply);
     }
   }
 
   /** A pop consumer sends a message to the dead-letter queue, identified by its receipt. */
-  private bury(fields: Fields, reply: Reply): void {
+  private sendToDeadLetter(fields: Fields, reply: Reply): void {
     receiptFields(fields, "header");
     const receipt = receiptOf(fields);
-    const { place = -1 } = this.options.state.queue(receipt.topic, receipt.queue).at(receipt.offset) ?? {};
-    this.context.log.readFor(reply, [place], 1, ([message]) => {
-      if (message === undefined) return reply(refuse(answers.staleReceipt, "the message no longer exists"));
-      const refusal = this.sends.bury({ ...decodeMessage(message), place }, receipt, reply);
+    const { commitLogOffset = -1 } =
+      this.options.state.queue(receipt.topic, receipt.queue).at(receipt.offset) ?? {};
+    this.context.log.readFor(reply, [commitLogOffset], 1, ([message]) => {
+      if (message === undefined)
+        return reply(refuse(responseCodes.staleReceipt, "the message no longer exists"));
+      const refusal = this.sends.sendToDeadLetter(
+        { ...decodeMessage(message), commitLogOffset },
+        receipt,
+        reply,
+      );
       if (refusal !== undefined) reply(refusal);
     });
   }
@@ -283,7 +289,7 @@ export class Broker {
   }
 
   private deleteTopic(topic: string, reply: Reply): void {
-    if (topic === defaultTopic) return reply(refuse(answers.systemError, `${topic} cannot be deleted`));
+    if (topic === defaultTopic) return reply(refuse(responseCodes.systemError, `${topic} cannot be deleted`));
     this.context.log.append([deleteTopicEntry(topic)], (refusal) => reply(refusal ?? {}));
   }
 }

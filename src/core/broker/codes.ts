@@ -45,7 +45,7 @@ export const requests = {
   changeInvisibleTime: 200_053,
 } as const;
 
-export const answers = {
+export const responseCodes = {
   success: 0,
   systemError: 1,
   unknownRequest: 3,

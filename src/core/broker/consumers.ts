@@ -2,14 +2,14 @@ import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
-import { answers, isGroupName, requests, retryTopicOf } from "./codes.ts";
+import { isGroupName, requests, responseCodes, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import type { ConsumerOffset } from "./entries.ts";
 import { offsetsEntry, toJson } from "./entries.ts";
 import { expressionBytesMax, positionsMax } from "./limits.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import { encodeCommand, noBody } from "./remoting.ts";
-import type { Answer, Reply } from "./remoting-server.ts";
+import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { name } from "./request-rules.ts";
 import type { Shape } from "./shapes.ts";
 import { jsonBody, list, optional, record, text } from "./shapes.ts";
@@ -30,7 +30,7 @@ const subscriptionShape = record({
   tagsSet: optional(list(scalar, expressionBytesMax)),
   codeSet: optional(list(scalar, expressionBytesMax)),
 });
-const subscribingShape = record({
+const consumerDataShape = record({
   groupName: name,
   consumeType: optional(scalar),
   messageModel: optional(scalar),
@@ -39,35 +39,35 @@ const subscribingShape = record({
 });
 const heartbeatShape = record({
   clientID: name,
-  consumerDataSet: optional(list(subscribingShape, groupsMax)),
+  consumerDataSet: optional(list(consumerDataShape, groupsMax)),
 });
 
 /** A consumer group, as a heartbeat describes it. */
-type Subscribing = ReturnType<typeof subscribingShape>;
+type ConsumerData = ReturnType<typeof consumerDataShape>;
 
 /** A client, as its heartbeats describe it. */
 interface Client {
   readonly id: string;
-  readonly groups: ReadonlyMap<string, Subscribing>;
+  readonly groups: ReadonlyMap<string, ConsumerData>;
 }
 
 /** Offset commits that arrive within this time share one log entry. */
-const gatherTime: Micros = 20 * millisecond;
+const commitBatchDelay: Micros = 20 * millisecond;
 /** Offsets per entry. Names are bounded, so the entry stays below 400 KiB. */
-const gatheredMax = 1_024;
+const commitBatchMax = 1_024;
 
 /** Consumer group membership and consumer offsets. */
 export class ConsumerGroups {
   private readonly context: BrokerContext;
   private readonly clients = new Map<WireConnection, Client>();
-  private gathered: { readonly position: ConsumerOffset; readonly reply: Reply }[] = [];
-  private gathering: Timer | undefined;
+  private pendingCommits: { readonly position: ConsumerOffset; readonly reply: Reply }[] = [];
+  private commitTimer: Timer | undefined;
 
   constructor(context: BrokerContext) {
     this.context = context;
   }
 
-  answer(connection: WireConnection, { code, fields, body }: RemotingCommand): Answer {
+  handle(connection: WireConnection, { code, fields, body }: RemotingCommand): RemotingResponse {
     const group = fields["consumerGroup"] ?? "";
     switch (code) {
       case requests.unregisterClient:
@@ -82,12 +82,12 @@ export class ConsumerGroups {
     }
   }
 
-  private heartbeat(connection: WireConnection, body: Uint8Array): Answer {
+  private heartbeat(connection: WireConnection, body: Uint8Array): RemotingResponse {
     const { clientID, consumerDataSet = [] } = jsonBody(body, heartbeatShape);
     const before = this.clients.get(connection)?.groups ?? new Map();
     const groups = new Map(consumerDataSet.map((one) => [one.groupName, one]));
     this.clients.set(connection, { id: clientID, groups });
-    for (const group of groups.keys()) if (!before.has(group)) this.tell(group);
+    for (const group of groups.keys()) if (!before.has(group)) this.notifyRebalance(group);
     return { fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
   }
 
@@ -110,11 +110,11 @@ export class ConsumerGroups {
     return [...this.clients].filter(([, { groups }]) => groups.has(group));
   }
 
-  private connections(group: string): Answer {
+  private connections(group: string): RemotingResponse {
     const members = this.members(group);
     const about = members[0]?.[1].groups.get(group);
     if (about === undefined)
-      return { code: answers.groupOffline, remark: `the consumer group[${group}] not online` };
+      return { code: responseCodes.groupOffline, remark: `the consumer group[${group}] not online` };
     return {
       body: toJson({
         connectionSet: members.map(([{ remote }, { id }]) => ({
@@ -134,12 +134,12 @@ export class ConsumerGroups {
   }
 
   /** Notifies the group's consumers to rebalance the queues. */
-  private tell(consumerGroup: string): void {
+  private notifyRebalance(consumerGroup: string): void {
     const code = requests.notifyConsumerIdsChanged;
     const notice = {
       code,
       opaque: 0,
-      isAnswer: false,
+      isResponse: false,
       isOneWay: true,
       fields: { consumerGroup },
       body: noBody,
@@ -150,7 +150,7 @@ export class ConsumerGroups {
   gone(connection: WireConnection): void {
     const client = this.clients.get(connection);
     this.clients.delete(connection);
-    for (const group of client?.groups.keys() ?? []) this.tell(group);
+    for (const group of client?.groups.keys() ?? []) this.notifyRebalance(group);
   }
 
   offsets({ code, fields }: RemotingCommand, reply: Reply): void {
@@ -160,7 +160,7 @@ export class ConsumerGroups {
     if (code === requests.queryConsumerOffset) {
       // Consumers commit one-way, and query immediately after a rebalance. The query must not overtake the
       // commit.
-      this.note();
+      this.flushCommits();
       // A deposed leader may not know the latest offset.
       return log.confirm(reply, () => {
         // A new group starts at the oldest retained message.
@@ -170,26 +170,26 @@ export class ConsumerGroups {
     }
     const position = { group, topic, queue, offset: Number(commitOffset) };
     if (!state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
+      return reply({ code: responseCodes.noTopic, remark: `topic ${topic} does not exist` });
     if (!state.admitsPosition(position))
       return reply({
-        code: answers.forbidden,
+        code: responseCodes.forbidden,
         remark: `this broker group stores at most ${positionsMax} consumer offsets; delete unused topics`,
       });
-    this.gathered.push({ position, reply });
-    if (this.gathered.length === 1)
-      this.gathering = clock.at(clock.monotonic() + gatherTime, () => this.note());
-    else if (this.gathered.length === gatheredMax) this.note();
+    this.pendingCommits.push({ position, reply });
+    if (this.pendingCommits.length === 1)
+      this.commitTimer = clock.at(clock.monotonic() + commitBatchDelay, () => this.flushCommits());
+    else if (this.pendingCommits.length === commitBatchMax) this.flushCommits();
   }
 
   /** Appends the pending commits. A consumer gets its response once its offset is replicated. */
-  private note(): void {
-    const { gathered } = this;
-    if (gathered.length === 0) return;
-    this.gathering?.cancel();
-    this.gathered = [];
-    this.context.log.append([offsetsEntry(gathered.map(({ position }) => position))], (refusal) => {
-      for (const { reply } of gathered) reply(refusal ?? {});
+  private flushCommits(): void {
+    const { pendingCommits } = this;
+    if (pendingCommits.length === 0) return;
+    this.commitTimer?.cancel();
+    this.pendingCommits = [];
+    this.context.log.append([offsetsEntry(pendingCommits.map(({ position }) => position))], (refusal) => {
+      for (const { reply } of pendingCommits) reply(refusal ?? {});
     });
   }
 }

@@ -1,17 +1,20 @@
 import type { Clock } from "../io/clock.ts";
 import type { BrokerState } from "./broker-state.ts";
-import { answers } from "./codes.ts";
+import { responseCodes } from "./codes.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { Host } from "./message.ts";
 import type { Rate } from "./rate.ts";
-import type { Answer } from "./remoting-server.ts";
+import type { RemotingResponse } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 
 /** The response of a broker that is not the leader. The client then asks a name server for the leader. */
-export const doesNotLead: Answer = refuse(answers.notServing, "this broker is not the leader of its group");
+export const notLeader: RemotingResponse = refuse(
+  responseCodes.notServing,
+  "this broker is not the leader of its group",
+);
 
-export const tooManyTopics: Answer = refuse(
-  answers.forbidden,
+export const tooManyTopics: RemotingResponse = refuse(
+  responseCodes.forbidden,
   "cannot create the topic: this broker group has reached its limit of topics; delete unused ones",
 );
 
@@ -22,7 +25,7 @@ export interface BrokerContext {
   readonly state: BrokerState;
   readonly log: GroupLog;
   /** The rate of messages delivered to consumers. */
-  readonly given: Rate;
+  readonly deliveryRate: Rate;
   /** The name of the broker group. */
   readonly name: string;
   /** The address for clients. */

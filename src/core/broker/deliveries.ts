@@ -47,9 +47,9 @@ interface Progress {
 type Saved = readonly (readonly [string, { readonly next: number[]; readonly open: readonly Delivery[] }])[];
 
 /** A consumer group with this many unacknowledged messages gets no new ones. */
-export const openMax = 10_000;
+export const inFlightMax = 10_000;
 /** The most messages that one take skips because their tags do not match. */
-const passedMax = 100_000;
+const skippedMax = 100_000;
 
 const keyOf = ({ queue, offset }: { readonly queue: number; readonly offset: number }): string =>
   `${queue}:${offset}`;
@@ -114,19 +114,19 @@ export class Deliveries {
         close(progress, one);
         continue;
       }
-      const again = { ...one, attempt: one.attempt + 1, until };
-      progress.open.set(keyOf(one), again);
-      taken.push(again);
+      const redelivery = { ...one, attempt: one.attempt + 1, until };
+      progress.open.set(keyOf(one), redelivery);
+      taken.push(redelivery);
     }
-    let passed = 0;
+    let skipped = 0;
     const tags = take.tags && new Set(take.tags);
     for (const [queue, queued] of queues.entries()) {
       let offset = Math.max(progress.next[queue] ?? 0, queued.first);
       for (; offset < queued.end && taken.length < countMax; offset++) {
-        if (progress.open.size >= openMax || passed >= passedMax) break;
+        if (progress.open.size >= inFlightMax || skipped >= skippedMax) break;
         const { tag = 0, order = 0 } = queued.at(offset) ?? {};
         if (tags !== undefined && !tags.has(tag)) {
-          passed += 1;
+          skipped += 1;
           continue;
         }
         // The next message of a group waits until the one before it is acknowledged.
@@ -142,11 +142,11 @@ export class Deliveries {
   }
 
   /** Whether `take` would deliver or skip anything. */
-  hasSome(group: string, topic: string, now: number, queues: readonly Queued[]): boolean {
+  hasAvailable(group: string, topic: string, now: number, queues: readonly Queued[]): boolean {
     const known = this.groups.get(`${group}@${topic}`);
     if (known === undefined) return queues.some(({ first, end }) => end > first);
     for (const { until } of known.open.values()) if (until <= now) return true;
-    if (known.open.size >= openMax) return false;
+    if (known.open.size >= inFlightMax) return false;
     return queues.some((queued, queue) => {
       const next = Math.max(known.next[queue] ?? 0, queued.first);
       if (next >= queued.end) return false;

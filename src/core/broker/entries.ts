@@ -12,8 +12,8 @@ export interface Topic {
 }
 
 /** The number of queues of a topic for which none is specified. */
-export const usualQueues = 8;
-export const usualTopic = (name: string, queues: number): Topic => ({
+export const defaultQueueCount = 8;
+export const topicWithDefaults = (name: string, queues: number): Topic => ({
   name,
   readQueues: queues,
   writeQueues: queues,
@@ -110,7 +110,8 @@ export const receiptEntry = (receipt: Receipt & { readonly until?: number }): Ui
  * Drops the messages before this commit log offset from the queues, because retention has deleted them from
  * the log.
  */
-export const expireEntry = (place: number): Uint8Array => entry(kinds.expire, toJson(place));
+export const expireEntry = (commitLogOffset: number): Uint8Array =>
+  entry(kinds.expire, toJson(commitLogOffset));
 
 /** The outcomes of a message entry other than an offset. */
 export const refusals: { readonly noTopic: Uint8Array; readonly stale: Uint8Array } = {

@@ -20,7 +20,7 @@ export function filterOf(expression: string | undefined, type: string | undefine
 }
 
 /** Compares the actual tag, because two tags may have the same hash. */
-export function fits({ hashes, tags }: Filter, message: Uint8Array): boolean {
+export function matches({ hashes, tags }: Filter, message: Uint8Array): boolean {
   if (hashes === undefined) return true;
   return tags.includes(propertyOf(decodeMessage(message).properties, propertyNames.tag) ?? "");
 }

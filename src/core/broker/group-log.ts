@@ -5,9 +5,9 @@ import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { commandsMax } from "../commitlog/limits.ts";
-import { answers } from "./codes.ts";
+import { responseCodes } from "./codes.ts";
 import { barrier, messageOf } from "./entries.ts";
-import type { Answer, Reply } from "./remoting-server.ts";
+import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { outcomeUnknown, refuse } from "./remoting-server.ts";
 
 /** What a broker needs from the Raft group on its own node. */
@@ -26,18 +26,18 @@ export interface BrokerGroup {
 }
 
 export interface Applied {
-  readonly place: number;
+  readonly commitLogOffset: number;
   readonly outcome: Uint8Array | undefined;
 }
 
 /** The messages of a legacy master that predates the group. They stay in that master's files. */
-export interface OldLog {
+export interface LegacyLog {
   /** The offset after its last byte. The commit log offsets of the group's entries start here. */
   readonly end: number;
   /** @param done receives undefined if the message is unreadable. */
-  read(place: number, done: (message: Uint8Array | undefined) => void): void;
+  read(commitLogOffset: number, done: (message: Uint8Array | undefined) => void): void;
   /** All messages before this commit log offset have expired. */
-  keptFrom(now: number): number;
+  retainedFrom(now: number): number;
 }
 
 /** An unreadable message is undefined. */
@@ -51,46 +51,51 @@ const tooLarge: readonly FaultCode[] = ["entry-too-large", "batch-too-large"];
 /** The log of a broker group. Appends messages, and reads them by commit log offset. */
 export class GroupLog {
   private readonly group: () => BrokerGroup | undefined;
-  private readonly old: OldLog | undefined;
+  private readonly old: LegacyLog | undefined;
   /** The commit log offset of the group's first entry. */
-  private readonly firstPlace: number;
+  private readonly firstCommitLogOffset: number;
 
-  constructor(group: () => BrokerGroup | undefined, old?: OldLog) {
+  constructor(group: () => BrokerGroup | undefined, old?: LegacyLog) {
     this.group = group;
     this.old = old;
-    this.firstPlace = old?.end ?? 0;
+    this.firstCommitLogOffset = old?.end ?? 0;
   }
 
   /**
    * @param done receives the first retained offset, but only if retention has deleted the entry at
    * `commitLogOffset`.
    */
-  start(place: number, now: number, done: (first: number) => void): void {
-    const { old, firstPlace } = this;
-    if (old !== undefined && place < firstPlace) {
-      const kept = old.keptFrom(now);
-      if (kept > place) done(kept);
+  start(commitLogOffset: number, now: number, done: (first: number) => void): void {
+    const { old, firstCommitLogOffset } = this;
+    if (old !== undefined && commitLogOffset < firstCommitLogOffset) {
+      const kept = old.retainedFrom(now);
+      if (kept > commitLogOffset) done(kept);
       return;
     }
-    this.group()?.get(place - firstPlace, false, (error) => {
-      if (error instanceof LogError && error.firstIndex !== undefined) done(firstPlace + error.firstIndex);
+    this.group()?.get(commitLogOffset - firstCommitLogOffset, false, (error) => {
+      if (error instanceof LogError && error.firstIndex !== undefined)
+        done(firstCommitLogOffset + error.firstIndex);
     });
   }
 
   /** Whether a message is in the legacy master's files. */
-  isOld(place: number): boolean {
-    return place < this.firstPlace;
+  isLegacy(commitLogOffset: number): boolean {
+    return commitLogOffset < this.firstCommitLogOffset;
   }
 
   /** The term of an applied entry. */
-  termAt(place: number): number {
-    return this.group()?.termAt(place - this.firstPlace) ?? 0;
+  termAt(commitLogOffset: number): number {
+    return this.group()?.termAt(commitLogOffset - this.firstCommitLogOffset) ?? 0;
   }
 
-  private readOne(group: BrokerGroup, place: number, done: (message: Uint8Array | undefined) => void): void {
-    const { old, firstPlace } = this;
-    if (old !== undefined && this.isOld(place)) return old.read(place, done);
-    group.get(place - firstPlace, false, (error, entry) =>
+  private readOne(
+    group: BrokerGroup,
+    commitLogOffset: number,
+    done: (message: Uint8Array | undefined) => void,
+  ): void {
+    const { old, firstCommitLogOffset } = this;
+    if (old !== undefined && this.isLegacy(commitLogOffset)) return old.read(commitLogOffset, done);
+    group.get(commitLogOffset - firstCommitLogOffset, false, (error, entry) =>
       done(error === undefined ? messageOf(entry.body) : undefined),
     );
   }
@@ -102,10 +107,11 @@ export class GroupLog {
    */
   append(
     bodies: readonly Uint8Array[],
-    done: (refusal: Answer | undefined, applied: readonly Applied[]) => void,
+    done: (refusal: RemotingResponse | undefined, applied: readonly Applied[]) => void,
   ): void {
     const group = this.group();
-    if (group === undefined) return done({ code: answers.notServing, remark: "this broker is starting" }, []);
+    if (group === undefined)
+      return done({ code: responseCodes.notServing, remark: "this broker is starting" }, []);
     const applied: Applied[] = [];
     let failure: Error | undefined;
     let mayBeStored = false;
@@ -126,7 +132,10 @@ export class GroupLog {
         if (error !== undefined) failure = error;
         else
           for (const [at, index] of appended.indexes.entries())
-            applied[from + at] = { place: this.firstPlace + index, outcome: appended.outcomes?.[at] };
+            applied[from + at] = {
+              commitLogOffset: this.firstCommitLogOffset + index,
+              outcome: appended.outcomes?.[at],
+            };
         settle();
       });
     }
@@ -143,7 +152,9 @@ export class GroupLog {
       reply.guard((refusal) => {
         if (refusal === undefined) read();
         else
-          reply(refuse(answers.notServing, "this broker cannot confirm that it is the leader of its group"));
+          reply(
+            refuse(responseCodes.notServing, "this broker cannot confirm that it is the leader of its group"),
+          );
       }),
     );
   }
@@ -154,12 +165,12 @@ export class GroupLog {
    */
   readFor(
     reply: Reply,
-    places: readonly number[],
+    commitLogOffsets: readonly number[],
     bytesMax: number,
     done: (messages: Messages) => void,
   ): void {
     reply.paced((finished) =>
-      this.read(places, bytesMax, (messages) => {
+      this.read(commitLogOffsets, bytesMax, (messages) => {
         reply.guard(done)(messages);
         finished();
       }),
@@ -170,7 +181,7 @@ export class GroupLog {
    * @param done receives as many of the messages as fit in `bytesMax`. A single larger message is returned
    * alone.
    */
-  read(places: readonly number[], bytesMax: number, done: (messages: Messages) => void): void {
+  read(commitLogOffsets: readonly number[], bytesMax: number, done: (messages: Messages) => void): void {
     const found: (Uint8Array | undefined)[] = [];
     let bytes = 0;
     const take = (some: Messages): void => {
@@ -186,14 +197,14 @@ export class GroupLog {
       more(Math.min(readsMax, Math.ceil((bytesMax - bytes) / largest)));
     };
     const more = (count: number): void => {
-      const some = places.slice(found.length, found.length + Math.max(0, count));
+      const some = commitLogOffsets.slice(found.length, found.length + Math.max(0, count));
       const group = this.group();
       if (some.length === 0) return done(found);
       if (group === undefined) return done([...found, undefined]);
       const read: (Uint8Array | undefined)[] = [];
       let left = some.length;
-      for (const [at, place] of some.entries())
-        this.readOne(group, place, (message) => {
+      for (const [at, commitLogOffset] of some.entries())
+        this.readOne(group, commitLogOffset, (message) => {
           read[at] = message;
           left -= 1;
           if (left === 0) take(read);
@@ -216,7 +227,7 @@ function appendEnd(bodies: readonly Uint8Array[], from: number): number {
 }
 
 /** The response to an append of which nothing was stored. */
-function refusalOf(error: Error): Answer {
+function refusalOf(error: Error): RemotingResponse {
   const isTooLarge = error instanceof LogError && tooLarge.includes(error.code);
-  return refuse(isTooLarge ? answers.illegalMessage : answers.notServing, error.message);
+  return refuse(isTooLarge ? responseCodes.illegalMessage : responseCodes.notServing, error.message);
 }

@@ -21,7 +21,7 @@ export const batchMessagesMax = 16_000;
 export const batchEntryBytesMax: number = 7 * mebibyte;
 
 /** Total size of the messages in one response to a pop or a query. A single larger message is sent alone. */
-export const answerBytesMax: number = 8 * mebibyte;
+export const responseBytesMax: number = 8 * mebibyte;
 /**
  * Total size of the delayed messages that are released in one append. A single larger message is released
  * alone.

@@ -4,29 +4,30 @@ import {
   decodeMessage,
   encodeMessage,
   joinProperties,
-  placed,
   propertiesBytesOf,
   propertiesOf,
+  withOffsets,
 } from "./message.ts";
 import { bytesOf } from "./shapes.ts";
 
 /** Marks a message that is delivered without some of its properties. Its value is their number. */
 export const omittedProperty = "PROPERTIES_OMITTED";
 const markBytes = omittedProperty.length + 8;
-const ownNames: ReadonlySet<string> = new Set(Object.values(propertyNames));
+const systemPropertyNames: ReadonlySet<string> = new Set(Object.values(propertyNames));
 
 /**
  * Encodes a message so that remoting clients can read it. A Java consumer that meets properties above the
  * limit drops the rest of its pull. Earlier versions stored such messages, and a retry adds properties to a
  * message at the limit. They are delivered without their longest properties; the stored message is unchanged.
  */
-export function readable(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
-  if (propertiesBytesOf(message) <= propertiesBytesMax) return placed(message, queueOffset, place);
+export function readable(message: Uint8Array, queueOffset: number, commitLogOffset: number): Uint8Array {
+  if (propertiesBytesOf(message) <= propertiesBytesMax)
+    return withOffsets(message, queueOffset, commitLogOffset);
   const stored = decodeMessage(message);
   const sized = [...propertiesOf(stored.properties)].map(([name, value]) => ({
     property: [name, value] as const,
     bytes: bytesOf(name) + bytesOf(value) + 2,
-    rank: ownNames.has(name) ? 0 : 1,
+    rank: systemPropertyNames.has(name) ? 0 : 1,
   }));
   // System properties first, then the shortest.
   sized.sort((a, b) => a.rank - b.rank || a.bytes - b.bytes);
@@ -38,5 +39,5 @@ export function readable(message: Uint8Array, queueOffset: number, place: number
     kept.push(property);
   }
   const properties = joinProperties([...kept, [omittedProperty, String(sized.length - kept.length)]]);
-  return placed(encodeMessage({ ...stored, properties }), queueOffset, place);
+  return withOffsets(encodeMessage({ ...stored, properties }), queueOffset, commitLogOffset);
 }

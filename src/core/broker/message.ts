@@ -1,4 +1,4 @@
-import { getU16, getU32, getU64, joined, putU16, putU32, putU64 } from "../base/bytes.ts";
+import { concatBytes, getU16, getU32, getU64, putU16, putU32, putU64 } from "../base/bytes.ts";
 import { crc32 } from "../base/crc32.ts";
 import { LogError } from "../base/errors.ts";
 import { sysFlags } from "./codes.ts";
@@ -28,7 +28,7 @@ export interface Host {
 export interface StoredMessage extends NewMessage {
   readonly queueOffset: number;
   /** The commit log offset, which identifies the message's entry in the log. */
-  readonly place: number;
+  readonly commitLogOffset: number;
 }
 
 /** The magic number at the start of a message. The second is for topics longer than 127 bytes. */
@@ -42,7 +42,7 @@ const at = {
   queue: 12,
   flag: 16,
   queueOffset: 20,
-  place: 28,
+  commitLogOffset: 28,
   sysFlag: 36,
   bornAt: 40,
   bornHost: 48,
@@ -80,7 +80,7 @@ export function encodeMessage(message: NewMessage): Uint8Array {
   if (isLong) putU16(middle, 0, topic.length);
   else middle[0] = topic.length;
   putU16(tail, 0, properties.length);
-  return joined([head, body, middle, topic, tail, properties]);
+  return concatBytes([head, body, middle, topic, tail, properties]);
 }
 
 function putHost(to: Uint8Array, position: number, { ip, port }: Host): void {
@@ -94,11 +94,11 @@ const hostAt = (from: Uint8Array, position: number): Host => ({
 });
 
 /** Returns a copy of the message with its queue offset and commit log offset set. */
-export function placed(message: Uint8Array, queueOffset: number, place: number): Uint8Array {
+export function withOffsets(message: Uint8Array, queueOffset: number, commitLogOffset: number): Uint8Array {
   // Not `slice`, which returns a view for a Buffer. We would write into the log's own entry.
   const copy = new Uint8Array(message);
   putU64(copy, at.queueOffset, queueOffset);
-  putU64(copy, at.place, place);
+  putU64(copy, at.commitLogOffset, commitLogOffset);
   return copy;
 }
 
@@ -128,10 +128,12 @@ function layoutOf(message: Uint8Array) {
 export const propertiesBytesOf = (message: Uint8Array): number => layoutOf(message).properties.length;
 
 /** Whether the bytes start with a message that was stored at this commit log offset. */
-export function beginsMessage(bytes: Uint8Array, place: number): boolean {
+export function beginsMessage(bytes: Uint8Array, commitLogOffset: number): boolean {
   const magic = getU32(bytes, 4);
   const isKnown = magic === magics.plain || magic === magics.longTopic;
-  return isKnown && getU32(bytes, 0) >= messageBytesMin && getU64(bytes, at.place) === place;
+  return (
+    isKnown && getU32(bytes, 0) >= messageBytesMin && getU64(bytes, at.commitLogOffset) === commitLogOffset
+  );
 }
 
 export function decodeMessage(message: Uint8Array): StoredMessage {
@@ -141,7 +143,7 @@ export function decodeMessage(message: Uint8Array): StoredMessage {
     topic: decoder.decode(message.subarray(topicStart, topicEnd)),
     queue: getU32(message, at.queue),
     queueOffset: getU64(message, at.queueOffset),
-    place: getU64(message, at.place),
+    commitLogOffset: getU64(message, at.commitLogOffset),
     flag: getU32(message, at.flag),
     sysFlag: allFlags & ~(sysFlags.bornHostV6 | sysFlags.storeHostV6),
     bornAt: getU64(message, at.bornAt),
@@ -188,10 +190,10 @@ export function hashOf(text: string | undefined): number {
 }
 
 /** A message id: the address of the broker that stored the message, and its commit log offset. */
-export function messageId({ ip, port }: Host, place: number): string {
+export function messageId({ ip, port }: Host, commitLogOffset: number): string {
   const bytes = new Uint8Array(16);
   putHost(bytes, 0, { ip, port });
-  putU64(bytes, 8, place);
+  putU64(bytes, 8, commitLogOffset);
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0"))
     .join("")
     .toUpperCase();
@@ -204,8 +206,8 @@ export function hostOfId(id: string): Host {
 }
 
 /** The commit log offset in a message id. @returns undefined for an invalid id. */
-export function placeOf(id: string): number | undefined {
+export function commitLogOffsetOf(id: string): number | undefined {
   if (!/^[0-9a-fA-F]{32}$/.test(id)) return undefined;
-  const place = Number(`0x${id.slice(16)}`);
-  return Number.isSafeInteger(place) ? place : undefined;
+  const commitLogOffset = Number(`0x${id.slice(16)}`);
+  return Number.isSafeInteger(commitLogOffset) ? commitLogOffset : undefined;
 }

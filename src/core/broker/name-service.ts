@@ -1,9 +1,9 @@
 import { mebibyte } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
-import { answers, requests } from "./codes.ts";
+import { requests, responseCodes } from "./codes.ts";
 import { queueIdMax } from "./limits.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
-import type { Answer } from "./remoting-server.ts";
+import type { RemotingResponse } from "./remoting-server.ts";
 import { RemotingConnection, refuse } from "./remoting-server.ts";
 import { nameServerRules, name as nameShape } from "./request-rules.ts";
 import { integer, jsonBody, optional, record, validEntries } from "./shapes.ts";
@@ -59,8 +59,8 @@ export class NameService {
   accept(connection: WireConnection): AcceptedEvents {
     return new RemotingConnection(connection, {
       rules: nameServerRules,
-      handle: (request, reply) => reply(this.answer(connection, request)),
-      gone: () => {
+      handle: (request, reply) => reply(this.handle(connection, request)),
+      onClosed: () => {
         for (const [address, broker] of this.brokers)
           if (broker.connection === connection) this.forget(address);
       },
@@ -74,7 +74,7 @@ export class NameService {
     if (![...this.brokers.values()].some((broker) => broker.name === name)) this.terms.delete(name);
   }
 
-  private answer(connection: WireConnection, { code, fields, body }: RemotingCommand): Answer {
+  private handle(connection: WireConnection, { code, fields, body }: RemotingCommand): RemotingResponse {
     switch (code) {
       case requests.registerBroker:
         return this.register(connection, fields, body);
@@ -100,11 +100,11 @@ export class NameService {
         // Nothing to do: topics come from the leaders' registrations, and the topic is deleted there first.
         return {};
       default:
-        return { code: answers.unknownRequest, remark: `request type ${code} not supported` };
+        return { code: responseCodes.unknownRequest, remark: `request type ${code} not supported` };
     }
   }
 
-  private register(connection: WireConnection, fields: Fields, body: Uint8Array): Answer {
+  private register(connection: WireConnection, fields: Fields, body: Uint8Array): RemotingResponse {
     const { brokerName: name = "", brokerAddr: address = "", clusterName: cluster = "", brokerId } = fields;
     const id = Number(brokerId);
     const { topicConfigTable, dataVersion } = jsonBody(body, registrationShape).topicConfigSerializeWrapper;
@@ -112,12 +112,12 @@ export class NameService {
     const isFull = this.brokers.size >= brokersMax && !this.brokers.has(address);
     if (isFull || (id === 0 && !this.admitsTable(name, body.length)))
       return refuse(
-        answers.systemError,
+        responseCodes.systemError,
         `this name server is full: it holds ${brokersMax} brokers and ${tablesBytesMax} bytes of topics`,
       );
     if (id === 0) {
       if (term < (this.terms.get(name) ?? 0))
-        return { code: answers.systemError, remark: "another broker has been elected since" };
+        return { code: responseCodes.systemError, remark: "another broker has been elected since" };
       this.terms.set(name, term);
       // A group has only one leader.
       for (const [other, broker] of this.brokers)
@@ -164,11 +164,11 @@ export class NameService {
     return `{"brokerAddrTable":{${rows.join(",")}},"clusterAddrTable":${JSON.stringify(Object.fromEntries(clusters))}}`;
   }
 
-  private route(topic: string): Answer {
+  private route(topic: string): RemotingResponse {
     const groups = this.groups();
     const holding = [...this.topics].filter(([name, topics]) => topics.has(topic) && groups.has(name));
     if (holding.length === 0)
-      return { code: answers.noTopic, remark: `no broker has the topic ${topic.slice(0, 255)}` };
+      return { code: responseCodes.noTopic, remark: `no broker has the topic ${topic.slice(0, 255)}` };
     const brokerDatas = holding.map(([name]) => {
       const brokers = groups.get(name) ?? [];
       const brokerAddrs = Object.fromEntries(brokers.map(({ id, address }) => [id, address]));

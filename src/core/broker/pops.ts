@@ -1,26 +1,26 @@
-import { joined } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
-import { answers, requests, retryTopicOf } from "./codes.ts";
+import { requests, responseCodes, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
-import { doesNotLead, tooManyTopics } from "./context.ts";
+import { notLeader, tooManyTopics } from "./context.ts";
 import { retriesMax } from "./delay.ts";
 import type { Delivery, Receipt } from "./deliveries.ts";
 import { receiptEntry, takeEntry, takenOf } from "./entries.ts";
 import type { Filter } from "./filter.ts";
-import { filterOf, fits } from "./filter.ts";
-import { answerBytesMax } from "./limits.ts";
-import { decodeMessage, placed } from "./message.ts";
+import { filterOf, matches } from "./filter.ts";
+import { responseBytesMax } from "./limits.ts";
+import { decodeMessage, withOffsets } from "./message.ts";
 import { PopSizes } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
-import type { Answer, Reply } from "./remoting-server.ts";
+import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { outcomeUnknown } from "./remoting-server.ts";
 import type { Sends } from "./sends.ts";
 
-interface Waiting {
+interface PendingPop {
   readonly connection: WireConnection;
   readonly group: string;
   readonly topic: string;
@@ -33,7 +33,7 @@ interface Waiting {
 
 const waitMax: Micros = 60_000 * millisecond;
 /** How often waiting pops are retried, because a message's invisible time may have expired. */
-const lookEvery: Micros = 100 * millisecond;
+const pollInterval: Micros = 100 * millisecond;
 const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
 
 /** @param text `QUEUE:OFFSET:ATTEMPT`. */
@@ -46,10 +46,10 @@ export function receiptOf({ consumerGroup: group = "", topic = "", extraInfo = "
 export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
-  private readonly waiting = new Set<Waiting>();
+  private readonly waiting = new Set<PendingPop>();
   private readonly sizes = new PopSizes();
   private readonly surplus = new PopSurplus();
-  private looks: Timer | undefined;
+  private pollTimer: Timer | undefined;
   private isOpen = false;
 
   constructor(context: BrokerContext, sends: Sends) {
@@ -79,15 +79,15 @@ export class Pops {
         reply,
       );
     if (!this.context.state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
+      return reply({ code: responseCodes.noTopic, remark: `topic ${topic} does not exist` });
     const filter = filterOf(exp, expType);
     if (filter === undefined)
       return reply({
-        code: answers.illegalMessage,
+        code: responseCodes.illegalMessage,
         remark: "only tag filters are supported, as in TAG1 || TAG2",
       });
     if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
-    const one: Waiting = {
+    const one: PendingPop = {
       connection,
       group,
       topic,
@@ -100,14 +100,18 @@ export class Pops {
     if (!this.serve(one)) this.wait(one);
   }
 
-  private settleOrExtend(receipt: Receipt, until: number | undefined, reply: (answer: Answer) => void): void {
+  private settleOrExtend(
+    receipt: Receipt,
+    until: number | undefined,
+    reply: (answer: RemotingResponse) => void,
+  ): void {
     const entry = receiptEntry({ ...receipt, ...(until === undefined ? {} : { until }) });
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
       // The next message of its message group can now be delivered.
       if (counted) this.arrived(receipt.topic);
       const stale = {
-        code: answers.staleReceipt,
+        code: responseCodes.staleReceipt,
         remark: "the receipt is stale: the message was redelivered or already acknowledged",
       };
       const failure =
@@ -117,7 +121,7 @@ export class Pops {
   }
 
   /** @returns false if no message is available. */
-  private serve(one: Waiting): boolean {
+  private serve(one: PendingPop): boolean {
     const { now } = this;
     const { state, log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = one;
@@ -128,7 +132,7 @@ export class Pops {
       this.serveSurplus(one, surplus);
       return true;
     }
-    if (!state.deliveries.hasSome(group, topic, now, state.queuesOf(topic))) return false;
+    if (!state.deliveries.hasAvailable(group, topic, now, state.queuesOf(topic))) return false;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
     const take = { group, topic, countMax, now, invisibleMs, ...tags };
     log.append(
@@ -144,7 +148,7 @@ export class Pops {
   }
 
   /** Extends the receipts of an earlier take for this consumer, and delivers those that are still valid. */
-  private serveSurplus(one: Waiting, surplus: readonly Delivery[]): void {
+  private serveSurplus(one: PendingPop, surplus: readonly Delivery[]): void {
     const { group, topic, reply } = one;
     const until = this.now + one.invisibleMs;
     this.context.log.append(
@@ -163,31 +167,34 @@ export class Pops {
     );
   }
 
-  private read(one: Waiting, taken: readonly Delivery[]): void {
+  private read(one: PendingPop, taken: readonly Delivery[]): void {
     const { state, log } = this.context;
     const { group, topic } = one;
-    const places = taken.map(({ queue, offset }) => state.queue(topic, queue).at(offset)?.place ?? -1);
-    log.readFor(one.reply, places, answerBytesMax, (messages) => {
+    const commitLogOffsets = taken.map(
+      ({ queue, offset }) => state.queue(topic, queue).at(offset)?.commitLogOffset ?? -1,
+    );
+    log.readFor(one.reply, commitLogOffsets, responseBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
       if (this.isOpen) this.surplus.add(group, topic, surplus);
       for (const { queue, offset, attempt } of surplus)
         this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
-      const given: { readonly receipt: string; readonly message: Uint8Array }[] = [];
+      const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       for (const [at, delivery] of taken.entries()) {
         const message = messages[at];
         // An unreadable message is redelivered once its invisible time expires.
         if (message === undefined) continue;
-        const whole = placed(message, delivery.offset, places[at] ?? -1);
-        if (this.isKept(one, delivery, whole)) given.push({ receipt: receiptText(delivery), message: whole });
+        const encoded = withOffsets(message, delivery.offset, commitLogOffsets[at] ?? -1);
+        if (this.shouldDeliver(one, delivery, encoded))
+          delivered.push({ receipt: receiptText(delivery), message: encoded });
       }
       // Another consumer got there first, or nothing matched the filter.
-      if (given.length === 0) return this.wait(one);
-      this.context.given.add(given.length);
+      if (delivered.length === 0) return this.wait(one);
+      this.context.deliveryRate.add(delivered.length);
       one.reply({
-        fields: { receipts: given.map(({ receipt }) => receipt).join(" ") },
-        body: joined(given.map(({ message }) => message)),
+        fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") },
+        body: concatBytes(delivered.map(({ message }) => message)),
       });
     });
   }
@@ -196,38 +203,42 @@ export class Pops {
    * Settles the messages that this consumer must not receive: those whose tag matches only by hash, and those
    * out of retries.
    */
-  private isKept({ group, topic, filter }: Waiting, delivery: Delivery, message: Uint8Array): boolean {
+  private shouldDeliver(
+    { group, topic, filter }: PendingPop,
+    delivery: Delivery,
+    message: Uint8Array,
+  ): boolean {
     const { queue, offset, attempt } = delivery;
     const receipt = { group, topic, queue, offset, attempt };
     // The message is either settled or redelivered, so the response does not matter.
-    const answered = (): void => undefined;
-    if (!fits(filter, message)) {
-      this.settleOrExtend(receipt, undefined, answered);
+    const ignoreResponse = (): void => undefined;
+    if (!matches(filter, message)) {
+      this.settleOrExtend(receipt, undefined, ignoreResponse);
       return false;
     }
     if (attempt <= retriesMax + 1) return true;
     // A message that cannot become a dead letter is still delivered, or it would block its message group
     // forever.
-    return this.sends.bury(decodeMessage(message), receipt, answered) !== undefined;
+    return this.sends.sendToDeadLetter(decodeMessage(message), receipt, ignoreResponse) !== undefined;
   }
 
-  private wait(one: Waiting): void {
-    if (!this.isOpen) return one.reply(doesNotLead);
+  private wait(one: PendingPop): void {
+    if (!this.isOpen) return one.reply(notLeader);
     this.waiting.add(one);
-    this.looks ??= this.context.clock.at(this.context.clock.monotonic() + lookEvery, () => {
-      this.looks = undefined;
-      this.look();
+    this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
+      this.pollTimer = undefined;
+      this.poll();
     });
   }
 
-  private look(): void {
+  private poll(): void {
     const now = this.context.clock.monotonic();
     for (const one of [...this.waiting]) {
       this.waiting.delete(one);
       one.reply.guard(() => {
         if (this.serve(one)) return;
         if (now < one.until) this.wait(one);
-        else one.reply({ code: answers.pullNotFound, remark: "no message is available" });
+        else one.reply({ code: responseCodes.pullNotFound, remark: "no message is available" });
       })();
     }
   }
@@ -259,9 +270,9 @@ export class Pops {
   close(): void {
     this.isOpen = false;
     this.surplus.clear();
-    this.looks?.cancel();
-    this.looks = undefined;
-    for (const { reply } of this.waiting) reply(doesNotLead);
+    this.pollTimer?.cancel();
+    this.pollTimer = undefined;
+    for (const { reply } of this.waiting) reply(notLeader);
     this.waiting.clear();
   }
 }

@@ -1,17 +1,17 @@
-import { joined } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
-import { answers } from "./codes.ts";
+import { responseCodes } from "./codes.ts";
+import { queueKey } from "./consume-queue.ts";
 import type { BrokerContext } from "./context.ts";
-import { doesNotLead } from "./context.ts";
+import { notLeader } from "./context.ts";
 import type { Filter } from "./filter.ts";
-import { filterOf, fits } from "./filter.ts";
+import { filterOf, matches } from "./filter.ts";
 import { readable } from "./long-properties.ts";
-import { queueKey } from "./queue-index.ts";
 import type { Fields } from "./remoting.ts";
-import type { Answer, Reply } from "./remoting-server.ts";
+import type { RemotingResponse, Reply } from "./remoting-server.ts";
 
 interface Pull {
   readonly topic: string;
@@ -23,9 +23,9 @@ interface Pull {
   readonly reply: Reply;
 }
 
-interface Waiting extends Pull {
+interface PendingPull extends Pull {
   readonly connection: WireConnection;
-  readonly late: Timer;
+  readonly timeout: Timer;
 }
 
 const countMax = 1_024;
@@ -37,7 +37,7 @@ const pullFlags = { suspends: 2, filters: 4 };
 /** Serves pull requests, with long polling while no message is available. */
 export class Pulls {
   private readonly context: BrokerContext;
-  private readonly waiting = new Map<string, Set<Waiting>>();
+  private readonly waiting = new Map<string, Set<PendingPull>>();
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -52,14 +52,14 @@ export class Pulls {
   ): void {
     const { topic = "", consumerGroup = "", suspendTimeoutMillis } = fields;
     const sysFlag = Number(fields["sysFlag"]);
-    const isNamed = (sysFlag & pullFlags.filters) !== 0;
+    const hasFilter = (sysFlag & pullFlags.filters) !== 0;
     const filter = filterOf(
-      isNamed ? fields["subscription"] : subscribed(consumerGroup, topic),
+      hasFilter ? fields["subscription"] : subscribed(consumerGroup, topic),
       fields["expressionType"],
     );
     if (filter === undefined)
       return reply({
-        code: answers.systemError,
+        code: responseCodes.systemError,
         remark: "only tag filters are supported, as in TAG1 || TAG2",
       });
     const pull: Pull = {
@@ -72,12 +72,12 @@ export class Pulls {
       reply,
     };
     if (!this.context.state.topics.has(topic))
-      return reply({ code: answers.noTopic, remark: `topic ${topic} does not exist` });
+      return reply({ code: responseCodes.noTopic, remark: `topic ${topic} does not exist` });
     const { first, end } = this.context.state.queue(topic, pull.queue);
-    if (!(pull.offset >= first && pull.offset <= end)) return this.elsewhere(pull);
-    if (pull.offset < end) return this.answer(pull);
+    if (!(pull.offset >= first && pull.offset <= end)) return this.redirectOffset(pull);
+    if (pull.offset < end) return this.deliver(pull);
     if ((sysFlag & pullFlags.suspends) === 0)
-      return reply({ code: answers.pullNotFound, fields: this.about(pull, pull.offset) });
+      return reply({ code: responseCodes.pullNotFound, fields: this.offsetFields(pull, pull.offset) });
     this.wait(connection, pull, Number(suspendTimeoutMillis) || 15_000);
   }
 
@@ -85,13 +85,13 @@ export class Pulls {
    * Moves a consumer to a valid offset. Confirms leadership first: a consumer past the end may know more than
    * a deposed leader.
    */
-  private elsewhere(pull: Pull): void {
+  private redirectOffset(pull: Pull): void {
     this.context.log.confirm(pull.reply, () => {
       const { first, end } = this.context.state.queue(pull.topic, pull.queue);
       const next = pull.offset > end ? end : Math.max(first, pull.offset);
       pull.reply({
-        code: answers.pullOffsetMoved,
-        fields: this.about(pull, next),
+        code: responseCodes.pullOffsetMoved,
+        fields: this.offsetFields(pull, next),
       });
     });
   }
@@ -101,29 +101,29 @@ export class Pulls {
     const key = queueKey(pull.topic, pull.queue);
     const all = this.waiting.get(key) ?? new Set();
     this.waiting.set(key, all);
-    const one: Waiting = {
+    const one: PendingPull = {
       ...pull,
       connection,
-      late: clock.at(
+      timeout: clock.at(
         clock.monotonic() + Math.min(waitMax, Math.max(0, waitMs) * millisecond),
         pull.reply.guard(() => {
           this.forget(one);
-          pull.reply({ code: answers.pullNotFound, fields: this.about(pull, pull.offset) });
+          pull.reply({ code: responseCodes.pullNotFound, fields: this.offsetFields(pull, pull.offset) });
         }),
       ),
     };
     all.add(one);
   }
 
-  private forget(one: Waiting): void {
+  private forget(one: PendingPull): void {
     const key = queueKey(one.topic, one.queue);
     const all = this.waiting.get(key);
-    one.late.cancel();
+    one.timeout.cancel();
     all?.delete(one);
     if (all?.size === 0) this.waiting.delete(key);
   }
 
-  private about({ topic, queue }: Pull, next: number): Fields {
+  private offsetFields({ topic, queue }: Pull, next: number): Fields {
     const { first, end } = this.context.state.queue(topic, queue);
     return {
       suggestWhichBrokerId: "0",
@@ -135,38 +135,39 @@ export class Pulls {
     };
   }
 
-  private answer(pull: Pull): void {
+  private deliver(pull: Pull): void {
     const { topic, queue, offset, filter, reply } = pull;
     const { log, state } = this.context;
     const index = state.queue(topic, queue);
     const until = Math.min(index.end, offset + pull.countMax);
-    const wanted: { readonly offset: number; readonly place: number }[] = [];
+    const wanted: { readonly offset: number; readonly commitLogOffset: number }[] = [];
     for (let at = offset; at < until; at++) {
-      const { place, tag } = index.at(at) ?? { place: -1, tag: 0 };
-      if (filter.hashes === undefined || filter.hashes.includes(tag)) wanted.push({ offset: at, place });
+      const { commitLogOffset, tag } = index.at(at) ?? { commitLogOffset: -1, tag: 0 };
+      if (filter.hashes === undefined || filter.hashes.includes(tag))
+        wanted.push({ offset: at, commitLogOffset });
     }
-    const places = wanted.map(({ place }) => place);
-    log.readFor(reply, places, pull.bytesMax, (found) => {
-      const whole: Uint8Array[] = [];
+    const commitLogOffsets = wanted.map(({ commitLogOffset }) => commitLogOffset);
+    log.readFor(reply, commitLogOffsets, pull.bytesMax, (found) => {
+      const matching: Uint8Array[] = [];
       let next = until;
       for (const [at, one] of wanted.entries()) {
         const message = found[at];
         next = one.offset;
         if (message === undefined) break;
         next = at + 1 < wanted.length ? one.offset + 1 : until;
-        if (!fits(filter, message)) continue;
-        whole.push(readable(message, one.offset, one.place));
+        if (!matches(filter, message)) continue;
+        matching.push(readable(message, one.offset, one.commitLogOffset));
       }
-      reply(this.found(pull, next, whole));
+      reply(this.found(pull, next, matching));
     });
   }
 
-  private found(pull: Pull, next: number, messages: readonly Uint8Array[]): Answer {
-    const fields = this.about(pull, next);
-    this.context.given.add(messages.length);
-    if (messages.length > 0) return { remark: "FOUND", fields, body: joined(messages) };
-    if (next > pull.offset) return { code: answers.pullAgain, fields };
-    return { code: answers.systemError, remark: "the messages cannot be read now" };
+  private found(pull: Pull, next: number, messages: readonly Uint8Array[]): RemotingResponse {
+    const fields = this.offsetFields(pull, next);
+    this.context.deliveryRate.add(messages.length);
+    if (messages.length > 0) return { remark: "FOUND", fields, body: concatBytes(messages) };
+    if (next > pull.offset) return { code: responseCodes.pullAgain, fields };
+    return { code: responseCodes.systemError, remark: "the messages cannot be read now" };
   }
 
   arrived(topic: string, queue: number): void {
@@ -174,7 +175,7 @@ export class Pulls {
     if (all === undefined) return;
     for (const one of all) {
       this.forget(one);
-      this.context.clock.soon(one.reply.guard(() => this.answer(one)));
+      this.context.clock.soon(one.reply.guard(() => this.deliver(one)));
     }
   }
 
@@ -187,8 +188,8 @@ export class Pulls {
   close(): void {
     for (const all of this.waiting.values())
       for (const one of all) {
-        one.late.cancel();
-        one.reply(doesNotLead);
+        one.timeout.cancel();
+        one.reply(notLeader);
       }
     this.waiting.clear();
   }

@@ -5,7 +5,7 @@ import { requests } from "./codes.ts";
 import { toJson } from "./entries.ts";
 import { queueIdMax } from "./limits.ts";
 import type { RemotingCommand } from "./remoting.ts";
-import type { Answer } from "./remoting-server.ts";
+import type { RemotingResponse } from "./remoting-server.ts";
 import { name } from "./request-rules.ts";
 import { integer, jsonBody, list, optional, record } from "./shapes.ts";
 
@@ -39,7 +39,7 @@ export class QueueLocks {
   }
 
   /** @throws InvalidRequest */
-  answer({ code, body }: RemotingCommand): Answer {
+  handle({ code, body }: RemotingCommand): RemotingResponse {
     const { consumerGroup = "", clientId: client = "", mqSet = [] } = jsonBody(body, requestShape);
     const now = this.clock.monotonic();
     for (const [key, { until }] of this.locks) if (until <= now) this.locks.delete(key);

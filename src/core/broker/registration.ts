@@ -2,7 +2,7 @@ import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Address } from "../io/network.ts";
-import type { DialledWire, WireNetwork } from "../io/wire.ts";
+import type { OutboundWire, WireNetwork } from "../io/wire.ts";
 import { requests } from "./codes.ts";
 import type { Topic } from "./entries.ts";
 import { encodeCommand, remotingProtocol } from "./remoting.ts";
@@ -22,7 +22,7 @@ const repeatTime: Micros = 3 * second;
 /**
  * A name server that does not respond within this time is considered down, even if the connection is open.
  */
-const answerWithin: Micros = 2 * second;
+const responseTimeout: Micros = 2 * second;
 const retryTime: Micros = second;
 
 /** Periodically registers this broker with one name server. */
@@ -30,10 +30,10 @@ export class Registration {
   private readonly ports: { readonly clock: Clock; readonly network: WireNetwork };
   private readonly service: Address;
   private readonly identity: () => BrokerIdentity | undefined;
-  private connection: DialledWire | undefined;
+  private connection: OutboundWire | undefined;
   private isOpen = false;
   private timer: Timer | undefined;
-  private late: Timer | undefined;
+  private responseTimer: Timer | undefined;
   private isStopped = false;
   private requests = 0;
 
@@ -55,13 +55,13 @@ export class Registration {
     this.connection = network.connect(this.service, remotingProtocol, {
       opened: () => {
         this.isOpen = true;
-        this.tell();
+        this.register();
       },
-      frame: () => this.late?.cancel(),
+      frame: () => this.responseTimer?.cancel(),
       drained: () => undefined,
       closed: () => {
         this.isOpen = false;
-        this.late?.cancel();
+        this.responseTimer?.cancel();
         this.timer?.cancel();
         this.timer = clock.at(clock.monotonic() + retryTime, () => this.dial());
       },
@@ -69,12 +69,12 @@ export class Registration {
   }
 
   /** Sends the broker's current state. */
-  tell(): void {
+  register(): void {
     const identity = this.identity();
     if (!this.isOpen || this.isStopped) return;
     const { clock } = this.ports;
     this.timer?.cancel();
-    this.timer = clock.at(clock.monotonic() + repeatTime, () => this.tell());
+    this.timer = clock.at(clock.monotonic() + repeatTime, () => this.register());
     if (identity === undefined) return;
     const { cluster, name, address, id, term, topics } = identity;
     const topicConfigTable = Object.fromEntries(
@@ -91,13 +91,13 @@ export class Registration {
       ]),
     );
     this.requests += 1;
-    this.late?.cancel();
-    this.late = clock.at(clock.monotonic() + answerWithin, () => this.redial());
+    this.responseTimer?.cancel();
+    this.responseTimer = clock.at(clock.monotonic() + responseTimeout, () => this.redial());
     this.connection?.send(
       encodeCommand({
         code: requests.registerBroker,
         opaque: this.requests,
-        isAnswer: false,
+        isResponse: false,
         isOneWay: false,
         fields: {
           brokerName: name,
@@ -128,7 +128,7 @@ export class Registration {
   stop(): void {
     this.isStopped = true;
     this.timer?.cancel();
-    this.late?.cancel();
+    this.responseTimer?.cancel();
     this.connection?.close();
   }
 }

@@ -2,30 +2,30 @@ import { LogError } from "../base/errors.ts";
 import { mebibyte } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { contain } from "../wire/containment.ts";
-import { answers } from "./codes.ts";
+import { responseCodes } from "./codes.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "./remoting.ts";
 import type { RequestRules } from "./request-rules.ts";
 import { InvalidRequest } from "./shapes.ts";
 
-export type Answer = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" | "body">>;
-export const refuse = (code: number, remark: string): Answer => ({ code, remark });
+export type RemotingResponse = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" | "body">>;
+export const refuse = (code: number, remark: string): RemotingResponse => ({ code, remark });
 
 /**
  * The response to a request that may or may not have taken effect. The code is RocketMQ's for a send that no
  * majority confirmed in time; its producers retry. The field distinguishes it from other errors with that
  * code.
  */
-export const outcomeUnknown = (why: string): Answer => ({
-  code: answers.systemError,
+export const outcomeUnknown = (why: string): RemotingResponse => ({
+  code: responseCodes.systemError,
   remark: `the request may or may not have taken effect: ${why}`,
   fields: { outcome: "unknown" },
 });
-export const isOutcomeUnknown = ({ fields }: Answer): boolean => fields?.["outcome"] === "unknown";
+export const isOutcomeUnknown = ({ fields }: RemotingResponse): boolean => fields?.["outcome"] === "unknown";
 
 /** Responds to a request, now or later. Only the first response counts. */
 export interface Reply {
-  (answer: Answer): void;
+  (response: RemotingResponse): void;
   /** Wraps a continuation of the request, so that an exception in it fails only this request. */
   guard<Args extends readonly unknown[]>(run: (...args: Args) => void): (...args: Args) => void;
   /**
@@ -40,7 +40,7 @@ export interface RemotingService {
   /** Receives only requests that have passed their rule. @throws InvalidRequest */
   handle(request: RemotingCommand, reply: Reply): void;
   /** The connection has closed. */
-  gone(): void;
+  onClosed(): void;
 }
 
 /**
@@ -82,7 +82,7 @@ export class RemotingConnection implements AcceptedEvents {
       return this.ended();
     }
     // Some clients respond to the broker's one-way notifications.
-    if (request.isAnswer) return;
+    if (request.isResponse) return;
     const reply = this.replyTo(request.opaque, request.isOneWay, frame.length);
     reply.guard(() => this.serve(request, reply))();
     this.pace();
@@ -91,9 +91,9 @@ export class RemotingConnection implements AcceptedEvents {
   private serve(request: RemotingCommand, reply: Reply): void {
     const rule = this.service.rules.get(request.code);
     if (rule === undefined)
-      return reply(refuse(answers.unknownRequest, `request type ${request.code} not supported`));
+      return reply(refuse(responseCodes.unknownRequest, `request type ${request.code} not supported`));
     const denied = this.connection.refusal(rule.needs);
-    if (denied !== undefined) return reply(refuse(answers.forbidden, denied));
+    if (denied !== undefined) return reply(refuse(responseCodes.forbidden, denied));
     try {
       rule.fields(request.fields, "header");
       this.service.handle(request, reply);
@@ -104,13 +104,13 @@ export class RemotingConnection implements AcceptedEvents {
   }
 
   private replyTo(opaque: number, isOneWay: boolean, bytes: number): Reply {
-    let isAnswered = false;
+    let hasResponded = false;
     this.requests += 1;
     this.requestBytes += bytes;
-    const reply: Reply = (answer) => {
-      if (isAnswered) return;
-      const frame = isOneWay || !this.isOpen ? undefined : frameOf(opaque, answer);
-      isAnswered = true;
+    const reply: Reply = (response) => {
+      if (hasResponded) return;
+      const frame = isOneWay || !this.isOpen ? undefined : frameOf(opaque, response);
+      hasResponded = true;
       this.requests -= 1;
       this.requestBytes -= bytes;
       if (frame !== undefined && (this.unsent.length > 0 || !this.connection.send(frame)))
@@ -178,18 +178,18 @@ export class RemotingConnection implements AcceptedEvents {
     this.isOpen = false;
     this.unsent.length = 0;
     this.waitingReads.length = 0;
-    this.service.gone();
+    this.service.onClosed();
   }
 }
 
 /** A response above the protocol's limit would close the connection, and fail every other request on it. */
 function frameOf(
   opaque: number,
-  { code = answers.success, remark, fields = {}, body = noBody }: Answer,
+  { code = responseCodes.success, remark, fields = {}, body = noBody }: RemotingResponse,
 ): Uint8Array {
-  const frame = encodeCommand({ code, opaque, isAnswer: true, isOneWay: false, remark, fields, body });
+  const frame = encodeCommand({ code, opaque, isResponse: true, isOneWay: false, remark, fields, body });
   const { frameBytesMax } = remotingProtocol;
   if (frame.length <= frameBytesMax) return frame;
   const why = `the response has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; request less data`;
-  return frameOf(opaque, refuse(answers.systemError, why));
+  return frameOf(opaque, refuse(responseCodes.systemError, why));
 }

@@ -1,4 +1,4 @@
-import { ByteReader, joined, putU32 } from "../base/bytes.ts";
+import { ByteReader, concatBytes, putU32 } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { mebibyte } from "../base/units.ts";
 import type { WireProtocol } from "../io/wire.ts";
@@ -19,7 +19,7 @@ export interface RemotingCommand {
   readonly code: number;
   /** The request id, which the response echoes. */
   readonly opaque: number;
-  readonly isAnswer: boolean;
+  readonly isResponse: boolean;
   /** A one-way request gets no response. */
   readonly isOneWay: boolean;
   readonly remark?: string | undefined;
@@ -41,7 +41,7 @@ export const noBody: Uint8Array = new Uint8Array(0);
 export function encodeCommand({
   code,
   opaque,
-  isAnswer,
+  isResponse,
   isOneWay,
   remark,
   fields,
@@ -51,7 +51,7 @@ export function encodeCommand({
     JSON.stringify({
       code,
       extFields: fields,
-      flag: (isAnswer ? flags.answer : 0) | (isOneWay ? flags.oneWay : 0),
+      flag: (isResponse ? flags.answer : 0) | (isOneWay ? flags.oneWay : 0),
       language: "JAVA",
       opaque,
       remark,
@@ -61,7 +61,7 @@ export function encodeCommand({
   );
   const length = new Uint8Array(4);
   putU32(length, 0, header.length);
-  return joined([length, header, body]);
+  return concatBytes([length, header, body]);
 }
 
 /** @throws LogError malformed-frame */
@@ -83,8 +83,8 @@ export function decodeCommand(frame: Uint8Array): RemotingCommand {
   throw malformed();
 }
 
-function flagsOf(flag: number): Pick<RemotingCommand, "isAnswer" | "isOneWay"> {
-  return { isAnswer: (flag & flags.answer) !== 0, isOneWay: (flag & flags.oneWay) !== 0 };
+function flagsOf(flag: number): Pick<RemotingCommand, "isResponse" | "isOneWay"> {
+  return { isResponse: (flag & flags.answer) !== 0, isOneWay: (flag & flags.oneWay) !== 0 };
 }
 
 function jsonHeader(bytes: Uint8Array): Omit<RemotingCommand, "body"> {

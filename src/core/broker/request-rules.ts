@@ -1,5 +1,5 @@
 import type { Permission } from "../io/wire.ts";
-import { answers, isGroupName, requests, topicNameRule } from "./codes.ts";
+import { isGroupName, requests, responseCodes, topicNameRule } from "./codes.ts";
 import { expressionBytesMax, nameBytesMax, propertiesBytesMax, queueIdMax, queuesMax } from "./limits.ts";
 import type { Shape } from "./shapes.ts";
 import { decimal, matching, optional, record, text } from "./shapes.ts";
@@ -18,7 +18,7 @@ type FieldShapes = { readonly [name: string]: Shape<unknown> };
 const rule = (
   needs: Permission,
   fields: FieldShapes = {},
-  invalid: number = answers.systemError,
+  invalid: number = responseCodes.systemError,
 ): RequestRule => ({
   needs,
   fields: record(fields),
@@ -89,7 +89,7 @@ function sendRule(nameOf: (field: SendField) => string): RequestRule {
     batch: optional(name),
   };
   const named = Object.entries(shapes).map(([field, shape]) => [nameOf(field as SendField), shape]);
-  return rule("append", Object.fromEntries(named), answers.illegalMessage);
+  return rule("append", Object.fromEntries(named), responseCodes.illegalMessage);
 }
 
 const shortSend = sendRule((field) => shortSendNames[field]);
@@ -131,11 +131,11 @@ export const brokerRules: RequestRules = new Map([
         exp: expression,
         expType: optional(name),
       },
-      answers.illegalMessage,
+      responseCodes.illegalMessage,
     ),
   ],
-  [requests.ackMessage, rule("read", receipt, answers.staleReceipt)],
-  [requests.changeInvisibleTime, rule("read", { ...receipt, invisibleTime }, answers.illegalMessage)],
+  [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
+  [requests.changeInvisibleTime, rule("read", { ...receipt, invisibleTime }, responseCodes.illegalMessage)],
   [
     requests.sendMessageBack,
     rule("read", {

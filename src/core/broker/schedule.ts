@@ -1,12 +1,12 @@
 interface Delayed {
-  readonly place: number;
+  readonly commitLogOffset: number;
   /** Milliseconds since the Unix epoch. */
   readonly due: number;
 }
 
 /** The most delayed messages that can be waiting. */
 export const delayedMax = 1_000_000;
-const sparesMax = 1_024;
+const staleHeapEntriesMax = 1_024;
 
 /**
  * The delayed messages that have not reached their queues yet, keyed by the commit log offset of their first
@@ -27,7 +27,7 @@ export class Schedule {
   }
 
   add(one: Delayed): void {
-    this.waiting.set(one.place, one.due);
+    this.waiting.set(one.commitLogOffset, one.due);
     this.push(one);
   }
 
@@ -35,35 +35,35 @@ export class Schedule {
    * Requeues a message that `due` returned but that was not released. It is due again at `notBefore` or its
    * original time, whichever is later.
    */
-  putBack(place: number, notBefore = 0): void {
-    const due = this.waiting.get(place);
-    if (due !== undefined) this.push({ place, due: Math.max(due, notBefore) });
+  putBack(commitLogOffset: number, notBefore = 0): void {
+    const due = this.waiting.get(commitLogOffset);
+    if (due !== undefined) this.push({ commitLogOffset, due: Math.max(due, notBefore) });
   }
 
   private push(one: Delayed): void {
     const { heap } = this;
     let at = heap.push(one) - 1;
-    for (let above = (at - 1) >> 1; at > 0 && isBefore(one, heap[above]); above = (at - 1) >> 1) {
-      heap[at] = heap[above] as Delayed;
-      at = above;
+    for (let parent = (at - 1) >> 1; at > 0 && isBefore(one, heap[parent]); parent = (at - 1) >> 1) {
+      heap[at] = heap[parent] as Delayed;
+      at = parent;
     }
     heap[at] = one;
   }
 
   /** @returns false if the message was not waiting. */
-  remove(place: number): boolean {
-    const waited = this.waiting.delete(place);
+  remove(commitLogOffset: number): boolean {
+    const waited = this.waiting.delete(commitLogOffset);
     // Only leaders pop from the heap, so rebuild it when stale entries accumulate.
-    if (this.heap.length > 2 * this.waiting.size + sparesMax) this.load(this.save());
+    if (this.heap.length > 2 * this.waiting.size + staleHeapEntriesMax) this.load(this.save());
     return waited;
   }
 
   /** Drops the messages whose entries have been deleted from the log. */
   dropBefore(end: number): void {
-    for (const place of this.waiting.keys()) {
+    for (const commitLogOffset of this.waiting.keys()) {
       // The map is in commit log order.
-      if (place >= end) break;
-      this.remove(place);
+      if (commitLogOffset >= end) break;
+      this.remove(commitLogOffset);
     }
   }
 
@@ -74,7 +74,7 @@ export class Schedule {
       const [top] = this.heap;
       if (top === undefined || top.due > now) break;
       this.pop();
-      if (this.waiting.has(top.place)) found.push(top.place);
+      if (this.waiting.has(top.commitLogOffset)) found.push(top.commitLogOffset);
     }
     return found;
   }
@@ -101,11 +101,11 @@ export class Schedule {
   load(saved: readonly (readonly [number, number])[]): void {
     this.waiting.clear();
     this.heap.length = 0;
-    for (const [place, due] of saved) this.add({ place, due });
+    for (const [commitLogOffset, due] of saved) this.add({ commitLogOffset, due });
   }
 }
 
 function isBefore(one: Delayed | undefined, other: Delayed | undefined): boolean {
   if (one === undefined || other === undefined) return one !== undefined;
-  return one.due < other.due || (one.due === other.due && one.place < other.place);
+  return one.due < other.due || (one.due === other.due && one.commitLogOffset < other.commitLogOffset);
 }

@@ -4,12 +4,12 @@ import { LogError } from "../base/errors.ts";
 import { millisecond } from "../base/units.ts";
 import type { WireConnection } from "../io/wire.ts";
 import {
-  answers,
   deadLetterTopicOf,
   defaultTopic,
   permissions,
   propertyNames,
   requests,
+  responseCodes,
   retryTopicOf,
   sysFlags,
 } from "./codes.ts";
@@ -18,7 +18,7 @@ import { tooManyTopics } from "./context.ts";
 import { delayOfLevel, delayOfRetry, dueOf, retriesMax } from "./delay.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { MessageNote } from "./entries.ts";
-import { messageEntry, noteFor, queueOffsetOf, usualQueues } from "./entries.ts";
+import { defaultQueueCount, messageEntry, noteFor, queueOffsetOf } from "./entries.ts";
 import type { Applied } from "./group-log.ts";
 import {
   batchEntryBytesMax,
@@ -31,7 +31,7 @@ import type { Host, NewMessage, StoredMessage } from "./message.ts";
 import { decodeMessage, encodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
 import { Rate } from "./rate.ts";
 import type { RemotingCommand } from "./remoting.ts";
-import type { Answer, Reply } from "./remoting-server.ts";
+import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { outcomeUnknown, refuse } from "./remoting-server.ts";
 import { groupName, shortSendNames } from "./request-rules.ts";
 import { delayedMax } from "./schedule.ts";
@@ -49,7 +49,7 @@ function fieldsOf({ code, fields }: RemotingCommand): SendFields {
 }
 
 const propertiesShape = text(propertiesBytesMax);
-const tooManyDelayed = refuse(answers.notServing, `${delayedMax} messages are already delayed`);
+const tooManyDelayed = refuse(responseCodes.notServing, `${delayedMax} messages are already delayed`);
 
 interface Part {
   readonly flag: number;
@@ -62,7 +62,7 @@ export class Sends {
   private readonly context: BrokerContext;
   /** The number of queues of each topic whose first message is in flight. */
   private readonly creating = new Map<string, number>();
-  private taken = 0;
+  private acceptedCount = 0;
   readonly rate: Rate;
 
   constructor(context: BrokerContext) {
@@ -72,7 +72,7 @@ export class Sends {
 
   /** Messages accepted since this process started. */
   get count(): number {
-    return this.taken;
+    return this.acceptedCount;
   }
 
   private get now(): number {
@@ -86,7 +86,7 @@ export class Sends {
       throw new InvalidRequest(`the body has ${request.body.length} bytes; the limit is ${bodyBytesMax}`);
     const queues = this.queuesFor(fields);
     if (typeof queues !== "number") return reply(queues);
-    const { topic, isDead } = destinationOf(fields);
+    const { topic, isDeadLetter } = destinationOf(fields);
     if (!this.context.state.admitsTopic(topic)) return reply(tooManyTopics);
     const parts =
       request.code === requests.sendBatch || fields.batch === "true"
@@ -97,7 +97,7 @@ export class Sends {
     const now = this.now;
     const message = {
       topic,
-      queue: isDead ? 0 : queue,
+      queue: isDeadLetter ? 0 : queue,
       sysFlag: Number(fields.sysFlag) & (sysFlags.compressed | sysFlags.compression),
       bornAt: Number(fields.bornTimestamp) || now,
       bornHost: hostOf(connection),
@@ -110,7 +110,7 @@ export class Sends {
       const known = propertiesOf(part.properties);
       const refusal = this.refusalOf(known, Number(fields.sysFlag));
       if (refusal !== undefined) return reply(refusal);
-      const due = isDead ? undefined : dueOf(known, now, this.context.delayMsMax);
+      const due = isDeadLetter ? undefined : dueOf(known, now, this.context.delayMsMax);
       if (due !== undefined && !(due > 0))
         throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
       bodies.push(
@@ -122,7 +122,7 @@ export class Sends {
       );
     }
     checkEntrySizes(bodies);
-    this.taken += parts.length;
+    this.acceptedCount += parts.length;
     const creates = !this.context.state.topics.has(topic) && !this.creating.has(topic);
     if (creates) this.creating.set(topic, queues);
     this.context.log.append(
@@ -136,24 +136,28 @@ export class Sends {
   }
 
   /** The queue that the producer specifies, or one that the broker picks if it specifies none. */
-  private queueFor({ topic, queueId }: SendFields, queues: number, properties: string): number | Answer {
-    const asked = queueId === "" ? -1 : Number(queueId);
+  private queueFor(
+    { topic, queueId }: SendFields,
+    queues: number,
+    properties: string,
+  ): number | RemotingResponse {
+    const requested = queueId === "" ? -1 : Number(queueId);
     const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
-    if (asked >= 0 && asked < existing) return asked;
+    if (requested >= 0 && requested < existing) return requested;
     // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
     // queue.
-    if (asked < 0 || topic.startsWith("%RETRY%")) return this.choose(queues, properties);
+    if (requested < 0 || topic.startsWith("%RETRY%")) return this.chooseQueue(queues, properties);
     return refuse(
-      answers.noTopic,
-      `topic ${topic} has no queue ${asked}; its queues are 0 to ${existing - 1}`,
+      responseCodes.noTopic,
+      `topic ${topic} has no queue ${requested}; its queues are 0 to ${existing - 1}`,
     );
   }
 
   /** Refuses transactional messages, and delayed ones once their limit is reached. */
-  private refusalOf(properties: ReadonlyMap<string, string>, sysFlag: number): Answer | undefined {
+  private refusalOf(properties: ReadonlyMap<string, string>, sysFlag: number): RemotingResponse | undefined {
     if ((sysFlag & sysFlags.transaction) !== 0 || properties.get(propertyNames.transaction) === "true")
       return refuse(
-        answers.forbidden,
+        responseCodes.forbidden,
         "transactions are not supported: this broker does not accept half messages",
       );
     if (this.context.state.delayed.size >= delayedMax && dueOf(properties, this.now) !== undefined)
@@ -162,36 +166,46 @@ export class Sends {
   }
 
   /** The number of queues that the topic has, or would be created with. */
-  private queuesFor({ topic, defaultTopic: model, defaultTopicQueueNums }: SendFields): number | Answer {
+  private queuesFor({
+    topic,
+    defaultTopic: model,
+    defaultTopicQueueNums,
+  }: SendFields): number | RemotingResponse {
     const known = this.context.state.topics.get(topic);
-    if (topic === defaultTopic) return refuse(answers.illegalMessage, `${topic} does not accept messages`);
+    if (topic === defaultTopic)
+      return refuse(responseCodes.illegalMessage, `${topic} does not accept messages`);
     if (known !== undefined)
       return (known.permission & permissions.write) !== 0
         ? known.writeQueues
-        : refuse(answers.forbidden, `topic ${topic} does not accept messages`);
+        : refuse(responseCodes.forbidden, `topic ${topic} does not accept messages`);
     if (topic.startsWith("%RETRY%")) return 1;
-    if (model !== defaultTopic) return refuse(answers.noTopic, `topic ${topic} does not exist`);
-    const asked = Math.min(usualQueues, Math.max(1, Number(defaultTopicQueueNums) || usualQueues));
-    return this.creating.get(topic) ?? asked;
+    if (model !== defaultTopic) return refuse(responseCodes.noTopic, `topic ${topic} does not exist`);
+    const requested = Math.min(
+      defaultQueueCount,
+      Math.max(1, Number(defaultTopicQueueNums) || defaultQueueCount),
+    );
+    return this.creating.get(topic) ?? requested;
   }
 
   /** Messages of the same message group go to the same queue. */
-  private choose(queues: number, properties: string): number {
+  private chooseQueue(queues: number, properties: string): number {
     const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
-    return (group === 0 ? this.taken : group) % queues;
+    return (group === 0 ? this.acceptedCount : group) % queues;
   }
 
   private sent(
     { queue }: { readonly queue: number },
     parts: readonly Part[],
     applied: readonly Applied[],
-  ): Answer {
+  ): RemotingResponse {
     const offset = queueOffsetOf(applied[0]?.outcome);
     if (typeof offset !== "number") return outcomeUnknown("its queue offset is no longer known");
     const { uniqueId } = propertyNames;
     return {
       fields: {
-        msgId: applied.map(({ place }) => messageId(this.context.address, place)).join(","),
+        msgId: applied
+          .map(({ commitLogOffset }) => messageId(this.context.address, commitLogOffset))
+          .join(","),
         queueId: String(queue),
         queueOffset: String(offset),
         transactionId: propertiesOf(parts[0]?.properties ?? "").get(uniqueId) ?? "",
@@ -207,15 +221,16 @@ export class Sends {
     const group = groupName(fields["group"], "header.group");
     const max = maxReconsumeTimes === undefined ? retriesMax : Number(maxReconsumeTimes);
     this.context.log.readFor(reply, [Number(offset)], 1, ([bytes]) => {
-      if (bytes === undefined) return reply(refuse(answers.systemError, "the message no longer exists"));
+      if (bytes === undefined)
+        return reply(refuse(responseCodes.systemError, "the message no longer exists"));
       const message = decodeMessage(bytes);
       const level = Number(delayLevel);
-      const isDead = level < 0 || message.reconsumed >= max;
+      const isDeadLetter = level < 0 || message.reconsumed >= max;
       const delay = level > 0 ? delayOfLevel(level) : delayOfRetry(message.reconsumed);
-      const topic = isDead ? deadLetterTopicOf(group) : retryTopicOf(group);
-      if (!isDead && this.context.state.delayed.size >= delayedMax) return reply(tooManyDelayed);
-      const note = isDead ? {} : { due: this.now + delay };
-      const refusal = this.again({ ...message, place: Number(offset) }, topic, note, reply);
+      const topic = isDeadLetter ? deadLetterTopicOf(group) : retryTopicOf(group);
+      if (!isDeadLetter && this.context.state.delayed.size >= delayedMax) return reply(tooManyDelayed);
+      const note = isDeadLetter ? {} : { due: this.now + delay };
+      const refusal = this.republish({ ...message, commitLogOffset: Number(offset) }, topic, note, reply);
       if (refusal !== undefined) reply(refusal);
     });
   }
@@ -224,21 +239,26 @@ export class Sends {
    * Atomically acknowledges a message in flight and moves it to the dead-letter queue.
    * @returns why that is impossible, in which case `done` is not called.
    */
-  bury(message: StoredMessage, settles: Receipt, done: (answer: Answer) => void): Answer | undefined {
-    return this.again(message, deadLetterTopicOf(settles.group), { settles }, done);
+  sendToDeadLetter(
+    message: StoredMessage,
+    settles: Receipt,
+    done: (answer: RemotingResponse) => void,
+  ): RemotingResponse | undefined {
+    return this.republish(message, deadLetterTopicOf(settles.group), { settles }, done);
   }
 
-  private again(
+  private republish(
     message: StoredMessage,
     topic: string,
     note: MessageNote,
-    done: (answer: Answer) => void,
-  ): Answer | undefined {
+    done: (answer: RemotingResponse) => void,
+  ): RemotingResponse | undefined {
     if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
     const { retryTopic, originId, delayLevel } = propertyNames;
     const properties = new Map(propertiesOf(message.properties));
     if (!properties.has(retryTopic)) properties.set(retryTopic, message.topic);
-    if (!properties.has(originId)) properties.set(originId, messageId(message.storeHost, message.place));
+    if (!properties.has(originId))
+      properties.set(originId, messageId(message.storeHost, message.commitLogOffset));
     properties.delete(delayLevel);
     const next: NewMessage = {
       ...message,
@@ -252,7 +272,7 @@ export class Sends {
     const entry = messageEntry(encodeMessage(next), { ...noteFor(properties), queues: 1, ...note });
     // Only a message from a legacy master or an earlier version can be this large.
     if (entry.length > entryBodyBytesMax)
-      return refuse(answers.illegalMessage, `the message is too large to be copied to ${topic}`);
+      return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);
     this.context.log.append([entry], (refusal, [applied]) => {
       if (refusal !== undefined) return done(refusal);
       if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));
@@ -261,7 +281,7 @@ export class Sends {
         isTaken
           ? {}
           : refuse(
-              answers.staleReceipt,
+              responseCodes.staleReceipt,
               "the receipt is stale: the message was redelivered or already acknowledged",
             ),
       );
@@ -273,11 +293,11 @@ export class Sends {
 /** The destination topic of a message. One that has been retried too often goes to the dead-letter queue. */
 function destinationOf({ topic, reconsumeTimes, maxReconsumeTimes }: SendFields): {
   readonly topic: string;
-  readonly isDead: boolean;
+  readonly isDeadLetter: boolean;
 } {
   const max = maxReconsumeTimes === "" ? retriesMax : Number(maxReconsumeTimes);
-  const isDead = topic.startsWith("%RETRY%") && Number(reconsumeTimes) >= max;
-  return { topic: isDead ? deadLetterTopicOf(topic.slice("%RETRY%".length)) : topic, isDead };
+  const isDeadLetter = topic.startsWith("%RETRY%") && Number(reconsumeTimes) >= max;
+  return { topic: isDeadLetter ? deadLetterTopicOf(topic.slice("%RETRY%".length)) : topic, isDeadLetter };
 }
 
 /** The messages of a batch. @throws InvalidRequest */

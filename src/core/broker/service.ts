@@ -4,7 +4,7 @@ import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { Broker } from "./broker.ts";
 import { BrokerState } from "./broker-state.ts";
-import type { BrokerGroup, OldLog } from "./group-log.ts";
+import type { BrokerGroup, LegacyLog } from "./group-log.ts";
 import { Registration } from "./registration.ts";
 import type { Fields } from "./remoting.ts";
 import { remotingProtocol } from "./remoting.ts";
@@ -19,7 +19,7 @@ export interface BrokerServiceOptions {
   readonly nameServices: readonly Address[];
   readonly group: () => BrokerGroup | undefined;
   /** The commit log that the group imported from a legacy master. The caller must also import its state. */
-  readonly old?: OldLog | undefined;
+  readonly old?: LegacyLog | undefined;
   readonly clock: Clock;
   readonly wires: WireNetwork;
   /** The longest delay of a message. The log must retain the message for that long. */
@@ -50,7 +50,7 @@ export class BrokerService {
       address: { ip, port: Number(port) },
       state: this.state,
       changed: () => {
-        for (const registration of this.registrations) registration.tell();
+        for (const registration of this.registrations) registration.register();
       },
     });
   }
@@ -71,7 +71,7 @@ export class BrokerService {
               cluster,
               name,
               address,
-              id: this.broker.serves ? 0 : number + 1,
+              id: this.broker.isLeaderReady ? 0 : number + 1,
               term: this.broker.term,
               topics: this.state.topics.values(),
             })),

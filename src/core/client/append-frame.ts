@@ -5,7 +5,7 @@ import type { Link, Waiter } from "./link.ts";
 
 /** The callbacks of the appender that sent a frame. */
 export interface FrameOwner {
-  frameAnswered(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void;
+  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void;
   frameLost(frame: AppendFrame, turn: Turn): void;
 }
 
@@ -57,8 +57,8 @@ export class AppendFrame implements Waiter {
     }
   }
 
-  answered(response: ClientResponse, link: Link, turn: Turn): void {
-    this.owner.frameAnswered(this, response, link, turn);
+  onResponse(response: ClientResponse, link: Link, turn: Turn): void {
+    this.owner.onFrameResponse(this, response, link, turn);
   }
 
   lost(_link: Link, turn: Turn): void {
@@ -67,7 +67,7 @@ export class AppendFrame implements Waiter {
 }
 
 /** The entries in a response: body i of the frame is at `indexes[i]`, in term `terms[i]`. */
-export interface Placed {
+export interface AssignedIndexes {
   readonly indexes: readonly number[];
   readonly terms: readonly number[];
   readonly outcomes: Appended["outcomes"];
@@ -81,13 +81,13 @@ export interface Result extends Pick<Appended, "outcomes"> {
 }
 
 /** Extracts the result of the call whose entries are [start, end). */
-export function resultOf({ indexes, terms, outcomes }: Placed, start: number, end: number): Result {
+export function resultOf({ indexes, terms, outcomes }: AssignedIndexes, start: number, end: number): Result {
   const result = { term: terms[end - 1] as number, indexes: indexes.slice(start, end) };
   return outcomes === undefined ? result : { ...result, outcomes: outcomes.slice(start, end) };
 }
 
 /** @returns undefined unless the response has exactly one index for each of the frame's entries. */
-export function placesOf(response: ClientResponse, entries: number): Placed | undefined {
+export function assignedIndexesOf(response: ClientResponse, entries: number): AssignedIndexes | undefined {
   if (response.type !== "appended") return undefined;
   const indexes: number[] = [];
   const terms: number[] = [];

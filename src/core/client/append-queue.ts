@@ -10,7 +10,7 @@ export interface AppendCall {
   /** The sequence of its first body in the session; 0 until it is bound to one. */
   sequence: number;
   /** Attempts that were sent and have no response yet. */
-  open: number;
+  attemptsInFlight: number;
   /**
    * Whether an attempt ended with an unknown outcome: the append may be in the log, or may still get there.
    */
@@ -29,7 +29,7 @@ const goneCall: AppendCall = Object.freeze({
   bytes: 0,
   deadline: 0,
   sequence: 0,
-  open: 0,
+  attemptsInFlight: 0,
   uncertain: false,
   state: "gone",
 });
@@ -73,9 +73,9 @@ export class AppendQueue {
     this.bytes -= call.bytes;
     while (this.first < this.end && this.at(this.first).state === "gone") this.first += 1;
     // Compact once half of the array is finished, so that each call is moved once on average.
-    const spent = this.first - this.base;
-    if (spent < 64 || spent * 2 < this.calls.length) return;
-    this.calls = this.calls.slice(spent);
+    const finished = this.first - this.base;
+    if (finished < 64 || finished * 2 < this.calls.length) return;
+    this.calls = this.calls.slice(finished);
     this.base = this.first;
   }
 }

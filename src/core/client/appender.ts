@@ -3,7 +3,7 @@ import { NumberMap } from "../base/number-map.ts";
 import type { Micros } from "../base/units.ts";
 import type { ClientResponse, Fault, ServerLimits } from "../commitlog/protocol.ts";
 import { errorOf } from "../commitlog/protocol.ts";
-import { AppendFrame, placesOf, resultOf } from "./append-frame.ts";
+import { AppendFrame, assignedIndexesOf, resultOf } from "./append-frame.ts";
 import type { AppendCall } from "./append-queue.ts";
 import { AppendQueue } from "./append-queue.ts";
 import { Backoff } from "./backoff.ts";
@@ -18,7 +18,7 @@ import { SessionBinding } from "./session-binding.ts";
  * Redirects that are followed immediately. Further ones are delayed, or two nodes with stale hints would make
  * the client spin.
  */
-const redirectsAtOnceMax = 2;
+const immediateRedirectsMax = 2;
 
 /**
  * The append pipeline. Calls are queued in order, batched into frames and pipelined to the leader. Unanswered
@@ -43,10 +43,10 @@ export class Appender {
   /** A call was rejected because the queue was full, and no `drained` has been emitted since. */
   private drainWanted = false;
 
-  constructor(config: ClientConfig, router: Router, draw: () => number) {
+  constructor(config: ClientConfig, router: Router, random: () => number) {
     this.config = config;
     this.router = router;
-    this.backoff = new Backoff({ min: config.retryDelayMin, max: config.retryDelayMax }, draw);
+    this.backoff = new Backoff({ min: config.retryDelayMin, max: config.retryDelayMax }, random);
     this.binding = new SessionBinding(this.queue, {
       lost: (call, turn) => this.fail(call, unknownOutcome("the session expired at the cluster"), turn),
       unbound: (from) => this.rewind(from),
@@ -74,7 +74,16 @@ export class Appender {
 
   append(call: number, bodies: readonly Uint8Array[], deadline: Micros): void {
     const bytes = bytesOf(bodies);
-    this.queue.push({ call, bodies, bytes, deadline, sequence: 0, open: 0, uncertain: false, state: "live" });
+    this.queue.push({
+      call,
+      bodies,
+      bytes,
+      deadline,
+      sequence: 0,
+      attemptsInFlight: 0,
+      uncertain: false,
+      state: "live",
+    });
     this.earliest = Math.min(this.earliest, deadline);
   }
 
@@ -94,7 +103,7 @@ export class Appender {
       this.inFlight += frame.entries;
       const bodies: Uint8Array[] = [];
       for (const call of frame.calls) {
-        call.open += 1;
+        call.attemptsInFlight += 1;
         for (const body of call.bodies) bodies.push(body);
       }
       const { session, firstSequence } = frame;
@@ -105,10 +114,10 @@ export class Appender {
   private openSession(link: Link, turn: Turn): void {
     if (!this.binding.beginOpening()) return;
     const waiter = {
-      answered: (response: ClientResponse, from: Link, then: Turn): void => {
+      onResponse: (response: ClientResponse, from: Link, then: Turn): void => {
         const opened = response.type === "session-opened" && response.session >= 1;
         this.binding.endOpening(opened ? response.session : 0);
-        if (opened) return this.worked();
+        if (opened) return this.onSuccess();
         if (response.type !== "fault") return this.protocolBroken(response, from, then);
         const error = errorOf(response);
         this.router.noteRefusal(error);
@@ -135,7 +144,7 @@ export class Appender {
     for (; this.cursor < queue.end; this.cursor++) {
       const call = queue.at(this.cursor);
       // Without a session, a call is resent only after its attempt was rejected.
-      if (call.state === "gone" || (!config.sessions && call.open > 0)) continue;
+      if (call.state === "gone" || (!config.sessions && call.attemptsInFlight > 0)) continue;
       const refused =
         call.sequence === 0 && server !== undefined && tooLarge(call.bodies, call.bytes, server);
       if (refused) {
@@ -148,7 +157,7 @@ export class Appender {
       if (!config.sessions) {
         if (this.inFlight > 0 && this.inFlight + entries + more > inFlightMax) break;
       } else if (
-        !binding.take(
+        !binding.bind(
           this.cursor,
           inFlightMax,
           calls.length === 0 ? undefined : (calls[0] as AppendCall).sequence + entries,
@@ -172,41 +181,41 @@ export class Appender {
     });
   }
 
-  frameAnswered(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void {
+  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void {
     this.ended(frame);
     if (response.type === "fault") {
       this.frameRefused(frame, response, link, turn);
       return;
     }
-    const placed = placesOf(response, frame.entries);
-    if (placed === undefined) {
-      this.attemptsUncertain(frame, turn);
+    const assigned = assignedIndexesOf(response, frame.entries);
+    if (assigned === undefined) {
+      this.markUncertain(frame, turn);
       this.protocolBroken(response, link, turn);
       return;
     }
     if (!this.counts(frame)) return;
     for (const { call, offset } of frame.current()) {
       if (call.state === "live") {
-        const result = resultOf(placed, offset, offset + call.bodies.length);
+        const result = resultOf(assigned, offset, offset + call.bodies.length);
         turn.out.push({ type: "appended", call: call.call, ...result });
       }
       this.queue.remove(call);
     }
-    this.worked();
+    this.onSuccess();
     this.binding.settle(turn);
     this.drained(turn);
   }
 
   frameLost(frame: AppendFrame, turn: Turn): void {
     this.ended(frame);
-    this.attemptsUncertain(frame, turn);
+    this.markUncertain(frame, turn);
   }
 
   private ended(frame: AppendFrame): void {
     this.frames.delete(frame.number);
     this.inFlight -= frame.entries;
     if (!this.counts(frame)) return;
-    for (const { call } of frame.current()) call.open -= 1;
+    for (const { call } of frame.current()) call.attemptsInFlight -= 1;
   }
 
   /** A late response for an earlier session is ignored. */
@@ -215,7 +224,7 @@ export class Appender {
   }
 
   /** The frame's attempts ended with an unknown outcome. */
-  private attemptsUncertain(frame: AppendFrame, turn: Turn): void {
+  private markUncertain(frame: AppendFrame, turn: Turn): void {
     if (!this.counts(frame)) return;
     for (const { call } of frame.current()) {
       call.uncertain = true;
@@ -233,12 +242,12 @@ export class Appender {
   }
 
   private frameRefused(frame: AppendFrame, fault: Fault, link: Link, turn: Turn): void {
-    if (fault.retry === "unknown") this.attemptsUncertain(frame, turn);
+    if (fault.retry === "unknown") this.markUncertain(frame, turn);
     if (!this.counts(frame)) return;
     const error = errorOf(fault);
     this.router.noteRefusal(error);
     if (fault.retry === "never") {
-      this.frameRefusedForGood(frame, error, turn);
+      this.frameFailedPermanently(frame, error, turn);
       return;
     }
     if (this.binding.expired || frame.superseded) {
@@ -251,10 +260,10 @@ export class Appender {
     this.delay(fault, link, turn);
   }
 
-  private frameRefusedForGood(frame: AppendFrame, error: LogError, turn: Turn): void {
+  private frameFailedPermanently(frame: AppendFrame, error: LogError, turn: Turn): void {
     for (const { call } of frame.current()) {
       // Session expiry is handled below: calls whose attempts were all rejected continue in the next session.
-      if (call.open > 0 || error.code === "session-expired") continue;
+      if (call.attemptsInFlight > 0 || error.code === "session-expired") continue;
       const last = call.uncertain ? unknownOutcome(error.message, error) : error;
       this.fail(call, last, turn);
     }
@@ -273,17 +282,17 @@ export class Appender {
   private delay(fault: Fault, link: Link, turn: Turn): void {
     const hinted = fault.leader !== "" && fault.leader !== link.peer.node;
     if (!staysWithLeader(fault)) this.router.notLeader(link, fault);
-    if (hinted && fault.code === "not-leader" && this.redirects < redirectsAtOnceMax) {
+    if (hinted && fault.code === "not-leader" && this.redirects < immediateRedirectsMax) {
       this.redirects += 1;
       return;
     }
     this.retryAt = turn.now + this.backoff.next();
   }
 
-  private worked(): void {
+  private onSuccess(): void {
     this.redirects = 0;
     this.backoff.reset();
-    this.router.forgetRefusal();
+    this.router.clearLastError();
   }
 
   private protocolBroken(response: ClientResponse, link: Link, turn: Turn): void {
@@ -313,7 +322,7 @@ export class Appender {
     for (let p = this.queue.head; p < this.queue.end; p++) {
       const call = this.queue.at(p);
       if (call.call !== callNumber || call.state !== "live") continue;
-      this.giveUp(p, error, turn);
+      this.abandon(p, error, turn);
       this.binding.dropKept();
       this.drained(turn);
       return true;
@@ -322,9 +331,9 @@ export class Appender {
   }
 
   /** The caller has stopped waiting. It gets `error` only if the append certainly had no effect. */
-  private giveUp(position: number, error: LogError, turn: Turn): void {
+  private abandon(position: number, error: LogError, turn: Turn): void {
     const call = this.queue.at(position);
-    if (call.open === 0 && !call.uncertain) {
+    if (call.attemptsInFlight === 0 && !call.uncertain) {
       this.fail(call, error, turn);
       // Its sequence will never be used, so no later append can enter the log in this session.
       if (call.sequence !== 0) this.binding.unbindFrom(position + 1);
@@ -342,7 +351,7 @@ export class Appender {
   failAll(error: LogError, turn: Turn): void {
     for (let p = this.queue.head; p < this.queue.end; p++) {
       const call = this.queue.at(p);
-      const certain = call.open === 0 && !call.uncertain;
+      const certain = call.attemptsInFlight === 0 && !call.uncertain;
       if (call.state !== "gone")
         this.fail(call, certain ? error : unknownOutcome(error.message, error), turn);
     }
@@ -356,7 +365,7 @@ export class Appender {
     for (let p = this.queue.head; p < this.queue.end; p++) {
       const call = this.queue.at(p);
       if (call.state !== "live") continue;
-      if (turn.now >= call.deadline) this.giveUp(p, appendTimedOut(this.router.lastError), turn);
+      if (turn.now >= call.deadline) this.abandon(p, appendTimedOut(this.router.lastError), turn);
       else this.earliest = Math.min(this.earliest, call.deadline);
     }
     this.binding.dropKept();

@@ -5,19 +5,19 @@ import { between } from "../io/random.ts";
  * The same key always yields the same integer in [0, 2^32). The client state machine uses a counter as the
  * key.
  */
-export type ClientDraw = (key: number) => number;
+export type ClientRandom = (key: number) => number;
 
 /** Exponential backoff with jitter: each delay is 50-100% of a bound that doubles from min to max. */
 export class Backoff {
   private readonly min: Micros;
   private readonly max: Micros;
-  private readonly draw: () => number;
+  private readonly random: () => number;
   private bound: Micros;
 
-  constructor(delays: { readonly min: Micros; readonly max: Micros }, draw: () => number) {
+  constructor(delays: { readonly min: Micros; readonly max: Micros }, random: () => number) {
     this.min = delays.min;
     this.max = delays.max;
-    this.draw = draw;
+    this.random = random;
     this.bound = delays.min;
   }
 
@@ -25,7 +25,7 @@ export class Backoff {
   next(): Micros {
     const bound = this.bound;
     this.bound = Math.min(bound * 2, this.max);
-    return between(this.draw(), Math.floor(bound / 2), bound);
+    return between(this.random(), Math.floor(bound / 2), bound);
   }
 
   reset(): void {

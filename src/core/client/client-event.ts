@@ -19,7 +19,7 @@ import type { Result } from "./append-frame.ts";
 export type Target = "leader" | "follower" | "any" | { readonly node: NodeId };
 
 /** The request of a call other than an append. */
-export type Question =
+export type CallRequest =
   | { readonly kind: "get"; readonly index: number; readonly linearizable: boolean }
   | { readonly kind: "read-index" }
   | { readonly kind: "status" }
@@ -30,7 +30,7 @@ export type Question =
   | { readonly kind: "set-read-only"; readonly readOnly: boolean };
 
 /** The response to such a call. */
-export type Answer =
+export type CallResponse =
   | { readonly kind: "get"; readonly entry: LogEntry }
   | { readonly kind: "read-index"; readonly index: number }
   | { readonly kind: "status"; readonly status: NodeStatus }
@@ -64,7 +64,7 @@ export type ClientEvent =
       readonly type: "ask";
       readonly now: Micros;
       readonly call: number;
-      readonly question: Question;
+      readonly request: CallRequest;
       readonly target: Target;
       readonly deadline: Micros;
     }
@@ -108,7 +108,7 @@ export type ClientEffect =
   /** Send a `flush` event once the pending input was delivered. */
   | { readonly type: "flush" }
   | ({ readonly type: "appended"; readonly call: number } & Result)
-  | { readonly type: "answered"; readonly call: number; readonly answer: Answer }
+  | { readonly type: "answered"; readonly call: number; readonly response: CallResponse }
   | {
       readonly type: "entries";
       readonly call: number;

@@ -6,7 +6,7 @@ import type { ClientResponse } from "../commitlog/protocol.ts";
 import { clientVersionMax, clientVersionMin, errorOf, isOtherCluster } from "../commitlog/protocol.ts";
 import type { CloseReason } from "../io/network.ts";
 import { Appender } from "./appender.ts";
-import type { ClientDraw } from "./backoff.ts";
+import type { ClientRandom } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import { checkClientConfig } from "./client-config.ts";
 import type { ClientEffect, ClientEvent, Turn } from "./client-event.ts";
@@ -30,15 +30,15 @@ export class ClientMachine {
   private closed = false;
 
   /** @throws LogError `bad-configuration`. */
-  constructor(config: ClientConfig, chance: ClientDraw) {
+  constructor(config: ClientConfig, keyedRandom: ClientRandom) {
     checkClientConfig(config);
     this.config = config;
     let key = 0;
-    const draw = (): number => chance(key++);
-    this.router = new Router(config, draw);
-    this.appender = new Appender(config, this.router, draw);
-    this.reader = new Reader(config, this.router, draw);
-    this.tailer = new Tailer(config, this.router, draw);
+    const random = (): number => keyedRandom(key++);
+    this.router = new Router(config, random);
+    this.appender = new Appender(config, this.router, random);
+    this.reader = new Reader(config, this.router, random);
+    this.tailer = new Tailer(config, this.router, random);
   }
 
   /**
@@ -62,14 +62,14 @@ export class ClientMachine {
     this.now = event.now;
     if (this.closed) return;
     const turn: Turn = { now: event.now, out };
-    this.take(event, turn);
+    this.dispatch(event, turn);
     if (this.closed || this.flushing) return;
     if (event.type === "flush" || event.type === "tick" || !this.waiting(event.now)) return;
     this.flushing = true;
     out.push({ type: "flush" });
   }
 
-  private take(event: ClientEvent, turn: Turn): void {
+  private dispatch(event: ClientEvent, turn: Turn): void {
     switch (event.type) {
       case "append":
         this.appender.append(event.call, event.bodies, event.deadline);
@@ -139,7 +139,7 @@ export class ClientMachine {
 
   private tick(turn: Turn): void {
     for (const link of this.router.links) {
-      const why = link.silent(turn);
+      const why = link.checkLiveness(turn);
       if (why !== undefined) this.router.drop(link, turn, unavailable(link, why), true);
     }
     this.appender.expire(turn);
@@ -157,32 +157,32 @@ export class ClientMachine {
     const link = this.router.linkOn(connection);
     if (link === undefined) return;
     // This link's handshake may have completed before the expected cluster was known.
-    const stray =
-      link.state === "ready" ? strayOf(link.peer.node, link.cluster, this.router.cluster) : undefined;
-    if (stray !== undefined) return this.router.drop(link, turn, stray, true);
-    const greeting = link.frame(response, turn);
-    if (greeting !== undefined) this.greeted(link, greeting, turn);
+    const clusterError =
+      link.state === "ready" ? clusterMismatch(link.peer.node, link.cluster, this.router.cluster) : undefined;
+    if (clusterError !== undefined) return this.router.drop(link, turn, clusterError, true);
+    const handshake = link.frame(response, turn);
+    if (handshake !== undefined) this.onHandshake(link, handshake, turn);
   }
 
-  private greeted(link: Link, greeting: ClientResponse, turn: Turn): void {
-    const error = refusalOf(link, greeting, this.config.group, this.router.cluster);
-    if (error === undefined && greeting.type === "server-hello") {
-      link.greeted(greeting, turn.now);
-      this.router.greetedWith(greeting);
+  private onHandshake(link: Link, handshake: ClientResponse, turn: Turn): void {
+    const error = handshakeError(link, handshake, this.config.group, this.router.cluster);
+    if (error === undefined && handshake.type === "server-hello") {
+      link.onHandshake(handshake, turn.now);
+      this.router.onHandshake(handshake);
       return;
     }
     this.router.drop(link, turn, error ?? new LogError("malformed-frame", "no hello"), true);
-    const hopeless = this.router.refusedByAll();
-    if (hopeless === undefined) return;
-    this.appender.failAll(hopeless, turn);
-    this.reader.failAll(hopeless, turn);
-    this.tailer.failAll(hopeless, turn);
+    const fatalError = this.router.refusedByAll();
+    if (fatalError === undefined) return;
+    this.appender.failAll(fatalError, turn);
+    this.reader.failAll(fatalError, turn);
+    this.tailer.failAll(fatalError, turn);
   }
 
   private lost(connection: number, reason: CloseReason, turn: Turn): void {
     const link = this.router.linkOn(connection);
     if (link === undefined) return;
-    this.router.drop(link, turn, unavailable(link, lossOf(link, reason)), false);
+    this.router.drop(link, turn, unavailable(link, describeLoss(link, reason)), false);
     if (reason === "no-host") link.noHost();
   }
 
@@ -196,7 +196,7 @@ export class ClientMachine {
   }
 }
 
-function lossOf({ peer }: Link, reason: CloseReason): string {
+function describeLoss({ peer }: Link, reason: CloseReason): string {
   if (reason === "no-host")
     return `there is no such host: ${peer.address.replace(/:\d+$/, "")} (its name does not resolve)`;
   return reason === "protocol"
@@ -213,29 +213,29 @@ function unavailable(link: Link, why: string): LogError {
 }
 
 /** Why the handshake response is not a hello from the expected node; undefined if it is. */
-function refusalOf(
+function handshakeError(
   link: Link,
-  greeting: ClientResponse,
+  handshake: ClientResponse,
   group: GroupId,
   cluster: string,
 ): LogError | undefined {
-  if (greeting.type === "fault") return errorOf(greeting);
-  if (greeting.type !== "server-hello") {
-    return new LogError("malformed-frame", `${nameOf(link)} answered a hello with ${greeting.type}`);
+  if (handshake.type === "fault") return errorOf(handshake);
+  if (handshake.type !== "server-hello") {
+    return new LogError("malformed-frame", `${nameOf(link)} answered a hello with ${handshake.type}`);
   }
-  const { node, version } = greeting;
+  const { node, version } = handshake;
   if (version < clientVersionMin || version > clientVersionMax) {
     return new LogError("wrong-version", `${node} chose version ${version}`);
   }
   if (link.peer.node !== "" && node !== link.peer.node) {
     return new LogError("unknown-node", `the node at ${link.peer.address} is ${node}, not ${link.peer.node}`);
   }
-  if (greeting.group !== group)
-    return new LogError("unknown-group", `${node} serves group ${greeting.group}`);
-  return strayOf(node, greeting.cluster, cluster);
+  if (handshake.group !== group)
+    return new LogError("unknown-group", `${node} serves group ${handshake.group}`);
+  return clusterMismatch(node, handshake.cluster, cluster);
 }
 
-function strayOf(node: string, own: string, wanted: string): LogError | undefined {
-  if (!isOtherCluster(wanted, own)) return undefined;
-  return new LogError("wrong-cluster", `${node} belongs to cluster ${own}, not ${wanted}`);
+function clusterMismatch(node: string, actual: string, wanted: string): LogError | undefined {
+  if (!isOtherCluster(wanted, actual)) return undefined;
+  return new LogError("wrong-cluster", `${node} belongs to cluster ${actual}, not ${wanted}`);
 }

@@ -10,7 +10,14 @@ import type { ChangeMembers, LogEntry, MemberStatus, NodeStatus } from "../commi
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Random } from "../io/random.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
-import type { Answer, ClientEffect, ClientEvent, Question, TailPlan, Target } from "./client-event.ts";
+import type {
+  CallRequest,
+  CallResponse,
+  ClientEffect,
+  ClientEvent,
+  TailPlan,
+  Target,
+} from "./client-event.ts";
 import { ClientMachine } from "./client-machine.ts";
 import type { SocketPorts } from "./sockets.ts";
 import { Sockets } from "./sockets.ts";
@@ -107,9 +114,9 @@ export class Client {
     const now = (): Micros => ports.clock.monotonic();
     this.sockets = new Sockets(ports, {
       opened: (connection, node) =>
-        this.inTurn({ type: "opened", now: now(), connection, ...(node && { node }) }),
-      frame: (connection, response) => this.inTurn({ type: "frame", now: now(), connection, response }),
-      closed: (connection, reason) => this.inTurn({ type: "closed", now: now(), connection, reason }),
+        this.stepFromPort({ type: "opened", now: now(), connection, ...(node && { node }) }),
+      frame: (connection, response) => this.stepFromPort({ type: "frame", now: now(), connection, response }),
+      closed: (connection, reason) => this.stepFromPort({ type: "closed", now: now(), connection, reason }),
     });
   }
 
@@ -120,52 +127,53 @@ export class Client {
    * `batch-too-large`, or `cancelled` if the client is closed. `done` is then not called.
    */
   append(bodies: readonly Uint8Array[], options: CallOptions, done: Done<AppendResult>): CancelHandle {
-    this.refuse(bodies);
+    this.throwIfRejected(bodies);
     const { now, call, deadline } = this.begin(options);
     this.calls.set(call, (error, effect) => {
       if (effect?.type !== "appended") done(error, noResult);
-      else tellAppended(effect, done);
+      else completeAppend(effect, done);
     });
-    this.inCall({ type: "append", now, call, bodies, deadline });
+    this.stepFromCaller({ type: "append", now, call, bodies, deadline });
     return this.handle(call);
   }
 
   /** Reads the entry at an index. May fail with `internal-entry` or `index-out-of-range`. */
   get(index: number, options: ReadOptions, done: Done<LogEntry>): CancelHandle {
-    const question = { kind: "get", index, linearizable: options.linearizable ?? true } as const;
-    return this.ask(question, options.target ?? "any", options, done, (answer) =>
-      answer.kind === "get" ? answer.entry : undefined,
+    const request = { kind: "get", index, linearizable: options.linearizable ?? true } as const;
+    return this.send(request, options.target ?? "any", options, done, (response) =>
+      response.kind === "get" ? response.entry : undefined,
     );
   }
 
   /** Gets an index that covers every append acknowledged before this call. */
   readIndex(options: ReadOptions, done: Done<number>): CancelHandle {
-    return this.ask({ kind: "read-index" }, options.target ?? "any", options, done, (answer) =>
-      answer.kind === "read-index" ? answer.index : undefined,
+    return this.send({ kind: "read-index" }, options.target ?? "any", options, done, (response) =>
+      response.kind === "read-index" ? response.index : undefined,
     );
   }
 
   /** Gets a node's own status. If a named node is unreachable, fails immediately with `unavailable`. */
   status(node: NodeId | undefined, options: CallOptions, done: Done<NodeStatus>): CancelHandle {
     const target = node === undefined ? "any" : { node };
-    return this.ask({ kind: "status" }, target, options, done, (answer) =>
-      answer.kind === "status" ? answer.status : undefined,
+    return this.send({ kind: "status" }, target, options, done, (response) =>
+      response.kind === "status" ? response.status : undefined,
     );
   }
 
   transfer(to: NodeId, options: CallOptions, done: Done<void>): CancelHandle {
-    return this.ask({ kind: "transfer", to }, "leader", options, done, () => undefined);
+    return this.send({ kind: "transfer", to }, "leader", options, done, () => undefined);
   }
 
   /** Allows the entries before an index to be deleted. `done` receives the log's new first index. */
   trim(before: number, options: CallOptions, done: Done<number>): CancelHandle {
-    const first = (answer: Answer): number | undefined => (answer.kind === "trim" ? answer.first : undefined);
-    return this.ask({ kind: "trim", before }, "leader", options, done, first);
+    const first = (response: CallResponse): number | undefined =>
+      response.kind === "trim" ? response.first : undefined;
+    return this.send({ kind: "trim", before }, "leader", options, done, first);
   }
 
   /** Gets the group's members, as its leader sees them. */
   members(options: CallOptions, done: Done<readonly MemberStatus[]>): CancelHandle {
-    return this.ask({ kind: "members" }, "leader", options, done, membersIn);
+    return this.send({ kind: "members" }, "leader", options, done, membersIn);
   }
 
   /** Adds or removes a member. `done` receives the members once the change is committed. */
@@ -174,7 +182,7 @@ export class Client {
     options: CallOptions,
     done: Done<readonly MemberStatus[]>,
   ): CancelHandle {
-    return this.ask({ kind: "change-members", change }, "leader", options, done, membersIn);
+    return this.send({ kind: "change-members", change }, "leader", options, done, membersIn);
   }
 
   /**
@@ -182,23 +190,23 @@ export class Client {
    * it can.
    */
   setReadOnly(node: NodeId, readOnly: boolean, options: CallOptions, done: Done<void>): CancelHandle {
-    return this.ask({ kind: "set-read-only", readOnly }, { node }, options, done, () => undefined);
+    return this.send({ kind: "set-read-only", readOnly }, { node }, options, done, () => undefined);
   }
 
-  private ask<T>(
-    question: Question,
+  private send<T>(
+    request: CallRequest,
     target: Target,
     options: CallOptions,
     done: Done<T>,
-    pick: (answer: Answer) => T | undefined,
+    pick: (response: CallResponse) => T | undefined,
   ): CancelHandle {
-    this.refuse("call");
+    this.throwIfRejected("call");
     const { now, call, deadline } = this.begin(options);
     this.calls.set(call, (error, effect) => {
       if (effect?.type !== "answered") done(error, undefined as T);
-      else done(undefined, pick(effect.answer) as T);
+      else done(undefined, pick(effect.response) as T);
     });
-    this.inCall({ type: "ask", now, call, question, target, deadline });
+    this.stepFromCaller({ type: "ask", now, call, request, target, deadline });
     return this.handle(call);
   }
 
@@ -208,21 +216,22 @@ export class Client {
    * @throws LogError `pending-full` beyond `tailsMax`, `cancelled` if the client is closed.
    */
   tail(from: number | "first", options: TailOptions, events: TailEvents): TailHandle {
-    this.refuse("tail");
+    this.throwIfRejected("tail");
     this.lastCall += 1;
     const call = this.lastCall;
     this.tails.set(call, events);
     const orFirst = from === "first";
     const plan = { ...tailDefaults, ...options, from: orFirst ? 0 : from, orFirst };
-    this.inCall({ type: "tail", now: this.ports.clock.monotonic(), call, plan });
+    this.stepFromCaller({ type: "tail", now: this.ports.clock.monotonic(), call, plan });
     const pause = (paused: boolean): void => {
-      this.inCall({ type: "pause", now: this.ports.clock.monotonic(), call, paused });
+      this.stepFromCaller({ type: "pause", now: this.ports.clock.monotonic(), call, paused });
     };
     return {
       pause: () => pause(true),
       resume: () => pause(false),
       close: () => {
-        if (this.tails.delete(call)) this.inCall({ type: "cancel", now: this.ports.clock.monotonic(), call });
+        if (this.tails.delete(call))
+          this.stepFromCaller({ type: "cancel", now: this.ports.clock.monotonic(), call });
       },
     };
   }
@@ -234,13 +243,13 @@ export class Client {
 
   /** Fails every call and closes every connection. */
   close(done: Done<void>): void {
-    if (!this.closed) this.inCall({ type: "close", now: this.ports.clock.monotonic() });
+    if (!this.closed) this.stepFromCaller({ type: "close", now: this.ports.clock.monotonic() });
     this.closed = true;
     this.timer?.cancel();
     this.ports.clock.soon(() => done(undefined, undefined));
   }
 
-  private refuse(kind: "call" | "tail" | readonly Uint8Array[]): void {
+  private throwIfRejected(kind: "call" | "tail" | readonly Uint8Array[]): void {
     const error = this.machine.refusal(kind);
     if (error !== undefined) throw error;
   }
@@ -254,42 +263,43 @@ export class Client {
   private handle(call: number): CancelHandle {
     return {
       cancel: () => {
-        if (this.calls.has(call)) this.inCall({ type: "cancel", now: this.ports.clock.monotonic(), call });
+        if (this.calls.has(call))
+          this.stepFromCaller({ type: "cancel", now: this.ports.clock.monotonic(), call });
       },
     };
   }
 
   /** A step triggered by an API call. Its completions are deferred to a separate turn. */
-  private inCall(event: ClientEvent): void {
+  private stepFromCaller(event: ClientEvent): void {
     const out: ClientEffect[] = [];
     this.machine.step(event, out);
     for (const effect of out) {
-      if (this.carryOut(effect)) continue;
-      if (this.deferred.length === 0) this.ports.clock.soon(() => this.tellDeferred());
+      if (this.executeIo(effect)) continue;
+      if (this.deferred.length === 0) this.ports.clock.soon(() => this.notifyDeferred());
       this.deferred.push(effect);
     }
     this.armTimer();
   }
 
-  private tellDeferred(): void {
+  private notifyDeferred(): void {
     const deferred = this.deferred;
     this.deferred = [];
-    for (const effect of deferred) this.tell(effect);
+    for (const effect of deferred) this.notify(effect);
   }
 
   /** A step triggered by a port event. */
-  private inTurn(event: ClientEvent): void {
+  private stepFromPort(event: ClientEvent): void {
     const out: ClientEffect[] = [];
     this.machine.step(event, out);
     // Completions run caller code, which may make further calls, so execute the other effects first.
-    let told = 0;
-    for (const effect of out) if (!this.carryOut(effect)) out[told++] = effect;
+    let completions = 0;
+    for (const effect of out) if (!this.executeIo(effect)) out[completions++] = effect;
     this.armTimer();
-    for (let i = 0; i < told; i++) this.tell(out[i] as ClientEffect);
+    for (let i = 0; i < completions; i++) this.notify(out[i] as ClientEffect);
   }
 
   /** @returns false if the effect is a notification for the caller. */
-  private carryOut(effect: ClientEffect): boolean {
+  private executeIo(effect: ClientEffect): boolean {
     switch (effect.type) {
       case "connect":
         this.sockets.connect(effect.connection, effect.address);
@@ -301,7 +311,7 @@ export class Client {
         this.sockets.disconnect(effect.connection);
         return true;
       case "flush":
-        this.ports.clock.soon(() => this.inTurn({ type: "flush", now: this.ports.clock.monotonic() }));
+        this.ports.clock.soon(() => this.stepFromPort({ type: "flush", now: this.ports.clock.monotonic() }));
         return true;
       case "appended":
       case "answered":
@@ -314,7 +324,7 @@ export class Client {
     }
   }
 
-  private tell(effect: ClientEffect): void {
+  private notify(effect: ClientEffect): void {
     if (effect.type === "drained") {
       this.events.drained?.();
       return;
@@ -345,16 +355,16 @@ export class Client {
     this.timerAt = deadline;
     this.timer = this.ports.clock.at(deadline, () => {
       this.timerAt = Number.POSITIVE_INFINITY;
-      this.inTurn({ type: "tick", now: this.ports.clock.monotonic() });
+      this.stepFromPort({ type: "tick", now: this.ports.clock.monotonic() });
     });
   }
 }
 
-function membersIn(answer: Answer): readonly MemberStatus[] | undefined {
-  return answer.kind === "members" ? answer.members : undefined;
+function membersIn(response: CallResponse): readonly MemberStatus[] | undefined {
+  return response.kind === "members" ? response.members : undefined;
 }
 
-function tellAppended(
+function completeAppend(
   { term, indexes, outcomes }: Extract<ClientEffect, { type: "appended" }>,
   done: Done<AppendResult>,
 ): void {

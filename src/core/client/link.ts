@@ -4,7 +4,7 @@ import { NumberMap } from "../base/number-map.ts";
 import type { Micros } from "../base/units.ts";
 import { kibibyte, second } from "../base/units.ts";
 import type { ClientRequest, ClientResponse, ServerHello, ServerLimits } from "../commitlog/protocol.ts";
-import { clientVersionKnowing, clientVersionMax, clientVersionMin } from "../commitlog/protocol.ts";
+import { clientVersionMax, clientVersionMin, clientVersionWithoutDiscovery } from "../commitlog/protocol.ts";
 import type { Address } from "../io/network.ts";
 import type { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
@@ -12,7 +12,7 @@ import type { Turn } from "./client-event.ts";
 
 /** Waits for the response to a request. Exactly one of the two methods is called, once. */
 export interface Waiter {
-  answered(response: ClientResponse, link: Link, turn: Turn): void;
+  onResponse(response: ClientResponse, link: Link, turn: Turn): void;
   /** The connection was lost, and the node may or may not have processed the request. */
   lost(link: Link, turn: Turn): void;
 }
@@ -31,13 +31,13 @@ interface Outstanding {
 }
 
 /** When a request was answered. */
-interface Answered {
+interface ResponseTime {
   readonly order: number;
   readonly at: Micros;
 }
 
 /** What the links of a client share. */
-export interface Shared {
+export interface SharedLinkState {
   /** Counters for connection and request ids, which are unique within the client. */
   connection: number;
   request: number;
@@ -50,7 +50,7 @@ export interface Shared {
 }
 
 /** Responses that refer to positions in a log. */
-const placing: ReadonlySet<ClientResponse["type"]> = new Set([
+const logResponseTypes: ReadonlySet<ClientResponse["type"]> = new Set([
   "session-opened",
   "appended",
   "entry",
@@ -59,7 +59,7 @@ const placing: ReadonlySet<ClientResponse["type"]> = new Set([
 ]);
 
 /** How many response times are kept. A request that more responses have overtaken is not merely queued. */
-const answersMax = 16;
+const responseTimesMax = 16;
 /**
  * A frame beyond this size may take longer to send than a response takes, and it delays the requests after
  * it.
@@ -68,11 +68,11 @@ const largeFrameBytes = 64 * kibibyte;
 /** Assumes a slow link of 8 Mbit/s. */
 const microsPerSlowByte = 1;
 /** The most times that the timeouts of a slow link are doubled. */
-const silencesMax = 4;
+const timeoutDoublingsMax = 4;
 /** A timeout this soon after the handshake suggests a slow link rather than a dead node. */
-const soonAfter: Micros = 20 * second;
+const slowLinkWindow: Micros = 20 * second;
 /** Data still draining from a slow link may cause this many handshake timeouts in a row. */
-const heldUpMax = 3;
+const handshakeTimeoutsMax = 3;
 /** For each such period that a connection lasts, one doubling of the timeouts is undone. */
 const steadyAfter: Micros = 60 * second;
 
@@ -91,11 +91,11 @@ export type Unnumbered<T> = T extends unknown ? Omit<T, "requestId"> : never;
 export class Link {
   /** The configured peer or, while connected, the node found at its address, which may lead to several. */
   peer: ClientPeer;
-  private given: ClientPeer;
+  private configured: ClientPeer;
   /** The address that the group reports for the node, if it differs. */
-  private alsoAt: Address | undefined;
+  private alternateAddress: Address | undefined;
   private readonly config: ClientConfig;
-  private readonly shared: Shared;
+  private readonly shared: SharedLinkState;
   private readonly backoff: Backoff;
   state: LinkState = "down";
   /**
@@ -112,42 +112,42 @@ export class Link {
   private outstanding = new NumberMap<Outstanding>();
   private sent = 0;
   /** The latest responses, in ascending order of both time and request. */
-  private readonly answers: Answered[] = [];
+  private readonly responseTimes: ResponseTime[] = [];
   /** A lower bound of the time at which a response is overdue. */
   private dueAt: Micros = Number.POSITIVE_INFINITY;
   private heardAt: Micros = 0;
   /** Since when something is outstanding; Infinity while nothing is. */
   private busySince: Micros = Number.POSITIVE_INFINITY;
   private pingedAt: Micros = -1;
-  private greetedAt: Micros = 0;
+  private readyAt: Micros = 0;
   /** The cluster that the node reported in the handshake. */
   cluster = "";
   private steadySince: Micros = 0;
   /**
    * How often a connection timed out during a large transfer. The link may just be slow, and need more time.
    */
-  private silences = 0;
+  private timeoutDoublings = 0;
   private connectBy: Micros = 0;
   /** Consecutive handshakes that timed out. */
-  private ungreeted = 0;
+  private handshakeTimeouts = 0;
 
-  constructor(peer: ClientPeer, config: ClientConfig, shared: Shared, backoff: Backoff) {
+  constructor(peer: ClientPeer, config: ClientConfig, shared: SharedLinkState, backoff: Backoff) {
     this.peer = peer;
-    this.given = peer;
+    this.configured = peer;
     this.config = config;
     this.shared = shared;
     this.backoff = backoff;
   }
 
   /** Connects, unless already connected, connecting or backing off. */
-  want(turn: Turn): void {
+  ensureConnected(turn: Turn): void {
     if (this.state !== "down" || turn.now < this.retryAt) return;
     this.state = "connecting";
     this.shared.connection += 1;
     this.connection = this.shared.connection;
     // Over a long distance or TLS, the four round trips to a handshake may exceed a timeout that is tuned to
     // detect dead nodes.
-    this.connectBy = turn.now + this.config.connectTimeout * (this.ungreeted > 0 ? 2 : 1);
+    this.connectBy = turn.now + this.config.connectTimeout * (this.handshakeTimeouts > 0 ? 2 : 1);
     turn.out.push({ type: "connect", connection: this.connection, address: this.peer.address });
   }
 
@@ -155,10 +155,10 @@ export class Link {
   opened(turn: Turn, node?: NodeId): void {
     if (this.peer.node === "" && node !== undefined) this.peer = { node, address: this.peer.address };
     const { group, name, token, findsNodes } = this.config;
-    const versionHigh = findsNodes ? clientVersionMax : clientVersionKnowing;
+    const versionHigh = findsNodes ? clientVersionMax : clientVersionWithoutDiscovery;
     const { cluster } = this.shared;
     const hello = { type: "client-hello", group, cluster, name, token } as const;
-    this.put({ ...hello, versionLow: clientVersionMin, versionHigh }, turn);
+    this.sendRequest({ ...hello, versionLow: clientVersionMin, versionHigh }, turn);
   }
 
   /**
@@ -166,7 +166,7 @@ export class Link {
    * timeout.
    */
   request(request: Unnumbered<ClientRequest>, waiter: Waiter, turn: Turn, extra: Micros = 0): void {
-    const id = this.put(request, turn);
+    const id = this.sendRequest(request, turn);
     if (this.outstanding.size === 0) this.busySince = turn.now;
     const large = request.type === "tail" || request.type === "get";
     this.sent += 1;
@@ -175,7 +175,7 @@ export class Link {
     this.dueAt = Math.min(this.dueAt, sentAt + this.config.requestTimeout + extra);
   }
 
-  private put(request: Unnumbered<ClientRequest>, turn: Turn): number {
+  private sendRequest(request: Unnumbered<ClientRequest>, turn: Turn): number {
     const id = this.shared.request;
     this.shared.request = id === 0xffff_ffff ? 1 : id + 1;
     const numbered = { ...request, requestId: id } as ClientRequest;
@@ -187,65 +187,65 @@ export class Link {
   frame(response: ClientResponse, turn: Turn): ClientResponse | undefined {
     this.heardAt = turn.now;
     this.pingedAt = -1;
-    if (this.silences > 0 && turn.now - this.steadySince > steadyAfter) {
-      this.silences -= 1;
+    if (this.timeoutDoublings > 0 && turn.now - this.steadySince > steadyAfter) {
+      this.timeoutDoublings -= 1;
       this.steadySince = turn.now;
     }
     if (this.state === "connecting") return response;
     const found = this.outstanding.get(response.requestId);
     if (found === undefined) return undefined;
     this.outstanding.delete(response.requestId);
-    this.noteAnswer(found.order, turn.now);
+    this.recordResponse(found.order, turn.now);
     if (this.outstanding.size === 0) {
       this.dueAt = Number.POSITIVE_INFINITY;
       this.busySince = Number.POSITIVE_INFINITY;
     }
     // The node is working, so reset the backoff.
     this.backoff.reset();
-    if (placing.has(response.type)) this.mean();
-    found.waiter.answered(response, this, turn);
+    if (logResponseTypes.has(response.type)) this.pinCluster();
+    found.waiter.onResponse(response, this, turn);
     return undefined;
   }
 
-  greeted(
+  onHandshake(
     { node, limits, cluster, leader }: Pick<ServerHello, "node" | "limits" | "cluster" | "leader">,
     now: Micros,
   ): void {
     if (this.peer.node === "") this.peer = { node, address: this.peer.address };
     this.state = "ready";
-    this.greetedAt = now;
+    this.readyAt = now;
     this.steadySince = now;
-    this.ungreeted = 0;
+    this.handshakeTimeouts = 0;
     this.limits = limits;
     this.cluster = cluster;
-    if (leader !== "") this.mean();
+    if (leader !== "") this.pinCluster();
     this.lastError = undefined;
   }
 
   /** Adopts this node's cluster as the expected one, unless one is already set. */
-  private mean(): void {
+  private pinCluster(): void {
     if (this.shared.cluster === "") this.shared.cluster = this.cluster;
   }
 
   /** The host did not resolve: try the other interpretation of the address next. */
   noHost(): void {
-    const { otherwise, ...tried } = this.given;
+    const { otherwise, ...tried } = this.configured;
     if (otherwise === undefined) return;
-    this.given = { ...otherwise, otherwise: tried };
-    this.peer = this.given;
+    this.configured = { ...otherwise, otherwise: tried };
+    this.peer = this.configured;
   }
 
   /**
    * Records the address that the group reports. It is tried if the configured one fails, because the node may
    * have moved.
    */
-  toldAddress(address: Address): void {
-    this.alsoAt = address === this.given.address ? undefined : address;
+  setAlternateAddress(address: Address): void {
+    this.alternateAddress = address === this.configured.address ? undefined : address;
   }
 
   /** Whether the connection may lead to another node each time. */
   get isOpenToAny(): boolean {
-    return this.given.node === "";
+    return this.configured.node === "";
   }
 
   /**
@@ -255,20 +255,21 @@ export class Link {
   drop(turn: Turn, error: LogError, disconnect: boolean): void {
     if (this.state === "down") return;
     // An unreachable node was dead, not slow.
-    if (this.state === "connecting" && (!disconnect || this.ungreeted > heldUpMax)) this.silences = 0;
+    if (this.state === "connecting" && (!disconnect || this.handshakeTimeouts > handshakeTimeoutsMax))
+      this.timeoutDoublings = 0;
     if (disconnect) turn.out.push({ type: "disconnect", connection: this.connection });
-    if (this.state === "connecting" && this.alsoAt !== undefined) {
-      const { address } = this.given;
-      this.given = { ...this.given, address: this.alsoAt };
-      this.alsoAt = address;
+    if (this.state === "connecting" && this.alternateAddress !== undefined) {
+      const { address } = this.configured;
+      this.configured = { ...this.configured, address: this.alternateAddress };
+      this.alternateAddress = address;
     }
     this.state = "down";
-    this.peer = this.given;
+    this.peer = this.configured;
     this.connection = 0;
     this.lastError = error;
     this.retryAt = turn.now + this.backoff.next();
     this.pingedAt = -1;
-    this.answers.length = 0;
+    this.responseTimes.length = 0;
     this.dueAt = Number.POSITIVE_INFINITY;
     const lost = this.outstanding;
     this.outstanding = new NumberMap();
@@ -280,12 +281,12 @@ export class Link {
   deadline(): Micros {
     if (this.state === "down") return Number.POSITIVE_INFINITY;
     if (this.state === "connecting") return this.connectBy;
-    return Math.min(this.dueAt, this.pingedAt < 0 ? this.pingAt() : this.answerBy());
+    return Math.min(this.dueAt, this.pingedAt < 0 ? this.pingAt() : this.pingDeadline());
   }
 
   /** When a ping times out. It queues behind earlier requests, and its response behind other responses. */
-  private answerBy(): Micros {
-    return this.pingedAt + this.patient(this.config.keepaliveTimeout) + this.sendingTime();
+  private pingDeadline(): Micros {
+    return this.pingedAt + this.scaledTimeout(this.config.keepaliveTimeout) + this.sendingTime();
   }
 
   /**
@@ -293,23 +294,23 @@ export class Link {
    * response.
    */
   private sendingTime(): Micros {
-    let most = 0;
-    for (const { bytes } of this.outstanding.values()) most = Math.max(most, bytes);
-    return most * microsPerSlowByte;
+    let largest = 0;
+    for (const { bytes } of this.outstanding.values()) largest = Math.max(largest, bytes);
+    return largest * microsPerSlowByte;
   }
 
   /**
    * A request's timeout restarts when an earlier request is answered, because it was queued behind that one.
    */
-  private noteAnswer(order: number, at: Micros): void {
-    const { answers } = this;
-    while ((answers[answers.length - 1]?.order ?? 0) > order) answers.pop();
-    answers.push({ order, at });
-    if (answers.length > answersMax) answers.shift();
+  private recordResponse(order: number, at: Micros): void {
+    const { responseTimes } = this;
+    while ((responseTimes[responseTimes.length - 1]?.order ?? 0) > order) responseTimes.pop();
+    responseTimes.push({ order, at });
+    if (responseTimes.length > responseTimesMax) responseTimes.shift();
   }
 
   private waitsSince({ order, sentAt }: Outstanding): Micros {
-    const before = this.answers.filter((answer) => answer.order < order).pop();
+    const before = this.responseTimes.filter((answer) => answer.order < order).pop();
     return Math.max(sentAt, before?.at ?? 0);
   }
 
@@ -320,11 +321,11 @@ export class Link {
   private nextDue(now: Micros): Micros {
     const { requestTimeout, keepaliveBusyInterval } = this.config;
     const usual = requestTimeout + this.sendingTime();
-    const patient = this.patient(requestTimeout) - requestTimeout;
+    const scaledTimeout = this.scaledTimeout(requestTimeout) - requestTimeout;
     let next = Number.POSITIVE_INFINITY;
     for (const one of this.outstanding.values()) {
       const dueAt = this.waitsSince(one) + one.extra + usual;
-      const latestAt = dueAt + patient;
+      const latestAt = dueAt + scaledTimeout;
       if (now >= latestAt || (now >= dueAt && !this.isQuiet(now))) return now;
       next = Math.min(next, now < dueAt ? dueAt : Math.min(latestAt, now + keepaliveBusyInterval));
     }
@@ -341,16 +342,16 @@ export class Link {
    * A timeout soon after the handshake, during a large transfer, may just mean a slow link. If so, doubles
    * the timeouts.
    */
-  private wasSilent(why: string, now: Micros): string {
-    const owesMuch = [...this.outstanding.values()].some(({ large, bytes }) => large || bytes > 0);
-    if (owesMuch && this.isQuiet(now) && now - this.greetedAt < soonAfter)
-      this.silences = Math.min(this.silences + 1, silencesMax);
+  private onTimeout(why: string, now: Micros): string {
+    const hasLargeTransfer = [...this.outstanding.values()].some(({ large, bytes }) => large || bytes > 0);
+    if (hasLargeTransfer && this.isQuiet(now) && now - this.readyAt < slowLinkWindow)
+      this.timeoutDoublings = Math.min(this.timeoutDoublings + 1, timeoutDoublingsMax);
     return why;
   }
 
   /** Scales a timeout for a slow link. */
-  private patient(time: Micros): Micros {
-    return time * (1 << this.silences);
+  private scaledTimeout(time: Micros): Micros {
+    return time * (1 << this.timeoutDoublings);
   }
 
   /** When to ping an idle connection: sooner while a response is pending. */
@@ -361,23 +362,23 @@ export class Link {
   }
 
   /** Pings an idle connection. @returns why the node is considered dead; undefined if it is not. */
-  silent(turn: Turn): string | undefined {
+  checkLiveness(turn: Turn): string | undefined {
     if (this.state === "down") return undefined;
     if (this.state === "connecting") {
       if (turn.now < this.connectBy) return undefined;
-      this.ungreeted += 1;
+      this.handshakeTimeouts += 1;
       return "the handshake timed out";
     }
     if (turn.now >= this.dueAt) {
       this.dueAt = this.nextDue(turn.now);
-      if (turn.now >= this.dueAt) return this.wasSilent("a request timed out", turn.now);
+      if (turn.now >= this.dueAt) return this.onTimeout("a request timed out", turn.now);
     }
     if (this.pingedAt >= 0) {
-      return turn.now >= this.answerBy() ? this.wasSilent("a ping timed out", turn.now) : undefined;
+      return turn.now >= this.pingDeadline() ? this.onTimeout("a ping timed out", turn.now) : undefined;
     }
     if (turn.now >= this.pingAt()) {
       this.pingedAt = turn.now;
-      this.put({ type: "ping" }, turn);
+      this.sendRequest({ type: "ping" }, turn);
     }
     return undefined;
   }

@@ -6,34 +6,34 @@ import type { ClientRequest, ClientResponse, Fault } from "../commitlog/protocol
 import { errorOf } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
-import type { Answer, Question, Target, Turn } from "./client-event.ts";
+import type { CallRequest, CallResponse, Target, Turn } from "./client-event.ts";
 import type { Link, Unnumbered, Waiter } from "./link.ts";
 import type { Router } from "./router.ts";
 
 /** When calls are retried, and at which node. */
-interface Pace {
+interface RetryState {
   readonly backoff: Backoff;
   /** Failures since the last success. Each one moves to the next node. */
   attempt: number;
   notBefore: Micros;
   /** After a failure one call probes, and the others wait for its result. */
-  trying: boolean;
+  probing: boolean;
 }
 
-interface Ask {
+interface PendingCall {
   readonly call: number;
-  readonly question: Question;
+  readonly request: CallRequest;
   readonly target: Target;
   readonly deadline: Micros;
-  readonly pace: Pace;
+  readonly pace: RetryState;
   /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
   readonly attempts: { isOpen: boolean; isUncertain: boolean };
 }
 
-type NewAsk = Omit<Ask, "pace" | "attempts">;
+type NewCall = Omit<PendingCall, "pace" | "attempts">;
 
 /** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
-const changes: { readonly [kind in Question["kind"]]?: string } = {
+const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
   trim: "the log may or may not be trimmed",
   "change-members": "the members may or may not change",
   "set-read-only": "the node's read-only mode may or may not change",
@@ -43,7 +43,7 @@ const changes: { readonly [kind in Question["kind"]]?: string } = {
  * Redirects that a call follows immediately. Further ones are delayed, or two nodes with stale hints would
  * make it spin.
  */
-const redirectsAtOnceMax = 2;
+const immediateRedirectsMax = 2;
 
 /**
  * Handles calls other than appends. Each is sent to one node, and retried at the next until it succeeds or
@@ -52,46 +52,46 @@ const redirectsAtOnceMax = 2;
 export class Reader {
   private readonly config: ClientConfig;
   private readonly router: Router;
-  private readonly draw: () => number;
-  private readonly asks = new NumberMap<Ask>();
+  private readonly random: () => number;
+  private readonly calls = new NumberMap<PendingCall>();
   /** Calls waiting to be sent. */
-  private queued = new Set<Ask>();
+  private queued = new Set<PendingCall>();
   /** The retry state shared by all pending reads of a target. */
-  private readonly paces = new Map<string, { readonly pace: Pace; asks: number }>();
+  private readonly paces = new Map<string, { readonly pace: RetryState; calls: number }>();
   /** A lower bound of the earliest deadline of a call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
 
-  constructor(config: ClientConfig, router: Router, draw: () => number) {
+  constructor(config: ClientConfig, router: Router, random: () => number) {
     this.config = config;
     this.router = router;
-    this.draw = draw;
+    this.random = random;
   }
 
   get size(): number {
-    return this.asks.size;
+    return this.calls.size;
   }
 
   /** Whether there is something to send at `now`. */
   waiting(now: Micros): boolean {
-    for (const ask of this.queued) if (mayAsk(ask, now)) return true;
+    for (const ask of this.queued) if (maySend(ask, now)) return true;
     return false;
   }
 
-  ask(question: NewAsk): void {
+  ask(request: NewCall): void {
     const attempts = { isOpen: false, isUncertain: false };
-    const ask = { ...question, pace: this.paceOf(question), attempts };
-    this.asks.set(ask.call, ask);
+    const ask = { ...request, pace: this.paceOf(request), attempts };
+    this.calls.set(ask.call, ask);
     this.queued.add(ask);
     this.earliest = Math.min(this.earliest, ask.deadline);
   }
 
-  private paceOf({ question, target }: NewAsk): Pace {
+  private paceOf({ request, target }: NewCall): RetryState {
     const delays = { min: this.config.retryDelayMin, max: this.config.retryDelayMax };
-    const fresh = { backoff: new Backoff(delays, this.draw), attempt: 0, notBefore: 0, trying: false };
-    if (!isRead(question)) return fresh;
-    const shared = this.paces.get(keyOf(target)) ?? { pace: fresh, asks: 0 };
+    const fresh = { backoff: new Backoff(delays, this.random), attempt: 0, notBefore: 0, probing: false };
+    if (!isRead(request)) return fresh;
+    const shared = this.paces.get(keyOf(target)) ?? { pace: fresh, calls: 0 };
     this.paces.set(keyOf(target), shared);
-    shared.asks += 1;
+    shared.calls += 1;
     return shared.pace;
   }
 
@@ -100,15 +100,15 @@ export class Reader {
     // empty.
     if (this.queued.size === 0) return;
     for (const ask of this.queued) {
-      if (!mayAsk(ask, turn.now)) continue;
+      if (!maySend(ask, turn.now)) continue;
       const link = this.router.readLink(ask.target, ask.pace.attempt, turn);
       if (link === undefined) this.failFast(ask, turn);
       else {
-        ask.pace.trying = ask.pace.attempt > 0;
+        ask.pace.probing = ask.pace.attempt > 0;
         ask.attempts.isOpen = true;
         // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
-        const extra = ask.question.kind === "trim" ? Math.max(ask.deadline - turn.now, 0) : 0;
-        link.request(requestOf(ask.question), this.waiterOf(this.take(ask)), turn, extra);
+        const extra = ask.request.kind === "trim" ? Math.max(ask.deadline - turn.now, 0) : 0;
+        link.request(wireRequestOf(ask.request), this.waiterOf(this.take(ask)), turn, extra);
       }
     }
     if (this.queued.size === 0) this.queued = new Set();
@@ -119,59 +119,64 @@ export class Reader {
    * requested, so one request serves them all: while there is no leader, many callers cause no more traffic
    * than one.
    */
-  private take(first: Ask): readonly Ask[] {
+  private take(first: PendingCall): readonly PendingCall[] {
     this.queued.delete(first);
-    const asks = [first];
-    if (first.question.kind !== "read-index") return asks;
+    const calls = [first];
+    if (first.request.kind !== "read-index") return calls;
     for (const ask of this.queued) {
-      if (ask.question.kind !== "read-index" || ask.pace !== first.pace) continue;
+      if (ask.request.kind !== "read-index" || ask.pace !== first.pace) continue;
       this.queued.delete(ask);
-      asks.push(ask);
+      calls.push(ask);
     }
-    return asks;
+    return calls;
   }
 
   /**
    * Fails a status call to an unreachable node immediately, because no other node can answer for it. Also
    * fails calls to an unknown node.
    */
-  private failFast(ask: Ask, turn: Turn): void {
+  private failFast(ask: PendingCall, turn: Turn): void {
     if (typeof ask.target !== "object") return;
     const link = this.router.linkOf(ask.target.node);
     if (link === undefined) {
-      if (this.router.mayFind) return;
+      if (this.router.mayDiscover) return;
       this.fail(ask, new LogError("unknown-node", `no node ${ask.target.node} among the peers`), turn);
-    } else if (ask.question.kind === "status" && link.state === "down" && link.lastError !== undefined) {
+    } else if (ask.request.kind === "status" && link.state === "down" && link.lastError !== undefined) {
       this.fail(ask, link.lastError, turn);
     }
   }
 
-  private waiterOf(sent: readonly Ask[]): Waiter {
-    const left = (isUncertain: boolean): Ask[] => {
+  private waiterOf(sent: readonly PendingCall[]): Waiter {
+    const endAttempt = (isUncertain: boolean): PendingCall[] => {
       for (const { pace, attempts } of sent) {
-        pace.trying = false;
+        pace.probing = false;
         attempts.isOpen = false;
         attempts.isUncertain ||= isUncertain;
       }
-      return sent.filter((ask) => this.asks.has(ask.call));
+      return sent.filter((ask) => this.calls.has(ask.call));
     };
     return {
-      answered: (response, link, turn) =>
-        this.answered(left(response.type !== "fault" || response.retry === "unknown"), response, link, turn),
-      lost: (_link, turn) => this.again(left(true), turn.now),
+      onResponse: (response, link, turn) =>
+        this.onResponse(
+          endAttempt(response.type !== "fault" || response.retry === "unknown"),
+          response,
+          link,
+          turn,
+        ),
+      lost: (_link, turn) => this.requeue(endAttempt(true), turn.now),
     };
   }
 
-  private answered(asks: readonly Ask[], response: ClientResponse, link: Link, turn: Turn): void {
-    const [first] = asks;
+  private onResponse(calls: readonly PendingCall[], response: ClientResponse, link: Link, turn: Turn): void {
+    const [first] = calls;
     if (first === undefined) return;
     if (response.type === "fault") {
-      this.faulted(first, asks, response, link, turn);
+      this.faulted(first, calls, response, link, turn);
       return;
     }
-    const answer = answerOf(first.question, response);
+    const answer = callResponseOf(first.request, response);
     if (answer === undefined) {
-      this.again(asks, turn.now);
+      this.requeue(calls, turn.now);
       this.router.drop(
         link,
         turn,
@@ -180,76 +185,82 @@ export class Reader {
       );
       return;
     }
-    this.worked(first.pace);
-    for (const ask of asks) {
+    this.onSuccess(first.pace);
+    for (const ask of calls) {
       this.remove(ask);
-      turn.out.push({ type: "answered", call: ask.call, answer });
+      turn.out.push({ type: "answered", call: ask.call, response: answer });
     }
   }
 
-  private faulted(first: Ask, asks: readonly Ask[], fault: Fault, link: Link, turn: Turn): void {
+  private faulted(
+    first: PendingCall,
+    calls: readonly PendingCall[],
+    fault: Fault,
+    link: Link,
+    turn: Turn,
+  ): void {
     const error = errorOf(fault);
-    if (fault.retry === "never" || isFinal(first.question, fault)) {
-      this.worked(first.pace);
-      for (const ask of asks) this.fail(ask, error, turn);
+    if (fault.retry === "never" || isFinal(first.request, fault)) {
+      this.onSuccess(first.pace);
+      for (const ask of calls) this.fail(ask, error, turn);
       return;
     }
     this.router.noteRefusal(error);
     const { target, pace } = first;
     const redirected =
-      fault.code === "not-leader" && fault.leader !== "" && pace.attempt < redirectsAtOnceMax;
+      fault.code === "not-leader" && fault.leader !== "" && pace.attempt < immediateRedirectsMax;
     if (target === "leader" && fault.code !== "leader-not-ready") this.router.notLeader(link, fault);
     else this.router.learn(fault);
     // Concurrent calls fail together, which counts as one failure for the backoff.
     const failing = pace.notBefore > turn.now;
-    this.again(asks, redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next());
+    this.requeue(calls, redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next());
   }
 
-  private worked(pace: Pace): void {
+  private onSuccess(pace: RetryState): void {
     pace.backoff.reset();
     pace.attempt = 0;
     pace.notBefore = 0;
   }
 
-  private again(asks: readonly Ask[], notBefore: Micros): void {
-    const [first] = asks;
+  private requeue(calls: readonly PendingCall[], notBefore: Micros): void {
+    const [first] = calls;
     if (first === undefined) return;
     first.pace.attempt += 1;
     first.pace.notBefore = notBefore;
-    for (const ask of asks) this.queued.add(ask);
+    for (const ask of calls) this.queued.add(ask);
   }
 
-  private remove(ask: Ask): void {
-    this.asks.delete(ask.call);
+  private remove(ask: PendingCall): void {
+    this.calls.delete(ask.call);
     this.queued.delete(ask);
-    if (!isRead(ask.question)) return;
+    if (!isRead(ask.request)) return;
     const shared = this.paces.get(keyOf(ask.target));
     if (shared === undefined) return;
-    shared.asks -= 1;
-    if (shared.asks === 0) this.paces.delete(keyOf(ask.target));
+    shared.calls -= 1;
+    if (shared.calls === 0) this.paces.delete(keyOf(ask.target));
   }
 
-  private fail(ask: Ask, error: LogError, turn: Turn): void {
+  private fail(ask: PendingCall, error: LogError, turn: Turn): void {
     this.remove(ask);
     turn.out.push({ type: "failed", call: ask.call, error: finalError(ask, error) });
   }
 
   /** @returns whether the call was pending here. */
   cancel(call: number, error: LogError, turn: Turn): boolean {
-    const ask = this.asks.get(call);
+    const ask = this.calls.get(call);
     if (ask === undefined) return false;
     this.fail(ask, error, turn);
     return true;
   }
 
   failAll(error: LogError, turn: Turn): void {
-    for (const ask of this.asks.values()) this.fail(ask, error, turn);
+    for (const ask of this.calls.values()) this.fail(ask, error, turn);
   }
 
   expire(turn: Turn): void {
     if (turn.now < this.earliest) return;
     this.earliest = Number.POSITIVE_INFINITY;
-    for (const ask of this.asks.values()) {
+    for (const ask of this.calls.values()) {
       if (turn.now >= ask.deadline) this.fail(ask, timedOut(this.router.lastError), turn);
       else this.earliest = Math.min(this.earliest, ask.deadline);
     }
@@ -258,25 +269,25 @@ export class Reader {
   deadline(now: Micros): Micros {
     let earliest = this.earliest;
     for (const { pace } of this.queued) {
-      if (pace.notBefore > now && !pace.trying) earliest = Math.min(earliest, pace.notBefore);
+      if (pace.notBefore > now && !pace.probing) earliest = Math.min(earliest, pace.notBefore);
     }
     return earliest;
   }
 }
 
 /** A change that a node may have accepted is never reported as one that did not happen. */
-function finalError({ question, attempts }: Ask, cause: LogError): LogError {
-  const change = changes[question.kind];
+function finalError({ request, attempts }: PendingCall, cause: LogError): LogError {
+  const change = changes[request.kind];
   if (change === undefined || !(attempts.isOpen || attempts.isUncertain)) return cause;
   return new LogError("outcome-unknown", `${change}: ${cause.message}`, { cause });
 }
 
-function mayAsk({ pace }: Ask, now: Micros): boolean {
-  return now >= pace.notBefore && !pace.trying;
+function maySend({ pace }: PendingCall, now: Micros): boolean {
+  return now >= pace.notBefore && !pace.probing;
 }
 
 /** Whether a call reads the log. Whatever makes one such call fail usually affects the others too. */
-function isRead({ kind }: Question): boolean {
+function isRead({ kind }: CallRequest): boolean {
   return kind === "get" || kind === "read-index";
 }
 
@@ -304,54 +315,54 @@ export function appendTimedOut(reason: LogError | undefined): LogError {
 }
 
 /** A rejected leadership transfer is not retried: the caller decides. */
-function isFinal(question: Question, { code }: Fault): boolean {
-  if (question.kind !== "transfer") return false;
+function isFinal(request: CallRequest, { code }: Fault): boolean {
+  if (request.kind !== "transfer") return false;
   return code === "transfer-failed" || code === "read-only" || code === "disk-full";
 }
 
-function requestOf(question: Question): Unnumbered<ClientRequest> {
-  switch (question.kind) {
+function wireRequestOf(request: CallRequest): Unnumbered<ClientRequest> {
+  switch (request.kind) {
     case "get":
-      return { type: "get", index: question.index, linearizable: question.linearizable };
+      return { type: "get", index: request.index, linearizable: request.linearizable };
     case "read-index":
       return { type: "read-index" };
     case "status":
       return { type: "status" };
     case "transfer":
-      return { type: "transfer", to: question.to };
+      return { type: "transfer", to: request.to };
     case "trim":
-      return { type: "trim", before: question.before };
+      return { type: "trim", before: request.before };
     case "members":
       return { type: "members" };
     case "change-members":
-      return { type: "change-members", change: question.change };
+      return { type: "change-members", change: request.change };
     case "set-read-only":
-      return { type: "set-read-only", readOnly: question.readOnly };
+      return { type: "set-read-only", readOnly: request.readOnly };
     default:
-      return unreachable(question);
+      return unreachable(request);
   }
 }
 
 /** @returns undefined if the response does not match the request. */
-function answerOf(question: Question, response: ClientResponse): Answer | undefined {
+function callResponseOf(request: CallRequest, response: ClientResponse): CallResponse | undefined {
   switch (response.type) {
     case "entry":
-      if (question.kind !== "get" || response.entry.index !== question.index) return undefined;
+      if (request.kind !== "get" || response.entry.index !== request.index) return undefined;
       return { kind: "get", entry: response.entry };
     case "read-index-confirmed":
-      return question.kind === "read-index" ? { kind: "read-index", index: response.index } : undefined;
+      return request.kind === "read-index" ? { kind: "read-index", index: response.index } : undefined;
     case "status-report":
-      return question.kind === "status" ? { kind: "status", status: response.status } : undefined;
+      return request.kind === "status" ? { kind: "status", status: response.status } : undefined;
     case "transferred":
-      return question.kind === "transfer" ? { kind: "transfer" } : undefined;
+      return request.kind === "transfer" ? { kind: "transfer" } : undefined;
     case "trimmed":
-      return question.kind === "trim" ? { kind: "trim", first: response.first } : undefined;
+      return request.kind === "trim" ? { kind: "trim", first: response.first } : undefined;
     case "members-report":
-      return question.kind === "members" || question.kind === "change-members"
+      return request.kind === "members" || request.kind === "change-members"
         ? { kind: "members", members: response.members }
         : undefined;
     case "read-only-set":
-      return question.kind === "set-read-only" ? { kind: "set-read-only" } : undefined;
+      return request.kind === "set-read-only" ? { kind: "set-read-only" } : undefined;
     default:
       return undefined;
   }

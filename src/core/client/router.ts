@@ -5,7 +5,7 @@ import type { LeaderHint, ServerHello } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Target, Turn } from "./client-event.ts";
-import type { Shared } from "./link.ts";
+import type { SharedLinkState } from "./link.ts";
 import { Link } from "./link.ts";
 
 /** Nodes that hints may add to those of the configuration. */
@@ -15,27 +15,27 @@ const learnedPeersMax = 16;
 export class Router {
   readonly links: Link[] = [];
   private readonly config: ClientConfig;
-  private readonly draw: () => number;
-  private readonly shared: Shared;
+  private readonly random: () => number;
+  private readonly shared: SharedLinkState;
   private leader: Link | undefined = undefined;
   /** The index of the link at which the search for a leader continues. */
   private probe: number;
-  private greetedAny = false;
+  private hasHandshaken = false;
   /** The group's nodes, as last reported by a leader. */
   private members: readonly ClientPeer[] = [];
   private latestError: LogError | undefined = undefined;
 
-  constructor(config: ClientConfig, draw: () => number) {
+  constructor(config: ClientConfig, random: () => number) {
     this.config = config;
-    this.draw = draw;
+    this.random = random;
     this.shared = { connection: 0, request: 1, cluster: config.cluster };
     for (const peer of config.peers) this.add(peer);
-    this.probe = draw() % this.links.length;
+    this.probe = random() % this.links.length;
   }
 
   private add(peer: ClientPeer): Link {
     const delays = { min: this.config.retryDelayMin, max: this.config.retryDelayMax };
-    const link = new Link(peer, this.config, this.shared, new Backoff(delays, this.draw));
+    const link = new Link(peer, this.config, this.shared, new Backoff(delays, this.random));
     this.links.push(link);
     return link;
   }
@@ -59,7 +59,7 @@ export class Router {
       known !== undefined && usable(known, turn.now) ? known : this.firstUsable(this.probe, turn.now);
     if (link === undefined) return undefined;
     if (link !== known) this.probe = this.links.indexOf(link);
-    link.want(turn);
+    link.ensureConnected(turn);
     return link.state === "ready" ? link : undefined;
   }
 
@@ -72,8 +72,8 @@ export class Router {
     if (typeof target === "object") {
       const named = this.linkOf(target.node);
       // Connect to any node to discover the others.
-      if (named === undefined && this.mayFind) this.leaderLink(turn);
-      named?.want(turn);
+      if (named === undefined && this.mayDiscover) this.leaderLink(turn);
+      named?.ensureConnected(turn);
       return named?.state === "ready" ? named : undefined;
     }
     const skip = target === "follower" && this.links.length > 1 ? this.leader : undefined;
@@ -82,7 +82,7 @@ export class Router {
       if (ready !== undefined) return ready;
     }
     const link = this.firstUsable(this.probe + attempt, turn.now, skip) ?? this.firstUsable(0, turn.now);
-    link?.want(turn);
+    link?.ensureConnected(turn);
     return link?.state === "ready" ? link : undefined;
   }
 
@@ -106,7 +106,7 @@ export class Router {
     if (hint.leader === "") return false;
     let link = this.linkOf(hint.leader);
     if (link === undefined) {
-      if (hint.leaderAddress === "" || !this.hasRoom()) return false;
+      if (hint.leaderAddress === "" || !this.canAddLink()) return false;
       link = this.add({ node: hint.leader, address: hint.leaderAddress });
     }
     this.leader = link;
@@ -116,22 +116,22 @@ export class Router {
   /**
    * Handles a node's hello: adds the nodes that it lists, and adopts its leader hint if no leader is known.
    */
-  greetedWith(hello: LeaderHint & Pick<ServerHello, "node" | "nodes">): void {
+  onHandshake(hello: LeaderHint & Pick<ServerHello, "node" | "nodes">): void {
     // A node may not know where another one listens.
     const nodes = (hello.nodes ?? []).filter(({ address }) => address !== "");
-    this.greetedAny = true;
+    this.hasHandshaken = true;
     if (hello.leader === hello.node) this.members = nodes;
     for (const { node, address } of nodes) {
       const known = this.links.find((link) => link.peer.node === node && !link.isOpenToAny);
-      if (known !== undefined) known.toldAddress(address);
-      else if (this.hasRoom()) this.add({ node, address });
+      if (known !== undefined) known.setAlternateAddress(address);
+      else if (this.canAddLink()) this.add({ node, address });
     }
     if (this.leader === undefined) this.learn(hello);
   }
 
   /** Whether an unknown node may still be discovered, because no handshake has completed yet. */
-  get mayFind(): boolean {
-    return this.config.findsNodes && !this.greetedAny;
+  get mayDiscover(): boolean {
+    return this.config.findsNodes && !this.hasHandshaken;
   }
 
   /**
@@ -150,7 +150,7 @@ export class Router {
     return named.length === 0 ? peers : named;
   }
 
-  private hasRoom(): boolean {
+  private canAddLink(): boolean {
     return this.links.length < this.config.peers.length + learnedPeersMax;
   }
 
@@ -179,7 +179,7 @@ export class Router {
   }
 
   /** Calls are succeeding again. */
-  forgetRefusal(): void {
+  clearLastError(): void {
     this.latestError = undefined;
   }
 

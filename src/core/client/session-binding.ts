@@ -69,16 +69,16 @@ export class SessionBinding {
    * if it is first.
    * @returns false if it cannot be sent now, or not in the same frame.
    */
-  take(position: number, inFlightMax: number, follow: number | undefined): boolean {
+  bind(position: number, inFlightMax: number, expectedSequence: number | undefined): boolean {
     if (this.expired) return false;
     const call = this.queue.at(position);
-    if (call.sequence !== 0) return follow === undefined || follow === call.sequence;
+    if (call.sequence !== 0) return expectedSequence === undefined || expectedSequence === call.sequence;
     if (this.retired) return false;
     const head = this.queue.head;
     const oldest = head < this.boundEnd ? this.queue.at(head).sequence : this.nextSequence;
     // Nodes remember this many sequences, and every unanswered one must stay within that window.
     if (this.nextSequence + call.bodies.length - oldest > inFlightMax) return false;
-    if (follow !== undefined && follow !== this.nextSequence) return false;
+    if (expectedSequence !== undefined && expectedSequence !== this.nextSequence) return false;
     call.sequence = this.nextSequence;
     this.nextSequence += call.bodies.length;
     this.boundEnd = position + 1;
@@ -92,7 +92,7 @@ export class SessionBinding {
       if (call.state === "gone") continue;
       if (call.state === "kept") this.queue.remove(call);
       call.sequence = 0;
-      call.open = 0;
+      call.attemptsInFlight = 0;
       call.uncertain = false;
     }
     this.retired = true;
@@ -123,7 +123,7 @@ export class SessionBinding {
     }
     for (let p = this.queue.head; p < this.boundEnd; p++) {
       const call = this.queue.at(p);
-      if (call.state === "gone" || call.open > 0) continue;
+      if (call.state === "gone" || call.attemptsInFlight > 0) continue;
       if (call.uncertain) this.events.lost(call, turn);
       else {
         this.unbindFrom(p);

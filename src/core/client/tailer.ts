@@ -23,7 +23,7 @@ interface TailState extends Waiter {
   /** The node that responded last. The tail stays with it. */
   link: Link | undefined;
   /** Whether a request is in flight. */
-  asked: boolean;
+  inFlight: boolean;
   /** The tail has had a response. From then on, deleted entries are an error and are not skipped. */
   begun: boolean;
   paused: boolean;
@@ -31,7 +31,7 @@ interface TailState extends Waiter {
    * A response that arrived while the tail was paused. There is at most one, because a paused tail sends no
    * requests.
    */
-  held: Entries | undefined;
+  buffered: Entries | undefined;
 }
 
 /**
@@ -42,13 +42,13 @@ interface TailState extends Waiter {
 export class Tailer {
   private readonly config: ClientConfig;
   private readonly router: Router;
-  private readonly draw: () => number;
+  private readonly random: () => number;
   private readonly tails = new Map<number, TailState>();
 
-  constructor(config: ClientConfig, router: Router, draw: () => number) {
+  constructor(config: ClientConfig, router: Router, random: () => number) {
     this.config = config;
     this.router = router;
-    this.draw = draw;
+    this.random = random;
   }
 
   get size(): number {
@@ -58,7 +58,8 @@ export class Tailer {
   /** Whether there is something to request or deliver at `now`. */
   waiting(now: Micros): boolean {
     for (const tail of this.tails.values()) {
-      if (!tail.asked && !tail.paused && (tail.held !== undefined || now >= tail.notBefore)) return true;
+      if (!tail.inFlight && !tail.paused && (tail.buffered !== undefined || now >= tail.notBefore))
+        return true;
     }
     return false;
   }
@@ -68,17 +69,17 @@ export class Tailer {
     const tail: TailState = {
       call,
       plan,
-      backoff: new Backoff(delays, this.draw),
+      backoff: new Backoff(delays, this.random),
       next: plan.from,
       attempt: 0,
       notBefore: 0,
       link: undefined,
-      asked: false,
+      inFlight: false,
       begun: false,
       paused: false,
-      held: undefined,
-      answered: (response, link, turn) => this.answered(tail, response, link, turn),
-      lost: (_link, turn) => again(tail, turn.now),
+      buffered: undefined,
+      onResponse: (response, link, turn) => this.onResponse(tail, response, link, turn),
+      lost: (_link, turn) => scheduleRetry(tail, turn.now),
     };
     this.tails.set(call, tail);
   }
@@ -91,16 +92,16 @@ export class Tailer {
 
   pump(turn: Turn): void {
     for (const tail of this.tails.values()) {
-      if (tail.held !== undefined && !tail.paused) {
-        deliver(tail, tail.held, turn);
-        tail.held = undefined;
+      if (tail.buffered !== undefined && !tail.paused) {
+        deliver(tail, tail.buffered, turn);
+        tail.buffered = undefined;
       }
       if (!wantsEntries(tail) || turn.now < tail.notBefore) continue;
       const { target, entriesMax, bytesMax, wait } = tail.plan;
       const stays = target === "any" && tail.link?.state === "ready";
       const link = stays ? tail.link : this.router.readLink(target, tail.attempt, turn);
       if (link === undefined) continue;
-      tail.asked = true;
+      tail.inFlight = true;
       const request = {
         type: "tail",
         from: tail.next,
@@ -115,14 +116,14 @@ export class Tailer {
     }
   }
 
-  private answered(tail: TailState, response: ClientResponse, link: Link, turn: Turn): void {
+  private onResponse(tail: TailState, response: ClientResponse, link: Link, turn: Turn): void {
     if (this.tails.get(tail.call) !== tail) return;
     if (response.type === "fault") {
       const error = errorOf(response);
       const { firstIndex } = error;
       if (tail.plan.orFirst && !tail.begun && firstIndex !== undefined && firstIndex > tail.next) {
         tail.next = firstIndex;
-        tail.asked = false;
+        tail.inFlight = false;
         return;
       }
       if (response.retry === "never") {
@@ -133,11 +134,11 @@ export class Tailer {
       this.router.noteRefusal(error);
       if (tail.plan.target === "leader") this.router.notLeader(link, response);
       else this.router.learn(response);
-      again(tail, turn.now + tail.backoff.next());
+      scheduleRetry(tail, turn.now + tail.backoff.next());
       return;
     }
     if (response.type !== "entries" || !follows(tail.next, response)) {
-      again(tail, turn.now + tail.backoff.next());
+      scheduleRetry(tail, turn.now + tail.backoff.next());
       this.router.drop(
         link,
         turn,
@@ -146,7 +147,7 @@ export class Tailer {
       );
       return;
     }
-    tail.asked = false;
+    tail.inFlight = false;
     tail.begun = true;
     tail.link = link;
     tail.backoff.reset();
@@ -154,7 +155,7 @@ export class Tailer {
     if (response.next === tail.next && tail.plan.wait === 0) {
       tail.notBefore = turn.now + this.config.retryDelayMin;
     }
-    if (tail.paused) tail.held = response;
+    if (tail.paused) tail.buffered = response;
     else deliver(tail, response, turn);
   }
 
@@ -178,11 +179,11 @@ export class Tailer {
 }
 
 function wantsEntries(tail: TailState): boolean {
-  return !tail.asked && !tail.paused && tail.held === undefined;
+  return !tail.inFlight && !tail.paused && tail.buffered === undefined;
 }
 
-function again(tail: TailState, notBefore: Micros): void {
-  tail.asked = false;
+function scheduleRetry(tail: TailState, notBefore: Micros): void {
+  tail.inFlight = false;
   tail.attempt += 1;
   tail.link = undefined;
   tail.notBefore = notBefore;

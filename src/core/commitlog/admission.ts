@@ -28,8 +28,8 @@ export type Admitted =
     }
   | { readonly kind: "refused"; readonly error: LogError };
 
-const nothingKnown: readonly number[] = [];
-const nothingFresh: readonly EntryContent[] = [];
+const noDuplicates: readonly number[] = [];
+const noContents: readonly EntryContent[] = [];
 
 /**
  * The leader's admission check, which makes appends idempotent. It checks each append against the sessions as
@@ -61,21 +61,21 @@ export class Admission {
     const tooLarge = this.checkSizes(batch.bodies);
     if (tooLarge !== undefined) return { kind: "refused", error: tooLarge };
     const { session, firstSequence, bodies } = batch;
-    if (session === 0) return { kind: "admitted", known: nothingKnown, contents: contentsOf(batch, 0) };
+    if (session === 0) return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0) };
     const first = this.table.admit(session, firstSequence);
     if (first.kind === "fresh")
-      return { kind: "admitted", known: nothingKnown, contents: contentsOf(batch, 0) };
+      return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0) };
     if (first.kind === "refused") return { kind: "refused", error: refusal(first.code, batch) };
     const known = [first.index];
     for (let i = 1; i < bodies.length; i++) {
-      const standing = this.table.admit(session, firstSequence + i);
-      if (standing.kind !== "duplicate") {
-        assert(standing.kind === "fresh", "the sequence after a session's last one is new");
+      const status = this.table.admit(session, firstSequence + i);
+      if (status.kind !== "duplicate") {
+        assert(status.kind === "fresh", "the sequence after a session's last one is new");
         return { kind: "admitted", known, contents: contentsOf(batch, i) };
       }
-      known.push(standing.index);
+      known.push(status.index);
     }
-    return { kind: "admitted", known, contents: nothingFresh };
+    return { kind: "admitted", known, contents: noContents };
   }
 
   /**

@@ -17,7 +17,7 @@ import type { StateMachine } from "./state-machine.ts";
 export interface CommitLogEvents {
   session(session: number, change: "opened" | "evicted"): void;
   /** A snapshot marker was applied: take a snapshot of the current state. */
-  point?(at: Micros): void;
+  snapshotMarker?(at: Micros): void;
 }
 
 /** The format of a group that was never upgraded. */
@@ -110,7 +110,7 @@ export class CommitLog implements StateMachine {
     const change = changeOf(entry);
     if (change === undefined) this.lastConfiguration = bodyOf(entry).slice();
     else if (change.kind === "format") this.groupFormat = Math.max(this.groupFormat, change.version);
-    else if (change.kind === "point") this.events?.point?.(change.at);
+    else if (change.kind === "point") this.events?.snapshotMarker?.(change.at);
     else if (change.kind === "members") this.latestMembers = { index: entry.index, members: change.members };
     // Two leaders may each have moved the start, so never move it back.
     else if (change.before.index > this.groupStart.index) this.groupStart = change.before;
@@ -165,8 +165,8 @@ export class CommitLog implements StateMachine {
  * @param localLimit this node's session limit, for entries that carry none.
  * @returns the evicted sessions.
  */
-export function applyOpening(table: SessionTable, entry: Entry, own: number): readonly number[] {
-  return table.open(entry.index, sessionsMaxOf(entry, own));
+export function applyOpening(table: SessionTable, entry: Entry, localLimit: number): readonly number[] {
+  return table.open(entry.index, sessionsMaxOf(entry, localLimit));
 }
 
 /**

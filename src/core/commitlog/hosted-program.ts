@@ -27,7 +27,7 @@ export class HostedProgram {
   apply(entry: Entry): void {
     if (this.fault !== undefined) throw this.fault;
     const { index, term } = entry;
-    if (index <= this.ownIndex) return this.outcomes.forget(index);
+    if (index <= this.persistedIndex) return this.outcomes.forget(index);
     let outcome: Uint8Array;
     try {
       outcome = this.application.apply({ index, term, body: bodyOf(entry) });
@@ -54,7 +54,7 @@ export class HostedProgram {
   }
 
   /** The last index on disk, for a program that persists its own state. */
-  private get ownIndex(): number {
+  private get persistedIndex(): number {
     return this.application.appliedIndex ?? -1;
   }
 
@@ -100,7 +100,7 @@ export class HostedProgram {
   restore({ outcomes, state }: ProgramSnapshot<readonly Uint8Array[]>, index: number): void {
     const kept = Outcomes.from(this.limits, outcomes);
     try {
-      if (this.ownIndex < index) this.application.restore(state);
+      if (this.persistedIndex < index) this.application.restore(state);
     } catch (cause) {
       // A program that finds its snapshot corrupt throws a LogError, and is then given an older one.
       throw cause instanceof LogError ? cause : this.failed("as it read its snapshot", cause);

@@ -1,6 +1,4 @@
 import { entryBodyBytesMax } from "../base/entry.ts";
-import { LogError } from "../base/errors.ts";
-import { frameBytesMax } from "../io/network.ts";
 
 /** The upper bound of `sessionsMax`, and so of any session table, whichever leader's limit it follows. */
 export const sessionsCeiling = 1_000_000;
@@ -69,41 +67,3 @@ export const defaultCommitLogLimits: CommitLogLimits = {
  * sufficient bound.
  */
 export const frameItemsMax = 65_536;
-
-/** Frame bytes besides the bodies: a fixed part, and index, term and length of each entry. */
-const frameFixedBytes = 64;
-const frameEntryBytes = 20;
-
-/** @throws LogError `bad-configuration` that names the limit, its value and what is allowed. */
-export function checkCommitLogLimits(limits: CommitLogLimits): void {
-  check("sessionsMax", limits.sessionsMax, 1, sessionsCeiling);
-  check("inFlightMax", limits.inFlightMax, 1, frameItemsMax);
-  check("entryBodyBytesMax", limits.entryBodyBytesMax, 1, entryBodyBytesMax);
-  // A session's batch must lie within the sequences that are kept, or a retry of it could not be answered.
-  check("appendEntriesMax", limits.appendEntriesMax, 1, limits.inFlightMax);
-  check(
-    "appendBytesMax",
-    limits.appendBytesMax,
-    limits.entryBodyBytesMax,
-    frameRoom(limits.appendEntriesMax),
-  );
-  check("tailEntriesMax", limits.tailEntriesMax, 1, frameItemsMax);
-  check("tailBytesMax", limits.tailBytesMax, 1, frameRoom(limits.tailEntriesMax));
-}
-
-function frameRoom(entries: number): number {
-  return frameBytesMax - frameFixedBytes - frameEntryBytes * entries;
-}
-
-function check(
-  name: Exclude<keyof CommitLogLimits, "outcomes">,
-  value: number,
-  low: number,
-  high: number,
-): void {
-  if (Number.isSafeInteger(value) && value >= low && value <= high) return;
-  throw new LogError(
-    "bad-configuration",
-    `${name} is ${value}; it must be an integer from ${low} to ${high}`,
-  );
-}

@@ -8,7 +8,7 @@ import { snapshotChunkBytesMax } from "./application.ts";
 import { readLogEnd, writeLogEnd } from "./group-entry.ts";
 import { frameItemsMax } from "./limits.ts";
 import type { SessionRecord } from "./session-table.ts";
-import { ChunkWriter, chunkKinds, damagedSnapshot, openChunk, wholeFields } from "./snapshot-chunk.ts";
+import { ChunkWriter, chunkKinds, corruptSnapshot, decodeFields, openChunk } from "./snapshot-chunk.ts";
 
 /** A commit log's state, apart from its sessions and its program. */
 export interface GroupState {
@@ -100,30 +100,30 @@ export function readSnapshot(chunks: Iterable<Uint8Array>): LogSnapshot {
   let number = 0;
   let ended = false;
   for (const chunk of chunks) {
-    if (ended) throw damagedSnapshot("a snapshot has chunks after its end");
+    if (ended) throw corruptSnapshot("a snapshot has chunks after its end");
     const { kind, content } = openChunk(chunk, number);
     if ((number === 0) !== (kind === chunkKinds.head))
-      throw damagedSnapshot("a snapshot must start with its only head chunk");
+      throw corruptSnapshot("a snapshot must start with its only head chunk");
     number += 1;
-    if (kind === chunkKinds.head) state = wholeFields(() => readHead(content));
+    if (kind === chunkKinds.head) state = decodeFields(() => readHead(content));
     else if (kind === chunkKinds.sessions) {
-      while (content.remaining > 0) sessions.push(wholeFields(() => readSession(content)));
+      while (content.remaining > 0) sessions.push(decodeFields(() => readSession(content)));
     } else if (kind === chunkKinds.application || kind === chunkKinds.outcomes) {
       if (content.remaining > snapshotChunkBytesMax)
-        throw damagedSnapshot("a chunk of a snapshot is too large");
+        throw corruptSnapshot("a chunk of a snapshot is too large");
       const part = kind === chunkKinds.outcomes ? program.outcomes : program.state;
       part.push(content.raw(content.remaining));
     } else if (kind === chunkKinds.end) {
-      ended = wholeFields(() => content.u32()) === sessions.length;
-      if (!ended) throw damagedSnapshot("a snapshot's session count is wrong");
-    } else throw damagedSnapshot(`a snapshot has a chunk of kind ${kind}`);
+      ended = decodeFields(() => content.u32()) === sessions.length;
+      if (!ended) throw corruptSnapshot("a snapshot's session count is wrong");
+    } else throw corruptSnapshot(`a snapshot has a chunk of kind ${kind}`);
   }
-  if (state === undefined || !ended) throw damagedSnapshot("a snapshot ends before its last chunk");
+  if (state === undefined || !ended) throw corruptSnapshot("a snapshot ends before its last chunk");
   return { state, sessions, program };
 }
 
 function readHead(r: ByteReader): GroupState {
-  if (r.u32() !== snapshotMagic) throw damagedSnapshot("not a snapshot of a commit log");
+  if (r.u32() !== snapshotMagic) throw corruptSnapshot("not a snapshot of a commit log");
   const version = r.u16();
   if (version !== snapshotVersion) throw new LogError("wrong-version", `a snapshot of version ${version}`);
   const format = r.u16();
@@ -138,7 +138,7 @@ function readHead(r: ByteReader): GroupState {
 function readSession(r: ByteReader): SessionRecord {
   const [id, lastSequence, lastIndex, count] = [r.u64(), r.u64(), r.u64(), r.u32()];
   if (count > frameItemsMax || count * 8 > r.remaining)
-    throw damagedSnapshot(`session ${id} ends before its indexes`);
+    throw corruptSnapshot(`session ${id} ends before its indexes`);
   const indexes: number[] = [];
   for (let left = count; left > 0; left--) indexes.push(r.u64());
   return { id, lastSequence, lastIndex, indexes };

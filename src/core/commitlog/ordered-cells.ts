@@ -3,15 +3,15 @@ export interface Cell<T> {
   readonly key: string;
   value: T;
   /** For iterators: the number of the last iteration that is done with this cell. */
-  passed: number;
+  visitedEpoch: number;
   /** A removed cell keeps its predecessor, so that an iterator positioned on it can continue. */
   before: Cell<T> | undefined;
   after: Cell<T> | undefined;
-  gone: boolean;
+  removed: boolean;
 }
 
 /** The average number of keys per bucket at which another bucket is split. */
-const partKeys = 1_024;
+const keysPerBucket = 1_024;
 
 /**
  * An insertion-ordered map. A `Map` with a million keys stalls for hundreds of milliseconds whenever it is
@@ -19,27 +19,27 @@ const partKeys = 1_024;
  * Source: W. Litwin, Linear Hashing (VLDB 1980).
  */
 export class OrderedCells<T> {
-  private readonly parts: Map<string, Cell<T>>[] = [new Map<string, Cell<T>>()];
+  private readonly buckets: Map<string, Cell<T>>[] = [new Map<string, Cell<T>>()];
   /** The number of buckets when this round of doubling began. Those before `splitCount` have been split. */
-  private half = 1;
-  private divided = 0;
+  private roundSize = 1;
+  private splitCount = 0;
   private first: Cell<T> | undefined;
   private last: Cell<T> | undefined;
   size = 0;
 
   get(key: string): Cell<T> | undefined {
-    return this.partOf(key).get(key);
+    return this.bucketOf(key).get(key);
   }
 
   /** @param key must be absent. */
-  add(key: string, value: T, passed: number): void {
-    const cell: Cell<T> = { key, value, passed, before: this.last, after: undefined, gone: false };
+  add(key: string, value: T, visitedEpoch: number): void {
+    const cell: Cell<T> = { key, value, visitedEpoch, before: this.last, after: undefined, removed: false };
     if (this.last === undefined) this.first = cell;
     else this.last.after = cell;
     this.last = cell;
-    this.partOf(key).set(key, cell);
+    this.bucketOf(key).set(key, cell);
     this.size += 1;
-    if (this.size > this.parts.length * partKeys) this.divideNext();
+    if (this.size > this.buckets.length * keysPerBucket) this.splitNext();
   }
 
   remove(cell: Cell<T>): void {
@@ -48,37 +48,37 @@ export class OrderedCells<T> {
     else before.after = after;
     if (after === undefined) this.last = before;
     else after.before = before;
-    cell.gone = true;
-    this.partOf(key).delete(key);
+    cell.removed = true;
+    this.bucketOf(key).delete(key);
     this.size -= 1;
   }
 
   /** The cell after `cell`, which may have been removed since; the first cell if `cell` is undefined. */
   next(cell: Cell<T> | undefined): Cell<T> | undefined {
     let from = cell;
-    while (from?.gone === true) from = from.before;
+    while (from?.removed === true) from = from.before;
     return from === undefined ? this.first : from.after;
   }
 
-  private partOf(key: string): Map<string, Cell<T>> {
-    const { parts } = this;
-    if (parts.length === 1) return parts[0] as Map<string, Cell<T>>;
+  private bucketOf(key: string): Map<string, Cell<T>> {
+    const { buckets } = this;
+    if (buckets.length === 1) return buckets[0] as Map<string, Cell<T>>;
     const hash = hashOf(key);
-    const place = hash & (this.half - 1);
-    return parts[place < this.divided ? hash & (2 * this.half - 1) : place] as Map<string, Cell<T>>;
+    const slot = hash & (this.roundSize - 1);
+    return buckets[slot < this.splitCount ? hash & (2 * this.roundSize - 1) : slot] as Map<string, Cell<T>>;
   }
 
-  private divideNext(): void {
-    const { parts, divided, half } = this;
-    const part = parts[divided] as Map<string, Cell<T>>;
-    const [stays, goes] = [new Map<string, Cell<T>>(), new Map<string, Cell<T>>()];
-    for (const [key, cell] of part) ((hashOf(key) & half) === 0 ? stays : goes).set(key, cell);
-    parts[divided] = stays;
-    parts.push(goes);
-    this.divided += 1;
-    if (this.divided < half) return;
-    this.half *= 2;
-    this.divided = 0;
+  private splitNext(): void {
+    const { buckets, splitCount, roundSize } = this;
+    const bucket = buckets[splitCount] as Map<string, Cell<T>>;
+    const [stays, moves] = [new Map<string, Cell<T>>(), new Map<string, Cell<T>>()];
+    for (const [key, cell] of bucket) ((hashOf(key) & roundSize) === 0 ? stays : moves).set(key, cell);
+    buckets[splitCount] = stays;
+    buckets.push(moves);
+    this.splitCount += 1;
+    if (this.splitCount < roundSize) return;
+    this.roundSize *= 2;
+    this.splitCount = 0;
   }
 }
 

@@ -3,7 +3,7 @@ import { LogError } from "../base/errors.ts";
 import { noOutcome } from "./application.ts";
 import type { OutcomeLimits } from "./limits.ts";
 import { defaultOutcomeLimits, outcomeBytesMax } from "./limits.ts";
-import { damagedSnapshot, wholeFields } from "./snapshot-chunk.ts";
+import { corruptSnapshot, decodeFields } from "./snapshot-chunk.ts";
 
 /** The error to return if one of these outcomes is unknown; undefined if all are known. */
 export function unknownOutcome(
@@ -94,35 +94,35 @@ export class Outcomes {
     const block = this.blocks.findLast(({ indexes }) => (indexes[0] as number) <= index);
     if (block === undefined) return noOutcome;
     const { indexes, starts, bytes } = block;
-    const place = placeOf(indexes, index);
-    if (indexes[place] !== index) return noOutcome;
-    return starts[place] === -1 ? undefined : bytes.subarray(starts[place], endOf(block, place));
+    const slot = lowerBound(indexes, index);
+    if (indexes[slot] !== index) return noOutcome;
+    return starts[slot] === -1 ? undefined : bytes.subarray(starts[slot], endOf(block, slot));
   }
 
   /** A point-in-time copy, in chunks. Later changes do not affect it. */
   snapshot(): Iterator<Uint8Array, undefined> {
     const blocks = this.blocks.map((block) => ({ block, count: block.indexes.length }));
-    return pieces(this.forgottenTo, blocks);
+    return encodeChunks(this.forgottenTo, blocks);
   }
 
   /** @throws LogError `damaged` unless the chunks form a valid snapshot. */
   static from(limits: OutcomeLimits | undefined, snapshot: readonly Uint8Array[]): Outcomes {
     const outcomes = new Outcomes(limits);
-    for (const piece of snapshot) {
-      const r = new ByteReader(piece);
-      wholeFields(() => {
+    for (const chunk of snapshot) {
+      const r = new ByteReader(chunk);
+      decodeFields(() => {
         outcomes.forget(r.index());
-        for (let left = r.u32(); left > 0; left--) outcomes.take(r);
+        for (let left = r.u32(); left > 0; left--) outcomes.restoreOne(r);
       });
     }
     return outcomes;
   }
 
-  private take(r: ByteReader): void {
+  private restoreOne(r: ByteReader): void {
     const index = r.u64();
     const length = r.u32();
     const last = this.blocks[this.blocks.length - 1]?.indexes ?? [];
-    if (index <= (last[last.length - 1] ?? -1)) throw damagedSnapshot("outcomes are out of order");
+    if (index <= (last[last.length - 1] ?? -1)) throw corruptSnapshot("outcomes are out of order");
     if (length !== tooLarge) return this.keep(index, r.raw(length));
     const block = this.blockFor(0);
     block.indexes.push(index);
@@ -131,7 +131,7 @@ export class Outcomes {
   }
 }
 
-function* pieces(
+function* encodeChunks(
   forgottenTo: number,
   blocks: readonly { readonly block: Block; readonly count: number }[],
 ): Generator<Uint8Array, undefined> {
@@ -150,14 +150,14 @@ function* pieces(
 }
 
 /** The end of the outcome in a slot, which is the start of the next one. */
-function endOf({ starts, used }: Block, place: number): number {
-  for (let next = place + 1; next < starts.length; next++)
+function endOf({ starts, used }: Block, slot: number): number {
+  for (let next = slot + 1; next < starts.length; next++)
     if (starts[next] !== -1) return starts[next] as number;
   return used;
 }
 
 /** The first slot whose index is not below `index`. */
-function placeOf(indexes: readonly number[], index: number): number {
+function lowerBound(indexes: readonly number[], index: number): number {
   let [low, high] = [0, indexes.length];
   while (low < high) {
     const middle = (low + high) >> 1;

@@ -12,7 +12,6 @@ import { frameItemsMax } from "./limits.ts";
  */
 const frameMagic = 0x51_43;
 const frameVersion = 1;
-export const frameHeaderBytes = 8;
 /** Offsets of the type and the request id, for code that reads nothing else of a frame. */
 export const frameTypeAt = 3;
 export const requestIdAt = 4;
@@ -53,7 +52,7 @@ export function openFrame<T>(
  * Reads an item count, and checks that the rest of the frame can hold that many items of at least `bytesMin`
  * each.
  */
-export function counted(r: ByteReader, bytesMin: number): number {
+export function readCount(r: ByteReader, bytesMin: number): number {
   const count = r.u32();
   if (count > frameItemsMax) throw malformed(`${count} items exceed the limit of ${frameItemsMax}`);
   if (count * bytesMin > r.remaining) throw malformed(`${count} items in ${r.remaining} bytes`);

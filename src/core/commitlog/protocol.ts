@@ -21,7 +21,7 @@ export const clientVersionMin = 1;
  */
 export const clientVersionMax = 5;
 /** The highest version requested by a client that does not discover nodes. */
-export const clientVersionKnowing = 4;
+export const clientVersionWithoutDiscovery = 4;
 
 export type ClientRequest =
   | ClientHello
@@ -357,7 +357,7 @@ export interface ServerIdentity extends LeaderHint {
 }
 
 /** Responds to a hello with the highest common version, or with a fault that describes the mismatch. */
-export function answerHello(hello: ClientHello, self: ServerIdentity): ServerHello | Fault {
+export function respondToHello(hello: ClientHello, self: ServerIdentity): ServerHello | Fault {
   const refuse = (code: FaultCode, message: string): Fault =>
     faultOf(hello.requestId, new LogError(code, message), self);
   const version = Math.min(hello.versionHigh, clientVersionMax);
@@ -378,12 +378,12 @@ export function answerHello(hello: ClientHello, self: ServerIdentity): ServerHel
  * Whether a node's cluster differs from the one that the client expects. An empty value matches anything: the
  * client accepts any cluster, or the node is not bootstrapped yet.
  */
-export function isOtherCluster(wanted: string, own: string): boolean {
-  return wanted !== own && wanted !== "" && own !== "";
+export function isOtherCluster(wanted: string, actual: string): boolean {
+  return wanted !== actual && wanted !== "" && actual !== "";
 }
 
-export function wrongCluster(wanted: string, own: string): LogError {
-  return new LogError("wrong-cluster", `client wants cluster ${wanted}, node belongs to ${own}`);
+export function wrongCluster(wanted: string, actual: string): LogError {
+  return new LogError("wrong-cluster", `client wants cluster ${wanted}, node belongs to ${actual}`);
 }
 
 /** @returns the indexes as the fewest runs, in order. `terms` gives the term of the entry at an index. */

@@ -4,7 +4,6 @@ import type { MembersChange } from "../raft/members.ts";
 import type { Append, ClientHello, ClientRequest } from "./protocol.ts";
 import {
   addressBytesMax,
-  counted,
   groupOf,
   header,
   idBytesMax,
@@ -13,6 +12,7 @@ import {
   node,
   oneOf,
   openFrame,
+  readCount,
   view,
 } from "./protocol-frame.ts";
 
@@ -162,7 +162,7 @@ function decodeClientHello(r: ByteReader, requestId: number): ClientHello {
 function decodeAppend(r: ByteReader, requestId: number): Append {
   const session = r.u64();
   const firstSequence = r.u64();
-  const count = counted(r, 4);
+  const count = readCount(r, 4);
   if (count === 0) throw malformed("an append without an entry");
   if ((session === 0) !== (firstSequence === 0))
     throw malformed("session and sequence must both be set, or both be 0");

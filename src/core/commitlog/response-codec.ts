@@ -19,7 +19,6 @@ import type {
 import { clientVersionMax } from "./protocol.ts";
 import {
   addressBytesMax,
-  counted,
   groupOf,
   header,
   idBytesMax,
@@ -29,11 +28,12 @@ import {
   nodeOrNone,
   oneOf,
   openFrame,
+  readCount,
   view,
 } from "./protocol-frame.ts";
 
 const messageCharsMax = 256;
-const nothing = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 const votersMax = 64;
 
 const roles: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
@@ -106,7 +106,7 @@ function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended, version: nu
   for (const run of runs) w.u64(run.first).u32(run.count).u64(run.term);
   if (outcomes === undefined || version < 4) return;
   w.u32(outcomes.length);
-  for (const outcome of outcomes) w.u8(outcome === undefined ? 0 : 1).bytes(outcome ?? nothing);
+  for (const outcome of outcomes) w.u8(outcome === undefined ? 0 : 1).bytes(outcome ?? emptyBytes);
 }
 
 function encodeFault(w: ByteWriter, m: Fault, version: number): void {
@@ -231,11 +231,11 @@ function decodeMembers(r: ByteReader): MemberStatus[] {
 
 function decodeAppended(r: ByteReader, requestId: number): Appended {
   const runs: IndexRun[] = [];
-  for (let left = counted(r, 20); left > 0; left--) {
+  for (let left = readCount(r, 20); left > 0; left--) {
     runs.push({ first: r.u64(), count: r.u32(), term: r.u64() });
   }
   if (r.remaining === 0) return { type: "appended", requestId, runs };
-  const count = counted(r, 5);
+  const count = readCount(r, 5);
   if (count === 0) throw malformed("an empty list of outcomes");
   const outcomes = new Array<Uint8Array | undefined>(count);
   for (let i = 0; i < count; i++) {
@@ -249,7 +249,7 @@ function decodeAppended(r: ByteReader, requestId: number): Appended {
 function decodeEntries(r: ByteReader, requestId: number): Entries {
   const next = r.u64();
   const commitIndex = r.index();
-  const count = counted(r, 20);
+  const count = readCount(r, 20);
   const entries = new Array<LogEntry>(count);
   for (let i = 0; i < count; i++) entries[i] = logEntry(r);
   return { type: "entries", requestId, next, commitIndex, entries };

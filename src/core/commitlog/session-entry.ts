@@ -26,9 +26,9 @@ export function openingBody(sessionsMax: number): Uint8Array {
  * because a session that lives too long is harmless.
  * @param localLimit this node's limit, used for the empty bodies that earlier versions wrote.
  */
-export function sessionsMaxOf(entry: Entry, own: number): number {
+export function sessionsMaxOf(entry: Entry, localLimit: number): number {
   const body = bodyOf(entry);
-  if (body.length === 0) return own;
+  if (body.length === 0) return localLimit;
   if (body.length !== bodyBytes) return sessionsCeiling;
   return Math.min(Math.max(getU32(body, 0), 1), sessionsCeiling);
 }

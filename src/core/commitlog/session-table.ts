@@ -4,19 +4,19 @@ import type { SessionLimits } from "./limits.ts";
 import { sessionsCeiling } from "./limits.ts";
 
 /** How an append's sequence relates to its session's earlier appends. */
-export type Standing =
+export type SequenceStatus =
   /** The next sequence of its session. */
   | { readonly kind: "fresh" }
   /** Appended before, at `index`. */
   | { readonly kind: "duplicate"; readonly index: number }
   | { readonly kind: "refused"; readonly code: "session-expired" | "sequence-gap" | "sequence-too-old" };
 
-const fresh: Standing = { kind: "fresh" };
-const expired: Standing = { kind: "refused", code: "session-expired" };
-const gap: Standing = { kind: "refused", code: "sequence-gap" };
-const tooOld: Standing = { kind: "refused", code: "sequence-too-old" };
+const fresh: SequenceStatus = { kind: "fresh" };
+const expired: SequenceStatus = { kind: "refused", code: "session-expired" };
+const gap: SequenceStatus = { kind: "refused", code: "sequence-gap" };
+const tooOld: SequenceStatus = { kind: "refused", code: "sequence-too-old" };
 
-const nobody: readonly number[] = [];
+const noSessions: readonly number[] = [];
 const ringSlotsMin = 8;
 
 interface Session {
@@ -45,14 +45,14 @@ export interface SessionRecord {
  * A snapshot in progress. It iterates from the front of the table, while sessions move to the back when they
  * are used.
  */
-interface Writing {
+interface SnapshotCursor {
   readonly sessions: Iterator<[number, Session]>;
   /** The table's last index when the snapshot began. */
   readonly lastIndex: number;
   /** Sessions last used at or before this index have been emitted. */
-  given: number;
+  emittedUpTo: number;
   /** The old state of sessions that were used or evicted before the snapshot reached them. */
-  readonly aside: [number, Session][];
+  readonly preserved: [number, Session][];
 }
 
 /**
@@ -71,7 +71,7 @@ export class SessionTable {
   private newest = 0;
   /** The highest index that was opened or recorded. */
   private lastIndex = -1;
-  private writing: Writing | undefined;
+  private cursor: SnapshotCursor | undefined;
 
   constructor(limits: Pick<SessionLimits, "inFlightMax">) {
     this.limits = limits;
@@ -104,10 +104,10 @@ export class SessionTable {
     const session = { owner: this.owner, lastSequence: 0, lastIndex: index, ring: new Float64Array(0) };
     this.sessions.set(index, session);
     this.newest = index;
-    if (this.sessions.size <= sessionsMax) return nobody;
+    if (this.sessions.size <= sessionsMax) return noSessions;
     const evicted: number[] = [];
     for (const [id, oldest] of this.sessions) {
-      this.putAside(id, oldest);
+      this.preserve(id, oldest);
       this.sessions.delete(id);
       evicted.push(id);
       if (this.sessions.size <= sessionsMax) break;
@@ -116,7 +116,7 @@ export class SessionTable {
   }
 
   /** Classifies a session's `sequence` (from 1). Changes nothing. */
-  admit(session: number, sequence: number): Standing {
+  admit(session: number, sequence: number): SequenceStatus {
     const found = this.sessions.get(session);
     if (found === undefined) return expired;
     if (sequence > found.lastSequence) return sequence === found.lastSequence + 1 ? fresh : gap;
@@ -135,17 +135,17 @@ export class SessionTable {
     if (found === undefined || sequence !== found.lastSequence + 1) return false;
     assert(index > this.lastIndex, "sessions are opened and used in log order");
     this.lastIndex = index;
-    this.putAside(session, found);
-    const own = found.owner === this.owner ? found : this.copyOf(found);
+    this.preserve(session, found);
+    const writable = found.owner === this.owner ? found : this.copyOf(found);
     if (this.newest !== session) {
       this.sessions.delete(session);
-      this.sessions.set(session, own);
+      this.sessions.set(session, writable);
       this.newest = session;
-    } else if (own !== found) this.sessions.set(session, own);
-    own.ring = ringFor(own, sequence, this.limits.inFlightMax);
-    own.ring[sequence % own.ring.length] = index;
-    own.lastSequence = sequence;
-    own.lastIndex = index;
+    } else if (writable !== found) this.sessions.set(session, writable);
+    writable.ring = ringFor(writable, sequence, this.limits.inFlightMax);
+    writable.ring[sequence % writable.ring.length] = index;
+    writable.lastSequence = sequence;
+    writable.lastIndex = index;
     return true;
   }
 
@@ -174,33 +174,33 @@ export class SessionTable {
    * sessions that change before they are emitted are copied. One at a time: a second call ends the first.
    */
   snapshot(): Iterator<SessionRecord, undefined> {
-    const writing: Writing = {
+    const cursor: SnapshotCursor = {
       sessions: this.sessions.entries(),
       lastIndex: this.lastIndex,
-      given: -1,
-      aside: [],
+      emittedUpTo: -1,
+      preserved: [],
     };
-    this.writing = writing;
+    this.cursor = cursor;
     // From now on, a session is copied before it is modified.
     this.owner = {};
     const end = (): IteratorResult<SessionRecord, undefined> => {
-      if (this.writing === writing) this.writing = undefined;
+      if (this.cursor === cursor) this.cursor = undefined;
       return { done: true, value: undefined };
     };
     return {
       next: () => {
-        const next = this.writing === writing ? nextOf(writing) : undefined;
+        const next = this.cursor === cursor ? nextOf(cursor) : undefined;
         return next === undefined ? end() : { done: false, value: this.recordOf(...next) };
       },
       return: end,
     };
   }
 
-  private putAside(id: number, session: Session): void {
-    const { writing } = this;
-    if (writing === undefined) return;
+  private preserve(id: number, session: Session): void {
+    const { cursor } = this;
+    if (cursor === undefined) return;
     const { lastIndex } = session;
-    if (lastIndex > writing.given && lastIndex <= writing.lastIndex) writing.aside.push([id, session]);
+    if (lastIndex > cursor.emittedUpTo && lastIndex <= cursor.lastIndex) cursor.preserved.push([id, session]);
   }
 
   private recordOf(id: number, { lastSequence, lastIndex, ring }: Session): SessionRecord {
@@ -236,8 +236,14 @@ export class SessionTable {
       const sequence = lastSequence - indexes.length + 1 + i;
       if (sequence > lastSequence - inFlightMax) ring[sequence % slots] = index;
     }
-    const whole = indexes.length <= lastSequence && (lastSequence === 0 || indexes.length > 0);
-    if (id < 1 || !whole || before !== lastIndex || lastIndex <= this.lastIndex || this.sessions.has(id)) {
+    const isConsistent = indexes.length <= lastSequence && (lastSequence === 0 || indexes.length > 0);
+    if (
+      id < 1 ||
+      !isConsistent ||
+      before !== lastIndex ||
+      lastIndex <= this.lastIndex ||
+      this.sessions.has(id)
+    ) {
       throw new LogError("damaged", `session ${id} does not follow the one before`);
     }
     this.sessions.set(id, { owner: this.owner, lastSequence, lastIndex, ring });
@@ -246,16 +252,16 @@ export class SessionTable {
   }
 }
 
-function nextOf(writing: Writing): [number, Session] | undefined {
-  const aside = writing.aside.pop();
-  if (aside !== undefined || writing.given === writing.lastIndex) return aside;
-  const next = writing.sessions.next();
+function nextOf(cursor: SnapshotCursor): [number, Session] | undefined {
+  const preserved = cursor.preserved.pop();
+  if (preserved !== undefined || cursor.emittedUpTo === cursor.lastIndex) return preserved;
+  const next = cursor.sessions.next();
   // All sessions after the first one used since the snapshot began were also used since then.
-  if (next.done === true || next.value[1].lastIndex > writing.lastIndex) {
-    writing.given = writing.lastIndex;
+  if (next.done === true || next.value[1].lastIndex > cursor.lastIndex) {
+    cursor.emittedUpTo = cursor.lastIndex;
     return undefined;
   }
-  writing.given = next.value[1].lastIndex;
+  cursor.emittedUpTo = next.value[1].lastIndex;
   return next.value;
 }
 

@@ -6,7 +6,7 @@ import { LogError } from "../base/errors.ts";
 export const chunkKinds = { head: 1, sessions: 2, application: 3, end: 4, outcomes: 5 } as const;
 
 /** A chunk's content is followed by its number and a checksum of both. */
-const sealBytes = 8;
+const trailerBytes = 8;
 
 /** Encodes the chunks of one snapshot, each with a number and a checksum. */
 export class ChunkWriter {
@@ -38,25 +38,25 @@ export interface Chunk {
 
 /** @throws LogError damaged unless the chunk is intact and has this number. */
 export function openChunk(chunk: Uint8Array, number: number): Chunk {
-  if (chunk.length <= sealBytes) throw damagedSnapshot(`chunk ${number} of a snapshot is truncated`);
-  const seal = new ByteReader(chunk, chunk.length - sealBytes);
-  if (seal.u32() !== number) throw damagedSnapshot(`chunk ${number} of a snapshot is out of order`);
-  if (seal.u32() !== crc32c(chunk, 0, chunk.length - 4))
-    throw damagedSnapshot(`chunk ${number} of a snapshot has a wrong checksum`);
-  const content = new ByteReader(chunk, 0, chunk.length - sealBytes);
+  if (chunk.length <= trailerBytes) throw corruptSnapshot(`chunk ${number} of a snapshot is truncated`);
+  const trailer = new ByteReader(chunk, chunk.length - trailerBytes);
+  if (trailer.u32() !== number) throw corruptSnapshot(`chunk ${number} of a snapshot is out of order`);
+  if (trailer.u32() !== crc32c(chunk, 0, chunk.length - 4))
+    throw corruptSnapshot(`chunk ${number} of a snapshot has a wrong checksum`);
+  const content = new ByteReader(chunk, 0, chunk.length - trailerBytes);
   return { kind: content.u8(), content };
 }
 
-export function damagedSnapshot(message: string, cause?: unknown): LogError {
+export function corruptSnapshot(message: string, cause?: unknown): LogError {
   return new LogError("damaged", message, cause === undefined ? undefined : { cause });
 }
 
 /** Decodes fields whose checksum is valid. @throws LogError damaged if they are incomplete. */
-export function wholeFields<T>(read: () => T): T {
+export function decodeFields<T>(read: () => T): T {
   try {
     return read();
   } catch (cause) {
     if (!(cause instanceof LogError) || cause.code !== "malformed-frame") throw cause;
-    throw damagedSnapshot("a snapshot ends within a field", cause);
+    throw corruptSnapshot("a snapshot ends within a field", cause);
   }
 }

@@ -7,16 +7,16 @@ interface Snapshot<V> {
   /** The last cell visited. */
   at: Cell<V> | undefined;
   /** The number of keys not yet emitted. */
-  left: number;
+  remaining: number;
   /** The old values of keys that were changed or deleted before the snapshot reached them. */
-  readonly aside: [string, V][];
+  readonly preserved: [string, V][];
 }
 
 /**
  * The most changed cells to skip per emitted value. Each of them has preserved a value, so there is always
  * one to emit.
  */
-const passedMax = 64;
+const skippedMax = 64;
 
 /**
  * A map that can be snapshotted while it changes. A snapshot yields every key with the value that it had when
@@ -45,21 +45,21 @@ export class SnapshotMap<V> {
   set(key: string, value: V): void {
     const cell = this.cells.get(key);
     if (cell === undefined) return this.cells.add(key, value, this.last);
-    this.putAside(cell);
+    this.preserve(cell);
     cell.value = value;
   }
 
   /** Preserves a copy of the value if a snapshot in progress still needs it. */
   beforeEdit(key: string, copy: (value: V) => V): void {
     const cell = this.snapshotting === undefined ? undefined : this.cells.get(key);
-    if (cell !== undefined) this.putAside(cell, copy);
+    if (cell !== undefined) this.preserve(cell, copy);
   }
 
   /** @returns whether there was such a key. */
   delete(key: string): boolean {
     const cell = this.cells.get(key);
     if (cell === undefined) return false;
-    this.putAside(cell);
+    this.preserve(cell);
     const { snapshotting } = this;
     // Move the cursor back, so that it never rests on a removed cell.
     if (snapshotting?.at === cell) snapshotting.at = cell.before;
@@ -84,7 +84,7 @@ export class SnapshotMap<V> {
   snapshot(): IterableIterator<[string, V]> {
     assert(this.snapshotting === undefined, "a map is written out by one snapshot at a time");
     this.last += 1;
-    const snapshot = { number: this.last, at: undefined, left: this.size, aside: [] };
+    const snapshot = { number: this.last, at: undefined, remaining: this.size, preserved: [] };
     this.snapshotting = snapshot;
     const end = (): IteratorResult<[string, V]> => {
       if (this.snapshotting === snapshot) this.snapshotting = undefined;
@@ -101,25 +101,29 @@ export class SnapshotMap<V> {
     return iterator;
   }
 
-  private putAside(cell: Cell<V>, copy?: (value: V) => V): void {
+  private preserve(cell: Cell<V>, copy?: (value: V) => V): void {
     const snapshot = this.snapshotting;
-    if (snapshot === undefined || cell.passed === snapshot.number) return;
-    cell.passed = snapshot.number;
-    snapshot.aside.push([cell.key, copy === undefined ? cell.value : copy(cell.value)]);
+    if (snapshot === undefined || cell.visitedEpoch === snapshot.number) return;
+    cell.visitedEpoch = snapshot.number;
+    snapshot.preserved.push([cell.key, copy === undefined ? cell.value : copy(cell.value)]);
   }
 
   private nextOf(snapshot: Snapshot<V>): [string, V] | undefined {
-    if (snapshot.left === 0) return undefined;
-    snapshot.left -= 1;
+    if (snapshot.remaining === 0) return undefined;
+    snapshot.remaining -= 1;
     // Stop once only preserved values remain: the later cells were added after the snapshot began.
-    for (let passed = 0; passed < passedMax && snapshot.aside.length <= snapshot.left; passed++) {
+    for (
+      let skipped = 0;
+      skipped < skippedMax && snapshot.preserved.length <= snapshot.remaining;
+      skipped++
+    ) {
       const cell = this.cells.next(snapshot.at);
       assert(cell !== undefined, "a key that the snapshot has not emitted is preserved or still in the map");
       snapshot.at = cell;
-      if (cell.passed === snapshot.number) continue;
-      cell.passed = snapshot.number;
+      if (cell.visitedEpoch === snapshot.number) continue;
+      cell.visitedEpoch = snapshot.number;
       return [cell.key, cell.value];
     }
-    return snapshot.aside.pop();
+    return snapshot.preserved.pop();
   }
 }

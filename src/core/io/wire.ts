@@ -53,7 +53,7 @@ export interface WireConnection extends Connection {
   refusal(needs: Permission): string | undefined;
 }
 
-export interface DialledWire extends WireConnection {
+export interface OutboundWire extends WireConnection {
   /** Half-closes the connection. Responses still arrive until the other end closes. */
   end(): void;
   /**
@@ -79,7 +79,7 @@ interface WireEvents {
 }
 
 /** Events of an outbound connection. A FIN from the other end is reported as `closed`. */
-export interface DialledEvents extends WireEvents {
+export interface OutboundEvents extends WireEvents {
   opened(): void;
 }
 
@@ -122,5 +122,5 @@ export interface WireNetwork {
     accept: (connection: WireConnection) => AcceptedEvents | undefined,
     done: Done<Address>,
   ): Listener;
-  connect(address: Address, protocol: WireProtocol, events: DialledEvents): DialledWire;
+  connect(address: Address, protocol: WireProtocol, events: OutboundEvents): OutboundWire;
 }

@@ -56,12 +56,12 @@ function isOneOf({ scheme, id }: Id, identities: readonly Identity[]): boolean {
  * @returns undefined if the ACL is invalid.
  */
 export function storedAcl(
-  asked: readonly Acl[] | null,
+  requested: readonly Acl[] | null,
   identities: readonly Identity[],
 ): readonly Acl[] | undefined {
   const stored = new Map<string, Acl>();
   const add = ({ perms, id }: Acl): void => void stored.set(`${perms} ${id.scheme} ${id.id}`, { perms, id });
-  for (const entry of asked ?? []) {
+  for (const entry of requested ?? []) {
     if (entry.id.scheme === "auth") {
       const users = identities.filter(({ scheme }) => scheme === "digest");
       if (users.length === 0) return undefined;

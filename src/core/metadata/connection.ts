@@ -4,19 +4,19 @@ import type { Micros } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { contain } from "../wire/containment.ts";
 import type { Identity } from "./acl.ts";
-import { Answers } from "./answers.ts";
 import { authenticated, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
+import { runFourLetterWord } from "./four-letter-words.ts";
 import { buffer, ustring } from "./jute.ts";
 import { permissionOf } from "./permissions.ts";
 import { setsHardQuota } from "./quota.ts";
-import { answerRead, isRead } from "./reads.ts";
+import { executeRead, isRead } from "./reads.ts";
 import type { ConnectRequest } from "./records.ts";
 import { authPacket, connectRequest, connectResponse, watcherEvent } from "./records.ts";
+import { ResponseQueue } from "./response-queue.ts";
 import type { MetadataServer } from "./server.ts";
 import type { Watcher } from "./watches.ts";
-import { answerWord } from "./words.ts";
 import type { Outcome, Write } from "./write.ts";
 import { isWrite, putOutcome } from "./write.ts";
 
@@ -46,7 +46,7 @@ export interface Attachment {
   readonly index: number;
 }
 
-const nothingPut: (w: ByteWriter) => void = () => undefined;
+const writeNothing: (w: ByteWriter) => void = () => undefined;
 /**
  * Shared buffers, since frames are encoded one at a time. Records need their own, because a watch may send a
  * frame while a record is being written.
@@ -61,18 +61,18 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   readonly openedAt: Micros;
   readonly openedAtMs: number;
   /** When this server last proposed a heartbeat for the session, to notify the leader through the log. */
-  toldAt: Micros = 0;
+  leaseRequestedAt: Micros = 0;
   /** The time of the latest such heartbeat that the log has committed. */
-  provenAt: Micros = 0;
+  leaseConfirmedAt: Micros = 0;
   /** When this server reported to the leader that the client is silent. */
-  silenceToldAt: Micros = 0;
+  silenceReportedAt: Micros = 0;
   /** When the connection took over its session from another one; 0 if it created the session. */
   resumedAt: Micros = 0;
   attachment: Attachment | undefined;
   readonly socket: WireConnection;
   received = 0;
   lastXid = 0;
-  readonly answers: Answers;
+  readonly responses: ResponseQueue;
   private readonly server: MetadataServer;
   private phase: "greeting" | "connecting" | "open" | "leaving" | "closed" = "greeting";
   private readOnlyFlag = false;
@@ -80,9 +80,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private calls: Call[] = [];
   private callBytes = 0;
   /** The client has half-closed the connection and is waiting for its responses. */
-  private finished = false;
+  private isHalfClosed = false;
   /** The last response is encoded: the connection closes once it is sent. */
-  private isLastAnswered = false;
+  private isLastResponseQueued = false;
 
   constructor(socket: WireConnection, server: MetadataServer) {
     this.socket = socket;
@@ -91,11 +91,11 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.openedAt = server.now;
     this.openedAtMs = server.wallMs;
     this.heardAt = server.now;
-    this.answers = new Answers(socket);
+    this.responses = new ResponseQueue(socket);
   }
 
   get inFlight(): number {
-    return this.calls.length + this.answers.heldFrames;
+    return this.calls.length + this.responses.heldFrames;
   }
 
   get isClosed(): boolean {
@@ -107,38 +107,38 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   frame(frame: Uint8Array): void {
     this.heardAt = this.server.now;
     this.received += 1;
-    if (this.phase === "greeting") this.greet(frame);
+    if (this.phase === "greeting") this.handshake(frame);
     else if (this.phase === "open") this.request(frame);
-    this.pace();
+    this.applyBackpressure();
   }
 
   drained(): void {
-    this.answers.drained();
-    this.pace();
+    this.responses.drained();
+    this.applyBackpressure();
   }
 
   ended(): void {
-    this.finished = true;
-    this.pace();
+    this.isHalfClosed = true;
+    this.applyBackpressure();
   }
 
   word(word: string): void {
-    this.socket.send(new TextEncoder().encode(answerWord(this.server, word)));
+    this.socket.send(new TextEncoder().encode(runFourLetterWord(this.server, word)));
     this.end();
   }
 
   /**
    * Stops reading while the session is being opened, and while too many requests or responses are in flight.
    */
-  private pace(): void {
+  private applyBackpressure(): void {
     if (this.isClosed) return;
     const { requestsInFlightMax, bytesInFlightMax } = this.server.limits;
     const isFull =
-      this.inFlight >= requestsInFlightMax || this.callBytes + this.answers.bytes >= bytesInFlightMax;
-    const busy = isFull || this.answers.blocked || this.phase === "connecting";
+      this.inFlight >= requestsInFlightMax || this.callBytes + this.responses.bytes >= bytesInFlightMax;
+    const busy = isFull || this.responses.blocked || this.phase === "connecting";
     if (busy) this.socket.pause();
     else this.socket.resume();
-    if (this.finished && !busy && this.inFlight === 0) this.end();
+    if (this.isHalfClosed && !busy && this.inFlight === 0) this.end();
   }
 
   /** Closes the connection but not the session. */
@@ -151,23 +151,23 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   closed(): void {
     this.phase = "closed";
     this.calls = [];
-    this.server.left(this);
+    this.server.connectionClosed(this);
   }
 
   // ---- The session
 
-  private greet(frame: Uint8Array): void {
+  private handshake(frame: Uint8Array): void {
     const r = new ByteReader(frame);
-    let asked: ConnectRequest;
+    let packet: ConnectRequest;
     try {
-      asked = connectRequest.get(r);
+      packet = connectRequest.get(r);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       return this.end();
     }
     this.readOnlyFlag = r.remaining > 0;
     this.phase = "connecting";
-    this.server.connect(this, asked);
+    this.server.connect(this, packet);
   }
 
   /** @param attachment undefined if the session no longer exists. */
@@ -183,10 +183,10 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.send(w.finish());
     if (attachment === undefined) return this.end();
     this.attachment = attachment;
-    this.toldAt = this.heardAt;
-    this.provenAt = this.heardAt;
+    this.leaseRequestedAt = this.heardAt;
+    this.leaseConfirmedAt = this.heardAt;
     this.phase = "open";
-    this.pace();
+    this.applyBackpressure();
   }
 
   // ---- Requests
@@ -211,7 +211,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     else if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
     else if (type === operations.sync) this.sync(call, r);
     else this.begin(call, r);
-    this.answer();
+    this.sendResponses();
   }
 
   private propose(call: Call, record: ByteReader): void {
@@ -221,7 +221,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     if (expandsBeyond(this.server.limits.expandedAclBytesMax, { type, record, identities }))
       return this.settleAs(call, errors.invalidAcl);
     this.sequence += 1;
-    this.toldAt = this.heardAt;
+    this.leaseRequestedAt = this.heardAt;
     if (type === operations.closeSession) this.phase = "leaving";
     const { sequence } = this;
     this.server.propose(this, call, { session, attachment: index, sequence, identities, type, record });
@@ -232,7 +232,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     if (path === undefined) return this.settleAs(call, errors.marshalling);
     this.server.sync(this, () => {
       this.settleAs(call, errors.ok, (to) => ustring.put(to, path));
-      this.answer();
+      this.sendResponses();
     });
   }
 
@@ -248,26 +248,26 @@ export class ClientConnection implements AcceptedEvents, Watcher {
         buffer.put(to, null);
         return { err: errors.ok, zxid: 0 };
       };
-    else this.leaveWith(call, errors.unimplemented, -1);
+    else this.closeWith(call, errors.unimplemented, -1);
   }
 
-  private settleAs(call: Call, err: ErrorCode, put: (w: ByteWriter) => void = nothingPut): void {
+  private settleAs(call: Call, err: ErrorCode, put: (w: ByteWriter) => void = writeNothing): void {
     call.settle = (to) => {
       put(to);
       return { err, zxid: this.server.state.zxid };
     };
   }
 
-  private leaveWith(call: Call, err: ErrorCode, zxid: number): void {
+  private closeWith(call: Call, err: ErrorCode, zxid: number): void {
     this.phase = "leaving";
     call.settle = () => ({ err, zxid, last: true });
   }
 
   /** The new identity applies immediately to later requests, but not to earlier ones. */
   private authenticate(call: Call, r: ByteReader): void {
-    const asked = readable(() => authPacket.get(r));
-    const identities = asked && authenticated(this.identities, asked, this.server);
-    if (identities === undefined) return this.leaveWith(call, errors.authFailed, 0);
+    const packet = readable(() => authPacket.get(r));
+    const identities = packet && authenticated(this.identities, packet, this.server);
+    if (identities === undefined) return this.closeWith(call, errors.authFailed, 0);
     this.identities = identities;
     call.settle = () => ({ err: errors.ok, zxid: 0 });
   }
@@ -283,7 +283,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       identities,
       bytesMax: limits.responseBytesMax,
     };
-    const err = readable(() => answerRead(type, context, r, to)) ?? errors.marshalling;
+    const err = readable(() => executeRead(type, context, r, to)) ?? errors.marshalling;
     // An event of setWatches may have closed the connection before its other watches were set.
     if (this.isClosed) watches.forget(this);
     return { err, zxid: state.zxid };
@@ -293,27 +293,27 @@ export class ClientConnection implements AcceptedEvents, Watcher {
 
   /** Called when a request of this connection has been applied from the log. */
   applied(call: Call, write: Write, outcome: Outcome, zxid: number): void {
-    this.heardByLeader(call.since);
+    this.extendLease(call.since);
     const last = call.type === operations.closeSession;
     call.settle = (to) => {
       if (outcome.err === errors.ok) putOutcome(to, write, outcome);
       return { err: outcome.err, zxid, last };
     };
-    this.answer();
-    this.pace();
+    this.sendResponses();
+    this.applyBackpressure();
   }
 
   /** Called when the log has committed the heartbeat that this server proposed at time `at`. */
-  prove(at: Micros): void {
-    this.heardByLeader(at);
-    if (!this.isClosed) this.answer();
-    this.pace();
+  confirmLease(at: Micros): void {
+    this.extendLease(at);
+    if (!this.isClosed) this.sendResponses();
+    this.applyBackpressure();
   }
 
-  private heardByLeader(at: Micros): void {
+  private extendLease(at: Micros): void {
     // Ignore a heartbeat that is older than our report of the client's silence: the report comes later in the
     // log and overrides it.
-    if (at > this.silenceToldAt) this.provenAt = Math.max(this.provenAt, at);
+    if (at > this.silenceReportedAt) this.leaseConfirmedAt = Math.max(this.leaseConfirmedAt, at);
   }
 
   /**
@@ -324,13 +324,13 @@ export class ClientConnection implements AcceptedEvents, Watcher {
    * it as proof that the session is alive. Only the bytes are held back: the session's later writes are still
    * applied.
    */
-  private answer(): void {
-    const isAssured = this.server.assures(this);
-    if (isAssured) this.answers.release();
-    let answered = 0;
+  private sendResponses(): void {
+    const hasLease = this.server.hasLease(this);
+    if (hasLease) this.responses.release();
+    let completed = 0;
     for (const call of this.calls) {
       if (call.settle === undefined) break;
-      answered += 1;
+      completed += 1;
       this.callBytes -= call.bytes;
       const { err, zxid, last } = this.evaluate(call.settle);
       const record = records.finish();
@@ -339,14 +339,14 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       else w.u64(zxid);
       w.u32(err);
       if (err === errors.ok) w.raw(record);
-      this.send(w.finish(), !isAssured);
+      this.send(w.finish(), !hasLease);
       this.server.measure(call);
-      this.isLastAnswered ||= last === true;
+      this.isLastResponseQueued ||= last === true;
       this.server.limitWatches();
       if (this.isClosed) return;
     }
-    this.calls.splice(0, answered);
-    if (this.isLastAnswered && isAssured) this.end();
+    this.calls.splice(0, completed);
+    if (this.isLastResponseQueued && hasLease) this.end();
   }
 
   /** It may run while an entry is applied. A read changes no replicated state, so an exception fails only the request. */
@@ -360,9 +360,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   private send(frame: Uint8Array, isHeld = false): void {
-    if (isHeld) this.answers.hold(frame);
-    else this.answers.send(frame);
-    if (this.answers.bytes > this.server.limits.answerBytesMax) this.end();
+    if (isHeld) this.responses.hold(frame);
+    else this.responses.send(frame);
+    if (this.responses.bytes > this.server.limits.answerBytesMax) this.end();
   }
 
   event(type: EventType, path: string): void {

@@ -10,13 +10,13 @@ import type { Standing } from "../io/trace.ts";
 import type { MetadataLog } from "./server.ts";
 
 /** What a server needs from the Raft group on its own node. */
-export interface OwnGroup {
+export interface LocalGroup {
   readonly leader: NodeId | "";
   status(): { readonly standing: Standing };
   append(batch: AppendBatch, done: Done<unknown>): void;
 }
 
-interface Waiting {
+interface QueuedEntry {
   readonly body: Uint8Array;
   readonly failed: () => void;
 }
@@ -27,16 +27,16 @@ interface Waiting {
  */
 export class GroupLog implements MetadataLog {
   private readonly self: NodeId;
-  private readonly group: () => OwnGroup | undefined;
+  private readonly group: () => LocalGroup | undefined;
   private readonly client: Client;
   private readonly timeout: Micros;
   /** Entries that the client cannot accept yet. The per-connection limits bound this queue. */
-  private waiting: Waiting[] = [];
+  private waiting: QueuedEntry[] = [];
 
   /** @param timeout how long an append may take before its client is disconnected. */
   constructor(options: {
     readonly self: NodeId;
-    readonly group: () => OwnGroup | undefined;
+    readonly group: () => LocalGroup | undefined;
     readonly client: ClientConfig;
     readonly ports: ClientPorts;
     readonly timeout: Micros;
@@ -69,7 +69,7 @@ export class GroupLog implements MetadataLog {
   }
 
   /** @returns false if the client's pending limit is reached. */
-  private send({ body, failed }: Waiting): boolean {
+  private send({ body, failed }: QueuedEntry): boolean {
     try {
       this.client.append([body], { timeout: this.timeout }, (error) => {
         if (error !== undefined) failed();

@@ -184,13 +184,13 @@ function readEntry(r: ByteReader): MetadataEntry | undefined {
       return {
         kind,
         ...tag,
-        sessions: times(r, () => long.get(r)),
-        silent: times(r, () => ({ session: long.get(r), ageMs: r.u32() })),
+        sessions: readList(r, () => long.get(r)),
+        silent: readList(r, () => ({ session: long.get(r), ageMs: r.u32() })),
       };
     case "expire":
-      return { kind, ...tag, asOf: r.index(), sessions: times(r, () => long.get(r)) };
+      return { kind, ...tag, asOf: r.index(), sessions: readList(r, () => long.get(r)) };
     case "sweep":
-      return { kind, ...tag, time: r.u64(), paths: times(r, () => r.text(r.remaining)) };
+      return { kind, ...tag, time: r.u64(), paths: readList(r, () => r.text(r.remaining)) };
     default:
       return undefined;
   }
@@ -220,7 +220,7 @@ function readRequest(r: ByteReader, tag: Tag): RequestEntry {
   };
 }
 
-function times<T>(r: ByteReader, read: () => T): T[] {
+function readList<T>(r: ByteReader, read: () => T): T[] {
   const items: T[] = [];
   for (let left = r.u32(); left > 0; left--) items.push(read());
   return items;

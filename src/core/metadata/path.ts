@@ -16,7 +16,7 @@ export function childOf(parent: string, name: string): string {
  * Appends ten digits: the number of children that the parent has ever had. The count wraps as a signed 32-bit
  * integer.
  */
-export function numbered(path: string, count: number): string {
+export function sequentialPath(path: string, count: number): string {
   const number = count | 0;
   const digits = String(Math.abs(number));
   return number < 0 ? `${path}-${digits.padStart(9, "0")}` : `${path}${digits.padStart(10, "0")}`;

@@ -19,7 +19,7 @@ import {
 import type { Tree } from "./tree.ts";
 import type { Watcher, Watches, WatchKind } from "./watches.ts";
 import { watchModes } from "./watches.ts";
-import type { Seen } from "./znode.ts";
+import type { ZnodeView } from "./znode.ts";
 import { putStat } from "./znode.ts";
 
 /** The context of a read: this server's current state. */
@@ -62,13 +62,13 @@ export function isRead(type: number): boolean {
 }
 
 /** @throws LogError malformed-frame. */
-export function answerRead(type: number, context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
+export function executeRead(type: number, context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   return (reads.get(type) as Read)(context, r, w);
 }
 
-function find({ tree, identities }: ReadContext, path: string | null, perms: number): Seen | ErrorCode {
+function find({ tree, identities }: ReadContext, path: string | null, perms: number): ZnodeView | ErrorCode {
   if (path === null) return errors.marshalling;
-  const seen = tree.see(path);
+  const seen = tree.view(path);
   if (seen === undefined) return errors.noNode;
   return permits(seen.znode.acl, perms, identities) ? seen : errors.noAuth;
 }
@@ -78,7 +78,7 @@ function exists(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   if (path === null) return errors.marshalling;
   // The other reads report such a path as NoNode.
   if (path.includes("\0")) return errors.badArguments;
-  const seen = context.tree.see(path);
+  const seen = context.tree.view(path);
   if (watch) context.watches.add("data", path, context.watcher);
   if (seen === undefined) return errors.noNode;
   putStat(w, seen);
@@ -129,11 +129,11 @@ function getAllChildrenNumber(context: ReadContext, r: ByteReader, w: ByteWriter
   const seen = find(context, path, permissions.read);
   if (typeof seen === "number") return seen;
   let count = 0;
-  const open = [path as string];
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+  const unvisited = [path as string];
+  for (let next = unvisited.pop(); next !== undefined; next = unvisited.pop()) {
     const names = context.tree.childrenOf(next);
     count += names.size;
-    for (const name of names) open.push(childOf(next, name));
+    for (const name of names) unvisited.push(childOf(next, name));
   }
   w.u32(count);
   return errors.ok;
@@ -196,9 +196,9 @@ const watchTypes: { readonly [type: number]: readonly WatchKind[] } = {
 
 function checkWatches({ watches, watcher }: ReadContext, r: ByteReader, remove: boolean): ErrorCode {
   const { path, type } = pathType.get(r);
-  const asked = watchTypes[type];
-  if (path === null || asked === undefined) return errors.marshalling;
-  const found = asked.filter((kind) => watches.has(kind, path, watcher));
+  const requested = watchTypes[type];
+  if (path === null || requested === undefined) return errors.marshalling;
+  const found = requested.filter((kind) => watches.has(kind, path, watcher));
   if (remove) for (const kind of found) watches.remove(kind, path, watcher);
   return found.length === 0 ? errors.noWatcher : errors.ok;
 }
@@ -206,19 +206,19 @@ function checkWatches({ watches, watcher }: ReadContext, r: ByteReader, remove: 
 /**
  * Restores a reconnected client's watches. Those that it missed since its last seen zxid fire immediately.
  */
-function restoreWatches({ tree, watches, watcher }: ReadContext, asked: SetWatches): ErrorCode {
-  const since = asked.relativeZxid;
-  for (const path of asked.dataWatches ?? []) {
+function restoreWatches({ tree, watches, watcher }: ReadContext, requested: SetWatches): ErrorCode {
+  const since = requested.relativeZxid;
+  for (const path of requested.dataWatches ?? []) {
     const znode = tree.get(path ?? "");
     if (znode === undefined) watcher.event(eventTypes.deleted, path ?? "");
     else if (znode.mzxid > since) watcher.event(eventTypes.dataChanged, path ?? "");
     else watches.add("data", path ?? "", watcher);
   }
-  for (const path of asked.existWatches ?? []) {
+  for (const path of requested.existWatches ?? []) {
     if (tree.get(path ?? "") !== undefined) watcher.event(eventTypes.created, path ?? "");
     else watches.add("data", path ?? "", watcher);
   }
-  for (const path of asked.childWatches ?? []) {
+  for (const path of requested.childWatches ?? []) {
     const znode = tree.get(path ?? "");
     if (znode === undefined) watcher.event(eventTypes.deleted, path ?? "");
     else if (znode.pzxid > since) watcher.event(eventTypes.childrenChanged, path ?? "");
@@ -228,11 +228,11 @@ function restoreWatches({ tree, watches, watcher }: ReadContext, asked: SetWatch
 }
 
 function restoreAllWatches(context: ReadContext, r: ByteReader): ErrorCode {
-  const asked = setWatches.get(r);
-  const lasting = [paths.get(r), paths.get(r)];
-  restoreWatches(context, asked);
+  const requested = setWatches.get(r);
+  const persistent = [paths.get(r), paths.get(r)];
+  restoreWatches(context, requested);
   for (const [at, mode] of modes.entries())
-    for (const path of lasting[at] ?? [])
+    for (const path of persistent[at] ?? [])
       for (const kind of kinds) context.watches.add(kind, path ?? "", context.watcher, mode);
   return errors.ok;
 }

@@ -6,10 +6,10 @@ import type { WireConnection } from "../io/wire.ts";
 import type { Attachment, Call } from "./connection.ts";
 import { ClientConnection } from "./connection.ts";
 import type { MetadataLimits } from "./limits.ts";
-import { Liveness } from "./liveness.ts";
 import type { ConnectEntry, MetadataEntry, RequestEntry } from "./log-entry.ts";
 import { encodeEntry } from "./log-entry.ts";
 import type { ConnectRequest } from "./records.ts";
+import { SessionTracker } from "./session-tracker.ts";
 import type { Connected, MetadataState, StateListener } from "./state.ts";
 import type { Change } from "./transaction.ts";
 import { Watches } from "./watches.ts";
@@ -42,7 +42,7 @@ export interface MetadataServerOptions {
   readonly serverId: number;
   readonly limits: MetadataLimits;
   /** Whether this server is the only one. */
-  readonly alone: boolean;
+  readonly isStandalone: boolean;
   /** Whether clients may create TTL znodes. ZooKeeper also refuses them by default. */
   readonly extendedTypes: boolean;
   /** The digest of the superuser, as `name:hash`; empty for none. */
@@ -59,7 +59,7 @@ interface Result {
 }
 
 /** Called when an entry that this server proposed is applied. */
-type Waiting = (result: Result | undefined) => void;
+type Waiter = (result: Result | undefined) => void;
 
 /** Statistics for the four-letter words. Latency is measured from the request frame to the response. */
 export interface ServerCounts {
@@ -84,9 +84,9 @@ export class MetadataServer implements StateListener {
   /** Connections by session id. */
   private readonly attached = new Map<bigint, ClientConnection>();
   private readonly options: MetadataServerOptions;
-  private readonly liveness: Liveness;
+  private readonly sessionTracker: SessionTracker;
   private readonly origin: number;
-  private waiting = new NumberMap<Waiting>();
+  private waiting = new NumberMap<Waiter>();
   private number = 0;
   private nextSession: bigint;
   private timer: Timer | undefined;
@@ -102,7 +102,7 @@ export class MetadataServer implements StateListener {
     // restarts.
     const startedMs = BigInt(this.wallMs) & 0xff_ffff_ffffn;
     this.nextSession = BigInt.asIntN(64, (BigInt(options.serverId) << 56n) | (startedMs << 16n));
-    this.liveness = new Liveness({
+    this.sessionTracker = new SessionTracker({
       ...options,
       connections: this.attached,
       tag: () => this.tag(),
@@ -130,20 +130,20 @@ export class MetadataServer implements StateListener {
   }
 
   get mode(): "standalone" | "leader" | "follower" {
-    if (this.options.alone) return "standalone";
+    if (this.options.isStandalone) return "standalone";
     return this.options.log.leads ? "leader" : "follower";
   }
 
   /** Frames of all clients, including those that have disconnected. */
   get packets(): { readonly received: number; readonly sent: number } {
-    let { received, sent } = this.former;
+    let { received, sent } = this.closedTotals;
     for (const connection of this.connections) {
       received += connection.received;
-      sent += connection.answers.sent;
+      sent += connection.responses.sent;
     }
     return { received, sent };
   }
-  private readonly former = { received: 0, sent: 0 };
+  private readonly closedTotals = { received: 0, sent: 0 };
 
   get now(): Micros {
     return this.options.clock.monotonic();
@@ -160,11 +160,12 @@ export class MetadataServer implements StateListener {
   }
 
   private tick(): void {
-    this.liveness.step();
+    this.sessionTracker.step();
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)
         connection.end();
-    if (this.liveness.abandoned) for (const connection of [...this.connections]) connection.end();
+    if (this.sessionTracker.isLeaderlessTooLong)
+      for (const connection of [...this.connections]) connection.end();
     this.timer = this.options.clock.at(this.now + Math.floor(this.limits.tick / 4), () => this.tick());
   }
 
@@ -181,7 +182,8 @@ export class MetadataServer implements StateListener {
   /** @returns undefined to refuse the connection, which the port then closes. */
   accept(socket: WireConnection): ClientConnection | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.limits;
-    if (this.stopped || this.liveness.abandoned || this.connections.size >= connectionsMax) return undefined;
+    if (this.stopped || this.sessionTracker.isLeaderlessTooLong || this.connections.size >= connectionsMax)
+      return undefined;
     if (connectionsPerAddressMax > 0) {
       let same = 0;
       for (const connection of this.connections)
@@ -194,38 +196,39 @@ export class MetadataServer implements StateListener {
   }
 
   /** Called when a connection has closed. */
-  left(connection: ClientConnection): void {
+  connectionClosed(connection: ClientConnection): void {
     if (!this.connections.delete(connection)) return;
-    this.former.received += connection.received;
-    this.former.sent += connection.answers.sent;
+    this.closedTotals.received += connection.received;
+    this.closedTotals.sent += connection.responses.sent;
     this.watches.forget(connection);
     const { session, index } = connection.attachment ?? {};
     if (session === undefined || this.attached.get(session) !== connection) return;
     this.attached.delete(session);
-    if (this.state.sessions.get(session)?.attachment === index) this.liveness.left(connection);
+    if (this.state.sessions.get(session)?.attachment === index)
+      this.sessionTracker.connectionClosed(connection);
   }
 
-  connect(connection: ClientConnection, asked: ConnectRequest): void {
-    const resumes = asked.sessionId !== 0n;
+  connect(connection: ClientConnection, request: ConnectRequest): void {
+    const resumes = request.sessionId !== 0n;
     if (!resumes && this.state.sessions.size >= this.limits.sessionsMax) return connection.end();
     const { sessionTimeoutMin, sessionTimeoutMax } = this.limits;
-    const timeout = Math.min(Math.max(asked.timeOut * millisecond, sessionTimeoutMin), sessionTimeoutMax);
+    const timeout = Math.min(Math.max(request.timeOut * millisecond, sessionTimeoutMin), sessionTimeoutMax);
     const entry: ConnectEntry = {
       kind: "connect",
       ...this.tag(),
       resumes,
-      session: resumes ? asked.sessionId : this.newSession(),
-      password: resumes ? (asked.passwd ?? new Uint8Array(0)) : this.options.secret(16),
+      session: resumes ? request.sessionId : this.newSession(),
+      password: resumes ? (request.passwd ?? new Uint8Array(0)) : this.options.secret(16),
       timeoutMs: Math.floor(timeout / millisecond),
-      lastZxidSeen: asked.lastZxidSeen,
+      lastZxidSeen: request.lastZxidSeen,
     };
-    this.connecting.set(entry.number, { connection, asked });
+    this.connecting.set(entry.number, { connection, request });
     this.options.log.append(encodeEntry(entry), () => {
       this.connecting.delete(entry.number);
       connection.end();
     });
   }
-  private connecting = new NumberMap<{ connection: ClientConnection; asked: ConnectRequest }>();
+  private connecting = new NumberMap<{ connection: ClientConnection; request: ConnectRequest }>();
 
   private newSession(): bigint {
     const id = this.nextSession;
@@ -259,11 +262,11 @@ export class MetadataServer implements StateListener {
   }
 
   /** If the entry is lost, its outcome is unknown, so the client is disconnected. */
-  private appendFor(connection: ClientConnection, entry: MetadataEntry, waiting: Waiting): void {
+  private appendFor(connection: ClientConnection, entry: MetadataEntry, waiting: Waiter): void {
     this.append(entry, waiting, () => connection.end());
   }
 
-  private append(entry: MetadataEntry, waiting: Waiting, lost: () => void): void {
+  private append(entry: MetadataEntry, waiting: Waiter, lost: () => void): void {
     this.waiting.set(entry.number, waiting);
     this.options.log.append(encodeEntry(entry), () => {
       if (this.waiting.delete(entry.number)) lost();
@@ -283,8 +286,8 @@ export class MetadataServer implements StateListener {
     }
   }
 
-  assures(connection: ClientConnection): boolean {
-    return this.liveness.assures(connection);
+  hasLease(connection: ClientConnection): boolean {
+    return this.sessionTracker.hasLease(connection);
   }
 
   measure(call: Call): void {
@@ -304,16 +307,16 @@ export class MetadataServer implements StateListener {
 
   connected(entry: ConnectEntry, outcome: Connected, index: number): void {
     if (outcome === "opened" || outcome === "resumed")
-      this.liveness.heard(entry.session, outcome === "resumed");
-    const own = entry.origin === this.origin ? this.connecting.get(entry.number) : undefined;
+      this.sessionTracker.heard(entry.session, outcome === "resumed");
+    const local = entry.origin === this.origin ? this.connecting.get(entry.number) : undefined;
     // Every server numbers its entries from 1.
-    if (own !== undefined) this.connecting.delete(entry.number);
+    if (local !== undefined) this.connecting.delete(entry.number);
     const before = this.attached.get(entry.session);
     // A session has one connection at a time, across all servers.
-    if (outcome === "resumed" && before !== own?.connection) before?.end();
-    if (own === undefined || own.connection.isClosed) return;
-    const { connection, asked } = own;
-    if (outcome === "taken") return this.connect(connection, asked);
+    if (outcome === "resumed" && before !== local?.connection) before?.end();
+    if (local === undefined || local.connection.isClosed) return;
+    const { connection, request } = local;
+    if (outcome === "taken") return this.connect(connection, request);
     if (outcome === "ahead") return connection.end();
     if (outcome === "expired") return connection.attached(undefined);
     const { session, password, timeoutMs } = entry;
@@ -324,15 +327,15 @@ export class MetadataServer implements StateListener {
   }
 
   ended(session: bigint, entry: MetadataEntry): void {
-    this.liveness.ended(session);
+    this.sessionTracker.sessionEnded(session);
     const connection = this.attached.get(session);
     // A client that closed its own session gets its response before it is disconnected.
-    const asked = entry.origin === this.origin && entry.kind === "request";
-    if (!asked) connection?.end();
+    const request = entry.origin === this.origin && entry.kind === "request";
+    if (!request) connection?.end();
   }
 
   answered(entry: RequestEntry, write: Write | undefined, outcome: Outcome | undefined): void {
-    if (write !== undefined) this.liveness.heard(entry.session);
+    if (write !== undefined) this.sessionTracker.heard(entry.session);
     this.settle(entry, write === undefined || outcome === undefined ? undefined : { write, outcome });
   }
 
@@ -348,10 +351,11 @@ export class MetadataServer implements StateListener {
 
   passed(entry: MetadataEntry): void {
     if (entry.kind === "alive") {
-      for (const session of entry.sessions) this.liveness.heard(session);
+      for (const session of entry.sessions) this.sessionTracker.heard(session);
       // Ignore the silence of a session that has since moved to another server.
       for (const silence of entry.silent)
-        if (this.state.sessions.get(silence.session)?.origin === entry.origin) this.liveness.silent(silence);
+        if (this.state.sessions.get(silence.session)?.origin === entry.origin)
+          this.sessionTracker.silent(silence);
     }
     this.settle(entry, undefined);
   }

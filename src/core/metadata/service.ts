@@ -5,25 +5,25 @@ import { clientConfig } from "../client/client-config.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { zookeeperProtocol } from "./codes.ts";
-import type { OwnGroup } from "./group-log.ts";
+import type { LocalGroup } from "./group-log.ts";
 import { GroupLog } from "./group-log.ts";
 import type { MetadataServerOptions } from "./server.ts";
 import { MetadataServer } from "./server.ts";
 import { MetadataState } from "./state.ts";
 
 export interface MetadataServiceOptions
-  extends Omit<MetadataServerOptions, "state" | "log" | "clock" | "alone"> {
+  extends Omit<MetadataServerOptions, "state" | "log" | "clock" | "isStandalone"> {
   readonly self: NodeId;
   readonly group: GroupId;
   /** All nodes of the group, this one included. */
   readonly peers: readonly ClientPeer[];
   /** The group on this node, once it has started. */
-  readonly own: () => OwnGroup | undefined;
+  readonly own: () => LocalGroup | undefined;
   readonly ports: ClientPorts;
   /** The endpoints for ZooKeeper clients; at least one. */
-  readonly doors: readonly { readonly wires: WireNetwork; readonly address: Address }[];
+  readonly listeners: readonly { readonly wires: WireNetwork; readonly address: Address }[];
   /** Called when the port rejects a connection. */
-  readonly turnedAway?: (host: string, why: string) => void;
+  readonly onRejected?: (host: string, why: string) => void;
 }
 
 /**
@@ -49,22 +49,28 @@ export class MetadataService {
   start(done: (error: Error | undefined) => void): void {
     const { options, state, log } = this;
     const { clock } = options.ports;
-    const server = new MetadataServer({ ...options, state, log, clock, alone: options.peers.length === 1 });
+    const server = new MetadataServer({
+      ...options,
+      state,
+      log,
+      clock,
+      isStandalone: options.peers.length === 1,
+    });
     this.server = server;
-    this.open(server, options.doors, done);
+    this.open(server, options.listeners, done);
   }
 
   private open(
     server: MetadataServer,
-    [door, ...rest]: MetadataServiceOptions["doors"],
+    [endpoint, ...rest]: MetadataServiceOptions["listeners"],
     done: (error: Error | undefined) => void,
   ): void {
-    if (door === undefined) return done(undefined);
-    const { limits, turnedAway } = this.options;
+    if (endpoint === undefined) return done(undefined);
+    const { limits, onRejected } = this.options;
     const { connectionsMax } = limits;
-    const listening = { address: door.address, protocol: zookeeperProtocol, connectionsMax };
-    const listener = door.wires.listen(
-      turnedAway === undefined ? listening : { ...listening, turnedAway },
+    const listening = { address: endpoint.address, protocol: zookeeperProtocol, connectionsMax };
+    const listener = endpoint.wires.listen(
+      onRejected === undefined ? listening : { ...listening, turnedAway: onRejected },
       (connection) => server.accept(connection),
       (error) => (error === undefined ? this.open(server, rest, done) : done(error)),
     );

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, getU32, joined } from "../base/bytes.ts";
+import { ByteReader, ByteWriter, concatBytes, getU32 } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { snapshotChunkBytesMax } from "../commitlog/application.ts";
 import { openAcl } from "./acl.ts";
@@ -90,7 +90,7 @@ function* chunks(
     rest.push(length, part);
     waiting += 4 + part.length;
     if (waiting < snapshotChunkBytesMax) return;
-    const all = joined(rest.splice(0));
+    const all = concatBytes(rest.splice(0));
     let at = 0;
     for (; all.length - at >= snapshotChunkBytesMax; at += snapshotChunkBytesMax)
       yield all.slice(at, at + snapshotChunkBytesMax);
@@ -108,7 +108,7 @@ function* chunks(
     znodeField.put(w, znode);
     yield* add(w.finish());
   }
-  if (waiting > 0) yield joined(rest);
+  if (waiting > 0) yield concatBytes(rest);
 }
 
 /**
@@ -150,13 +150,13 @@ function restored(all: Iterator<ByteReader>): State {
 /** Reassembles the chunks into parts, buffering only the incomplete part. */
 function* parts(from: Iterable<Uint8Array>): Generator<ByteReader> {
   let waiting: Uint8Array[] = [];
-  let there = 0;
+  let buffered = 0;
   let needed = 4;
   for (const chunk of from) {
     waiting.push(chunk);
-    there += chunk.length;
-    if (there < needed) continue;
-    const all = joined(waiting);
+    buffered += chunk.length;
+    if (buffered < needed) continue;
+    const all = concatBytes(waiting);
     let at = 0;
     needed = 4;
     while (all.length - at >= 4) {
@@ -169,7 +169,7 @@ function* parts(from: Iterable<Uint8Array>): Generator<ByteReader> {
       at = end;
     }
     waiting = [all.slice(at)];
-    there = all.length - at;
+    buffered = all.length - at;
   }
-  if (there > 0) throw new LogError("damaged", "the metadata snapshot ends within a part");
+  if (buffered > 0) throw new LogError("damaged", "the metadata snapshot ends within a part");
 }

@@ -13,7 +13,7 @@ import { Transaction } from "./transaction.ts";
 import { Tree } from "./tree.ts";
 import type { Outcome, Write } from "./write.ts";
 import { done, readWrite } from "./write.ts";
-import type { Seen } from "./znode.ts";
+import type { ZnodeView } from "./znode.ts";
 
 export type Connected = "opened" | "resumed" | "expired" | "taken" | "ahead";
 
@@ -67,7 +67,7 @@ export class MetadataState implements Application {
         this.request(entry);
         break;
       case "alive":
-        for (const session of entry.sessions) this.hear(session);
+        for (const session of entry.sessions) this.recordHeartbeat(session);
         this.listener?.passed(entry);
         break;
       case "expire":
@@ -85,7 +85,7 @@ export class MetadataState implements Application {
     return noOutcome;
   }
 
-  private hear(id: bigint): void {
+  private recordHeartbeat(id: bigint): void {
     const session = this.sessions.get(id);
     if (session !== undefined) this.sessions.set(id, { ...session, heardIndex: this.index });
   }
@@ -132,7 +132,7 @@ export class MetadataState implements Application {
     const write = writeOf(entry);
     const transaction = this.begin(entry.time, entry);
     const outcome = transaction.run(write);
-    this.tell(transaction);
+    this.notifyChanges(transaction);
     this.listener?.answered(entry, write, outcome);
   }
 
@@ -144,7 +144,7 @@ export class MetadataState implements Application {
     return new Transaction(this.tree, { zxid: this.zxid, time, session, identities });
   }
 
-  private tell({ changes }: Transaction): void {
+  private notifyChanges({ changes }: Transaction): void {
     if (changes.length > 0) this.listener?.changed(changes);
   }
 
@@ -154,7 +154,7 @@ export class MetadataState implements Application {
     const transaction = this.begin(0, { session: id, identities: [] });
     // Sort, so that watches fire in the same order on every node, whichever snapshot it was restored from.
     for (const path of [...this.tree.ephemeralsOf(id)].sort()) transaction.remove(path);
-    this.tell(transaction);
+    this.notifyChanges(transaction);
     this.listener?.ended(id, entry);
   }
 
@@ -168,11 +168,11 @@ export class MetadataState implements Application {
 
   private sweep(entry: SweepEntry): void {
     for (const path of entry.paths) {
-      const seen = this.tree.see(path);
+      const seen = this.tree.view(path);
       if (seen === undefined || !isDue(seen, entry.time)) continue;
       const transaction = this.begin(0, { session: 0n, identities: [] });
       transaction.remove(path);
-      this.tell(transaction);
+      this.notifyChanges(transaction);
     }
     this.listener?.passed(entry);
   }
@@ -195,7 +195,7 @@ export class MetadataState implements Application {
  * A container is due once its last child is deleted, but not if it never had one. A TTL znode is due once it
  * has no children and its TTL has passed.
  */
-export function isDue({ znode, children }: Seen, timeMs: number): boolean {
+export function isDue({ znode, children }: ZnodeView, timeMs: number): boolean {
   if (children > 0) return false;
   return (znode.container && znode.created > 0) || (znode.ttl > 0 && timeMs - znode.mtime > znode.ttl);
 }

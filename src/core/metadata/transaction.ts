@@ -4,7 +4,7 @@ import type { Identity } from "./acl.ts";
 import { permits, storedAcl } from "./acl.ts";
 import type { ErrorCode } from "./codes.ts";
 import { createFlags, errors, permissions } from "./codes.ts";
-import { numbered, parentOf } from "./path.ts";
+import { parentOf, sequentialPath } from "./path.ts";
 import type {
   Acl,
   CreateRequest,
@@ -128,20 +128,20 @@ export class Transaction {
    * ordinary znode.
    */
   private create(
-    { path: asked, data, acl, flags }: CreateRequest,
+    { path: requested, data, acl, flags }: CreateRequest,
     { ttl, container }: Pick<Znode, "ttl" | "container">,
   ): Outcome {
-    if (asked === null) return failed(errors.marshalling);
+    if (requested === null) return failed(errors.marshalling);
     const { tree, context } = this;
     const known = Object.values<number>(createFlags).includes(flags) && ttlFlags.includes(flags) === ttl > 0;
-    if (!known || !asked.includes("/") || asked.includes("\0")) return failed(errors.badArguments);
+    if (!known || !requested.includes("/") || requested.includes("\0")) return failed(errors.badArguments);
     const stored = storedAcl(acl, context.identities);
     if (stored === undefined) return failed(errors.invalidAcl);
-    const parentPath = parentOf(asked);
+    const parentPath = parentOf(requested);
     const parent = tree.get(parentPath);
     if (parent === undefined) return failed(errors.noNode);
     if (!permits(parent.acl, permissions.create, context.identities)) return failed(errors.noAuth);
-    const path = sequentialFlags.includes(flags) ? numbered(asked, parent.created) : asked;
+    const path = sequentialFlags.includes(flags) ? sequentialPath(requested, parent.created) : requested;
     if (!isPath(path)) return failed(errors.badArguments);
     if (tree.get(path) !== undefined) return failed(errors.nodeExists);
     if (parent.owner !== 0n) return failed(errors.noChildrenForEphemerals);
@@ -241,6 +241,6 @@ function failed(err: ErrorCode): Outcome {
 }
 
 /** Only -1 matches any version. */
-function isVersion(asked: number, version: number): boolean {
-  return asked === -1 || asked === version;
+function isVersion(requested: number, version: number): boolean {
+  return requested === -1 || requested === version;
 }

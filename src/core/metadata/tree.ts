@@ -4,7 +4,7 @@ import { openAcl } from "./acl.ts";
 import { permissions } from "./codes.ts";
 import { nameOf, parentOf } from "./path.ts";
 import type { Acl } from "./records.ts";
-import type { Seen, Znode } from "./znode.ts";
+import type { Znode, ZnodeView } from "./znode.ts";
 
 const noNames: ReadonlySet<string> = new Set();
 
@@ -37,7 +37,7 @@ export class Tree {
   private readonly names = new Map<string, Set<string>>();
   private readonly ephemerals = new Map<bigint, Set<string>>();
   /** Paths of containers and TTL znodes, which the sweep checks. */
-  readonly mortal: Set<string> = new Set();
+  readonly expirable: Set<string> = new Set();
   private dataBytes = 0;
 
   /** The tree of a new ensemble. */
@@ -69,7 +69,7 @@ export class Tree {
   }
 
   /** The node and how many children it has. */
-  see(path: string): Seen | undefined {
+  view(path: string): ZnodeView | undefined {
     const znode = this.nodes.get(path);
     return znode === undefined ? undefined : { znode, children: this.childrenOf(path).size };
   }
@@ -97,7 +97,7 @@ export class Tree {
     this.dataBytes += path.length;
     if (path !== "/") addTo(this.names, parentOf(path), nameOf(path));
     if (znode.owner !== 0n) addTo(this.ephemerals, znode.owner, path);
-    if (znode.container || znode.ttl > 0) this.mortal.add(path);
+    if (znode.container || znode.ttl > 0) this.expirable.add(path);
   }
 
   remove(path: string): void {
@@ -107,7 +107,7 @@ export class Tree {
     this.dataBytes -= (before.data?.length ?? 0) + path.length;
     takeFrom(this.names, parentOf(path), nameOf(path));
     if (before.owner !== 0n) takeFrom(this.ephemerals, before.owner, path);
-    this.mortal.delete(path);
+    this.expirable.delete(path);
   }
 
   /** Every znode as of this call, even if the tree changes during the iteration. */

@@ -77,23 +77,23 @@ class WatchTable {
     { path, acl }: Pick<Change, "path" | "acl">,
     except?: ReadonlySet<Watcher>,
   ): Set<Watcher> {
-    const told = new Set<Watcher>();
-    const tell = (watcher: Watcher): void => {
-      if (told.has(watcher)) return;
-      told.add(watcher);
+    const notified = new Set<Watcher>();
+    const notify = (watcher: Watcher): void => {
+      if (notified.has(watcher)) return;
+      notified.add(watcher);
       if (except?.has(watcher) !== true && permits(acl, permissions.read, watcher.identities))
         watcher.event(type, path);
     };
     for (const [watcher, modes] of [...(this.byPath.get(path) ?? [])]) {
       this.set(path, watcher, modes & ~watchModes.once);
-      if ((modes & ~watchModes.recursive) !== 0) tell(watcher);
+      if ((modes & ~watchModes.recursive) !== 0) notify(watcher);
     }
     // A recursive watcher gets an event for each child itself, so it needs no childrenChanged event.
-    if (this.recursive === 0 || type === eventTypes.childrenChanged) return told;
+    if (this.recursive === 0 || type === eventTypes.childrenChanged) return notified;
     for (let above = path; ; above = parentOf(above)) {
       for (const [watcher, modes] of this.byPath.get(above) ?? [])
-        if ((modes & watchModes.recursive) !== 0) tell(watcher);
-      if (above === "/") return told;
+        if ((modes & watchModes.recursive) !== 0) notify(watcher);
+      if (above === "/") return notified;
     }
   }
 }

@@ -19,7 +19,7 @@ import {
   setAclRequest,
   setDataRequest,
 } from "./records.ts";
-import type { Seen } from "./znode.ts";
+import type { ZnodeView } from "./znode.ts";
 import { putStat } from "./znode.ts";
 
 /** A request that changes the tree, or a failed attempt to. */
@@ -117,7 +117,7 @@ export interface Outcome {
   readonly err: ErrorCode;
   /** The created path, for a create. */
   readonly path?: string;
-  readonly seen?: Seen;
+  readonly seen?: ZnodeView;
   /** For a multi, the result of each part. The multi's own `err` is 0 even if it failed. */
   readonly parts?: readonly Outcome[];
 }
@@ -131,10 +131,10 @@ export function putOutcome(w: ByteWriter, write: Write, outcome: Outcome): void 
   // A failed multi returns only error codes, even for the parts that would have succeeded.
   const failed = parts.some(({ err }) => err !== errors.ok);
   for (const [at, part] of parts.entries()) {
-    const answer = failed ? "error" : partAnswers[(write.parts[at] as Write).op];
-    multiHeader.put(w, { type: operations[answer], done: false, err: part.err });
+    const responseType = failed ? "error" : partResponseTypes[(write.parts[at] as Write).op];
+    multiHeader.put(w, { type: operations[responseType], done: false, err: part.err });
     if (failed) w.u32(part.err);
-    else putRecord(w, part, answer !== "create");
+    else putRecord(w, part, responseType !== "create");
   }
   multiHeader.put(w, multiEnd);
 }
@@ -145,7 +145,7 @@ function putRecord(w: ByteWriter, { path, seen }: Outcome, withStat: boolean): v
 }
 
 /** The response type for each kind of part in a multi. */
-const partAnswers = {
+const partResponseTypes = {
   create: "create",
   create2: "create",
   createContainer: "create2",

@@ -26,13 +26,13 @@ export interface Znode {
 }
 
 /** A znode and its child count at one moment, for a response. */
-export interface Seen {
+export interface ZnodeView {
   readonly znode: Znode;
   readonly children: number;
 }
 
 /** Writes the znode's Stat. */
-export function putStat(w: ByteWriter, { znode, children }: Seen): void {
+export function putStat(w: ByteWriter, { znode, children }: ZnodeView): void {
   w.u64(znode.czxid).u64(znode.mzxid).u64(znode.ctime).u64(znode.mtime);
   // cversion counts every create and every delete of a child.
   w.u32(znode.version)

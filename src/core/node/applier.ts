@@ -71,7 +71,7 @@ export class Applier {
       const entries = this.source.fromWindow(first, applyBytesMax);
       if (entries === undefined) return this.load(first);
       assert(entries.length > 0, "a committed entry is in the log");
-      this.take(entries, this.commitIndex);
+      this.applyUpTo(entries, this.commitIndex);
     }
   }
 
@@ -87,12 +87,12 @@ export class Applier {
       if (error !== undefined || value.entries.length === 0) {
         return this.events.blocked(first, error ?? new Error("the entry is not on the disk yet"));
       }
-      this.take(value.entries, limit);
+      this.applyUpTo(value.entries, limit);
       this.advance();
     });
   }
 
-  private take(entries: readonly Entry[], limit: number): void {
+  private applyUpTo(entries: readonly Entry[], limit: number): void {
     const beyond = entries.findIndex((entry) => entry.index > limit);
     const committed = beyond === -1 ? entries : entries.slice(0, beyond);
     for (let at = 0; at < committed.length && !this.stopped; at += this.entriesMax) {

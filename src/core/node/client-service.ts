@@ -2,7 +2,7 @@ import { unreachable } from "../base/assert.ts";
 import type { GroupId } from "../base/brand.ts";
 import { ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
-import { HighWater } from "../base/high-water.ts";
+import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import type {
@@ -14,11 +14,11 @@ import type {
   Tail,
 } from "../commitlog/protocol.ts";
 import {
-  answerHello,
   clientVersionMin,
   faultOf,
   isOtherCluster,
   noLeader,
+  respondToHello,
   runsOf,
   wrongCluster,
 } from "../commitlog/protocol.ts";
@@ -31,8 +31,8 @@ import { contain } from "../wire/containment.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
-import type { ReadTurns } from "./read-pace.ts";
-import { loadsWithin, ReadPace } from "./read-pace.ts";
+import type { ReadBudget } from "./read-throttle.ts";
+import { loadsWithin, ReadThrottle } from "./read-throttle.ts";
 import type { TailRequest } from "./reads.ts";
 
 /** Creates a callback that responds with the result of `make`, or with the fault. */
@@ -52,12 +52,12 @@ export class ClientConnection implements ConnectionEvents {
   private readonly config: NodeConfig;
   private readonly ports: NodePorts;
   private readonly groups: ReadonlyMap<GroupId, Group>;
-  private readonly forget: () => void;
+  private readonly onClosed: () => void;
   /** A small block size, because there may be many connections and most responses are short. */
   private readonly writer = new ByteWriter(1_024);
   private readonly helloTimer: Timer;
-  private readonly turns: ReadTurns;
-  private readonly pace: ReadPace;
+  private readonly readBudget: ReadBudget;
+  private readonly throttle: ReadThrottle;
   private group: Group | undefined;
   /** The protocol version negotiated in the handshake. */
   private version = clientVersionMin;
@@ -71,28 +71,28 @@ export class ClientConnection implements ConnectionEvents {
   /** Responses that did not fit into the connection's send buffer, in order. */
   private readonly unsent: Uint8Array[] = [];
   private unsentBytes = 0;
-  private readonly mostRequests = new HighWater();
-  private readonly mostAnswerBytes = new HighWater();
+  private readonly peakRequests = new HighWaterMark();
+  private readonly peakResponseBytes = new HighWaterMark();
 
   constructor(
     connection: Connection,
     config: NodeConfig,
     ports: NodePorts,
     groups: ReadonlyMap<GroupId, Group>,
-    turns: ReadTurns,
-    forget: () => void,
+    readBudget: ReadBudget,
+    onClosed: () => void,
   ) {
     this.connection = connection;
     this.config = config;
     this.ports = ports;
     this.groups = groups;
-    this.forget = forget;
-    this.turns = turns;
+    this.onClosed = onClosed;
+    this.readBudget = readBudget;
     const { connectionAnswerBytesMax, clientHelloTimeout } = config.limits;
-    this.pace = new ReadPace({
-      turns,
+    this.throttle = new ReadThrottle({
+      budget: readBudget,
       loadsMax: loadsWithin(connectionAnswerBytesMax),
-      takesMore: () => this.open && !this.closing && this.unsent.length === 0,
+      isWritable: () => this.open && !this.closing && this.unsent.length === 0,
     });
     const deadline = ports.clock.monotonic() + clientHelloTimeout;
     this.helloTimer = ports.clock.at(deadline, () => this.end());
@@ -103,8 +103,8 @@ export class ClientConnection implements ConnectionEvents {
   closed(): void {
     this.open = false;
     this.helloTimer.cancel();
-    this.pace.clear();
-    this.forget();
+    this.throttle.clear();
+    this.onClosed();
   }
 
   /** Closes the connection after sending the pending responses. */
@@ -148,7 +148,7 @@ export class ClientConnection implements ConnectionEvents {
       this.answer(faultOf(0, error));
       return this.end();
     }
-    if (request.type === "client-hello") return this.introduce(request);
+    if (request.type === "client-hello") return this.onHello(request);
     if (this.group === undefined) {
       this.answer(
         faultOf(request.requestId, new LogError("malformed-frame", "a client must start with a hello")),
@@ -169,12 +169,12 @@ export class ClientConnection implements ConnectionEvents {
       return this.answer(faultOf(request.requestId, error));
     }
     this.outstanding += 1;
-    if (this.mostRequests.rises(this.outstanding))
+    if (this.peakRequests.rises(this.outstanding))
       this.traceBacklog("connection-requests", this.outstanding, 1);
     this.serve(this.group, request);
   }
 
-  private introduce(hello: ClientHello): void {
+  private onHello(hello: ClientHello): void {
     this.helloTimer.cancel();
     const group = this.groups.get(hello.group);
     if (group === undefined || this.group !== undefined) {
@@ -185,14 +185,14 @@ export class ClientConnection implements ConnectionEvents {
       this.answer(faultOf(hello.requestId, error));
       return this.end();
     }
-    const { cluster, incarnation } = group;
+    const { cluster, directoryId } = group;
     const { entryBodyBytesMax, appendEntriesMax, appendBytesMax, inFlightMax } = group.commitLogLimits;
-    const answer = answerHello(hello, {
+    const answer = respondToHello(hello, {
       node: this.config.self,
       group: group.group,
       cluster,
-      incarnation,
-      ...this.hint(group),
+      incarnation: directoryId,
+      ...this.leaderHint(group),
       limits: { entryBodyBytesMax, appendEntriesMax, appendBytesMax, inFlightMax },
       nodes: group.nodes,
     });
@@ -204,7 +204,7 @@ export class ClientConnection implements ConnectionEvents {
     this.group = group;
   }
 
-  private hint(group: Group): { leader: Group["leader"]; leaderAddress: string } {
+  private leaderHint(group: Group): { leader: Group["leader"]; leaderAddress: string } {
     const { leader } = group;
     return leader === "" ? noLeader : { leader, leaderAddress: group.addressOf(leader) };
   }
@@ -212,11 +212,11 @@ export class ClientConnection implements ConnectionEvents {
   /** Responds exactly once, even if the request's handler throws, now or in a later turn. */
   private serve(group: Group, request: Exclude<ClientRequest, ClientHello>): void {
     const { requestId } = request;
-    let isAnswered = false;
+    let hasResponded = false;
     const finish = (response: ClientResponse): void => {
-      if (isAnswered) return;
+      if (hasResponded) return;
       this.answer(response);
-      isAnswered = true;
+      hasResponded = true;
       this.outstanding -= 1;
     };
     const failed = (): void => finish(faultOf(requestId, internalError()));
@@ -251,29 +251,29 @@ export class ClientConnection implements ConnectionEvents {
           request.index,
           request.linearizable,
           reply((entry) => ({ type: "entry", requestId, entry })),
-          this.pace,
+          this.throttle,
         );
       case "tail":
         return group.tail(
           boundedTail(request, group.commitLogLimits),
           reply((answer) => ({ type: "entries", requestId, ...answer })),
-          this.pace,
+          this.throttle,
         );
       case "read-index":
         return group.readIndex(reply((index) => ({ type: "read-index-confirmed", requestId, index })));
       case "status":
-        return reply(statusAnswer(requestId))(undefined, group.status());
+        return reply(statusResponse(requestId))(undefined, group.status());
       case "transfer":
         return group.transfer(
           request.to,
           reply(() => ({ type: "transferred", requestId })),
         );
       case "trim":
-        return group.trim(request.before, reply(trimmedAnswer(requestId)));
+        return group.trim(request.before, reply(trimmedResponse(requestId)));
       case "members":
-        return group.members(undefined, reply(membersAnswer(requestId)));
+        return group.members(undefined, reply(membersResponse(requestId)));
       case "change-members":
-        return group.members(request.change, reply(membersAnswer(requestId)));
+        return group.members(request.change, reply(membersResponse(requestId)));
       case "set-read-only":
         return group.setReadOnly(
           request.readOnly,
@@ -293,7 +293,7 @@ export class ClientConnection implements ConnectionEvents {
     // These three are routine: a client is looking for the leader, or for the log's bounds.
     if (code !== "not-leader" && code !== "index-out-of-range" && code !== "index-below-start")
       this.ports.trace.emit({ kind: "refuse", node: this.config.self, group: group.group, code, peer: "" });
-    return faultOf(requestId, fault, this.hint(group));
+    return faultOf(requestId, fault, this.leaderHint(group));
   }
 
   private answer(response: ClientResponse): void {
@@ -302,12 +302,12 @@ export class ClientConnection implements ConnectionEvents {
     if (this.writer.position > 0) this.writer.finish();
     encodeResponse(this.writer, response, this.version);
     const frame = this.writer.finish();
-    if (response.type === "entry" || response.type === "entries") this.turns.spend(frame.length);
+    if (response.type === "entry" || response.type === "entries") this.readBudget.spend(frame.length);
     if (this.unsent.length === 0 && this.connection.send(frame)) return;
     this.unsent.push(frame);
     this.unsentBytes += frame.length;
-    if (this.unsentBytes > this.config.limits.connectionAnswerBytesMax) this.giveUp();
-    else if (this.mostAnswerBytes.rises(this.unsentBytes))
+    if (this.unsentBytes > this.config.limits.connectionAnswerBytesMax) this.disconnectSlowReader();
+    else if (this.peakResponseBytes.rises(this.unsentBytes))
       this.traceBacklog("connection-answer-bytes", this.unsentBytes, frame.length);
   }
 
@@ -315,7 +315,7 @@ export class ClientConnection implements ConnectionEvents {
    * A client that never reads must not exhaust this node's memory. Reads of entries are throttled; this limit
    * covers the rest.
    */
-  private giveUp(): void {
+  private disconnectSlowReader(): void {
     const { group, name } = this;
     const reason = `${this.unsentBytes} bytes of answers that it does not read`;
     if (group !== undefined)
@@ -346,19 +346,19 @@ export class ClientConnection implements ConnectionEvents {
     this.unsent.splice(0, sent);
     if (this.unsent.length > 0) return;
     if (this.closing) this.end();
-    else this.pace.pump();
+    else this.throttle.pump();
   }
 }
 
-function trimmedAnswer(requestId: number): (first: number) => ClientResponse {
+function trimmedResponse(requestId: number): (first: number) => ClientResponse {
   return (first) => ({ type: "trimmed", requestId, first });
 }
 
-function membersAnswer(requestId: number): (members: readonly MemberStatus[]) => ClientResponse {
+function membersResponse(requestId: number): (members: readonly MemberStatus[]) => ClientResponse {
   return (members) => ({ type: "members-report", requestId, members });
 }
 
-function statusAnswer(requestId: number): (status: NodeStatus) => ClientResponse {
+function statusResponse(requestId: number): (status: NodeStatus) => ClientResponse {
   return (status) => ({ type: "status-report", requestId, status });
 }
 

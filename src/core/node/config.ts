@@ -12,8 +12,8 @@ import type { RaftLimits } from "../raft/config.ts";
 import { defaultRaftLimits } from "../raft/config.ts";
 import type { StoreLimits } from "../storage/options.ts";
 import { defaultStoreLimits } from "../storage/options.ts";
-import type { Keeping } from "./keeping.ts";
-import { checkKeeping } from "./keeping.ts";
+import type { Retention } from "./snapshot/retention.ts";
+import { checkRetention } from "./snapshot/retention.ts";
 
 /** A voter and its address. `dLegerPeers` is a list of these. */
 export interface PeerAddress {
@@ -32,7 +32,7 @@ export interface GroupConfig {
   /** The node is joining an existing group: it waits to be accepted, and never bootstraps one. */
   readonly join?: boolean;
   /** The retention settings. Without them, all entries are kept. */
-  readonly keeping?: Keeping;
+  readonly keeping?: Retention;
   /** The replicated program of this group, with a new instance for each node. A plain log has none. */
   readonly application?: Application;
   /** Set when only the nodes' own processes may write the log: why the frame protocol refuses appends, sessions and trims. */
@@ -123,10 +123,10 @@ const votersAllowed: readonly number[] = [1, 2, 3, 5, 7];
 
 /** @throws LogError bad-configuration, describing the first problem. */
 export function checkNodeConfig(config: NodeConfig): void {
-  if (config.groups.length === 0) throw bad("a node needs at least one group");
+  if (config.groups.length === 0) throw configError("a node needs at least one group");
   const names = new Set<string>();
   for (const group of config.groups) {
-    if (names.has(group.group)) throw bad(`group ${group.group} is configured twice`);
+    if (names.has(group.group)) throw configError(`group ${group.group} is configured twice`);
     names.add(group.group);
     checkGroup(config.self, group);
   }
@@ -136,36 +136,36 @@ export function checkNodeConfig(config: NodeConfig): void {
 function checkGroup(self: NodeId, group: GroupConfig): void {
   const ids = group.peers.map((peer) => peer.node);
   if (group.join !== true && !votersAllowed.includes(ids.length)) {
-    throw bad(
+    throw configError(
       `group ${group.group} has ${ids.length} voters; supported sizes are ${votersAllowed.join(", ")}`,
     );
   }
-  if (new Set(ids).size !== ids.length) throw bad(`group ${group.group} lists a voter twice`);
+  if (new Set(ids).size !== ids.length) throw configError(`group ${group.group} lists a voter twice`);
   if (new Set(group.peers.map((peer) => peer.address)).size !== ids.length) {
-    throw bad(`group ${group.group} has two voters with the same address`);
+    throw configError(`group ${group.group} has two voters with the same address`);
   }
-  if (group.keeping !== undefined) checkKeeping(group.keeping);
+  if (group.keeping !== undefined) checkRetention(group.keeping);
   if (!ids.includes(self))
-    throw bad(`node ${self} is not a voter of group ${group.group} (${ids.join(", ")})`);
+    throw configError(`node ${self} is not a voter of group ${group.group} (${ids.join(", ")})`);
 }
 
 function checkLimits(limits: NodeLimits): void {
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 0)
-      throw bad(`${name} is ${value}; it must be a non-negative integer`);
+      throw configError(`${name} is ${value}; it must be a non-negative integer`);
   }
   if (limits.electionTimeoutMin > limits.electionTimeoutMax) {
-    throw bad("electionTimeoutMin is above electionTimeoutMax");
+    throw configError("electionTimeoutMin is above electionTimeoutMax");
   }
   // Raft §5.6: the broadcast time must be far below the election timeout, or one late heartbeat deposes the
   // leader.
   if (limits.heartbeatInterval * 2 > limits.electionTimeoutMin) {
-    throw bad("heartbeatInterval must be at most half of electionTimeoutMin");
+    throw configError("heartbeatInterval must be at most half of electionTimeoutMin");
   }
   if (limits.reserveBytes * 2 > limits.segmentBytes)
-    throw bad("reserveBytes must be at most half of segmentBytes");
+    throw configError("reserveBytes must be at most half of segmentBytes");
   if (limits.messageBytesMax + recordBytesMax > frameBytesMax) {
-    throw bad(
+    throw configError(
       `messageBytesMax must leave room for one entry of the largest size in a frame of ${frameBytesMax} bytes`,
     );
   }
@@ -175,12 +175,13 @@ function checkLimits(limits: NodeLimits): void {
     "pendingAppendsMax",
     "sessionsMax",
   ] as const) {
-    if (limits[name] < 1) throw bad(`${name} must be at least 1`);
+    if (limits[name] < 1) throw configError(`${name} must be at least 1`);
   }
-  if (limits.sessionsMax > sessionsCeiling) throw bad(`sessionsMax must be at most ${sessionsCeiling}`);
+  if (limits.sessionsMax > sessionsCeiling)
+    throw configError(`sessionsMax must be at most ${sessionsCeiling}`);
 }
 
-function bad(message: string): LogError {
+function configError(message: string): LogError {
   return new LogError("bad-configuration", message);
 }
 

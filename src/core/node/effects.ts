@@ -11,10 +11,10 @@ import type { Raft } from "../raft/raft.ts";
 import type { LogStore, Meta } from "../storage/log-store.ts";
 import { critical } from "../wire/containment.ts";
 import type { NodeLimits } from "./config.ts";
-import type { Lane } from "./links.ts";
-import { beginFrame } from "./peer-frame.ts";
+import type { Lane } from "./peers/links.ts";
+import { beginFrame } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
-import { retrying } from "./read-patience.ts";
+import { retrying } from "./repair/read-retry-budget.ts";
 
 export interface EffectEvents {
   committed(index: number): void;
@@ -43,19 +43,19 @@ export interface EffectRunnerOptions {
   readonly recovered: Meta;
   send(to: NodeId, lane: Lane, frame: Uint8Array, rest: readonly Uint8Array[]): boolean;
   /** A peer's directory id, from its latest hello. */
-  directoryOf(peer: NodeId): string | undefined;
+  directoryIdOf(peer: NodeId): string | undefined;
   /** Whether messages to a peer currently reach this directory. Two processes may use the same node name. */
-  isReached(peer: NodeId, directory: string): boolean;
+  isConnectedTo(peer: NodeId, directory: string): boolean;
   /** The peers' directory ids, saved with every hard state. */
   peers(): Meta["peers"];
   readonly events: EffectEvents;
 }
 
-interface Addressed {
+interface OutgoingMessage {
   readonly to: NodeId;
   readonly message: Message;
   /** For a vote: the directory that requested it. Another one with the same node name must not count it. */
-  readonly only: string | undefined;
+  readonly forDirectory: string | undefined;
 }
 
 /**
@@ -83,10 +83,10 @@ export class EffectRunner {
   private hardStates = 0;
   private hardStatesDurable = 0;
   /** Messages waiting for a preceding hard state to become durable, in order. */
-  private readonly held: (Addressed & { readonly behind: number })[] = [];
+  private readonly heldMessages: (OutgoingMessage & { readonly behind: number })[] = [];
   private readonly writer = new ByteWriter();
   private lastSynced: number;
-  private marking = false;
+  private syncMarkerArmed = false;
   private timer: Timer | undefined;
   private timerAt = Number.POSITIVE_INFINITY;
   private transfers = 0;
@@ -99,7 +99,7 @@ export class EffectRunner {
     this.meta = { ...options.recovered, term, votedFor };
     // The previous process may have been killed before it wrote a sync marker.
     this.lastSynced = options.ports.clock.monotonic();
-    this.armMark();
+    this.armSyncMarker();
   }
 
   /** Feeds one event to Raft. Events that arise while effects are executing are queued. */
@@ -173,20 +173,20 @@ export class EffectRunner {
       matchOf(message) <= this.options.store.durableIndex,
       "only entries that the disk has synced are acknowledged (figure 2, persistent state)",
     );
-    const only = isVote(message) ? this.options.directoryOf(to) : undefined;
-    if (this.hardStates === this.hardStatesDurable) this.transmit({ to, message, only });
+    const forDirectory = isVote(message) ? this.options.directoryIdOf(to) : undefined;
+    if (this.hardStates === this.hardStatesDurable) this.transmit({ to, message, forDirectory });
     else {
-      this.held.push({ to, message, only, behind: this.hardStates });
-      if (this.held.length > heldMax) this.held.shift();
+      this.heldMessages.push({ to, message, forDirectory, behind: this.hardStates });
+      if (this.heldMessages.length > heldMax) this.heldMessages.shift();
     }
   }
 
-  private transmit({ to, message, only }: Addressed): void {
+  private transmit({ to, message, forDirectory }: OutgoingMessage): void {
     const { node, group, ports } = this.options;
     if (message.type === "request-vote-result" && message.granted) {
       ports.trace.emit({ kind: "vote", node, group, term: message.term, candidate: to });
     }
-    if (only !== undefined && !this.options.isReached(to, only)) return;
+    if (forDirectory !== undefined && !this.options.isConnectedTo(to, forDirectory)) return;
     const records = encodeHead(beginFrame(this.writer, "raft", group), message);
     const bulk = message.type === "append-entries" && message.entries.length > 0;
     // A frame that the link rejects counts as lost: Raft retransmits it.
@@ -232,8 +232,8 @@ export class EffectRunner {
     const { node, group, ports } = this.options;
     ports.trace.emit({ kind: "hard-state", node, group, term, votedFor });
     this.hardStatesDurable += 1;
-    while (this.held.length > 0 && (this.held[0]?.behind ?? 0) <= this.hardStatesDurable) {
-      const next = this.held.shift();
+    while (this.heldMessages.length > 0 && (this.heldMessages[0]?.behind ?? 0) <= this.hardStatesDurable) {
+      const next = this.heldMessages.shift();
       // Drop the message if the node has moved to a newer term in the meantime.
       if (next !== undefined && next.message.term >= this.raft.view.term) this.transmit(next);
     }
@@ -249,7 +249,7 @@ export class EffectRunner {
     if (this.stopped) return;
     if (ports.trace.detailed) ports.trace.emit({ kind: "sync", node, group, index });
     this.lastSynced = ports.clock.monotonic();
-    this.armMark();
+    this.armSyncMarker();
     this.step({ type: "synced", now: ports.clock.monotonic(), index });
   }
 
@@ -257,18 +257,19 @@ export class EffectRunner {
    * An idle log soon writes a sync marker, so that recovery can distinguish a corrupt last batch from a torn
    * one. A busy log needs none, because its next batch header serves as one.
    */
-  private armMark(): void {
-    if (this.marking || this.stopped) return;
-    this.marking = true;
+  private armSyncMarker(): void {
+    if (this.syncMarkerArmed || this.stopped) return;
+    this.syncMarkerArmed = true;
     const { clock } = this.options.ports;
     clock.at(this.lastSynced + this.options.limits.idleMarkDelay, () => {
-      this.marking = false;
+      this.syncMarkerArmed = false;
       if (this.stopped) return;
-      if (clock.monotonic() - this.lastSynced < this.options.limits.idleMarkDelay) return this.armMark();
+      if (clock.monotonic() - this.lastSynced < this.options.limits.idleMarkDelay)
+        return this.armSyncMarker();
       if (this.options.store.markIdle()) return;
       // The store is busy with something that is not reported here, such as a repair. Try again later.
       this.lastSynced = clock.monotonic();
-      this.armMark();
+      this.armSyncMarker();
     });
   }
 

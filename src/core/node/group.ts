@@ -10,24 +10,24 @@ import type { CommitLogLimits } from "../commitlog/limits.ts";
 import type { MemberStatus } from "../commitlog/protocol.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
-import { AddressBook } from "./address-book.ts";
 import type { GroupConfig, NodeConfig, PeerAddress } from "./config.ts";
 import { commitLogLimits, repairBytesMax, sortedVoters } from "./config.ts";
 import { Health } from "./health.ts";
-import { IntakeGate } from "./intake.ts";
-import type { LinkGroup, PeerLinks } from "./links.ts";
 import { openGroup } from "./open-group.ts";
-import type { GroupFrameType, Hello, Refusal } from "./peer-frame.ts";
-import { PeerMessages } from "./peer-messages.ts";
+import { AddressBook } from "./peers/address-book.ts";
+import type { LinkGroup, PeerLinks } from "./peers/links.ts";
+import type { GroupFrameType, Hello, Refusal } from "./peers/peer-frame.ts";
+import { PeerMessages } from "./peers/peer-messages.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Appended } from "./proposals.ts";
-import type { ReadGate } from "./read-pace.ts";
-import type { ReadEntry, TailAnswer, TailRequest } from "./reads.ts";
-import type { DamagedRange } from "./repair.ts";
+import type { ReadGate } from "./read-throttle.ts";
+import type { ReadEntry, TailRequest, TailResponse } from "./reads.ts";
+import type { CorruptIndexRange } from "./repair/repair.ts";
 import { Replayed } from "./replayed.ts";
 import { Replica } from "./replica.ts";
 import type { GroupStatus } from "./status.ts";
 import { groupStatus, partsOf } from "./status.ts";
+import { WriteGate } from "./write-gate.ts";
 
 /**
  * One group on one node, as seen by peers and clients. It opens and closes the log, and passes requests to
@@ -44,7 +44,7 @@ export class Group implements LinkGroup {
   private readonly health: Health;
   /** Undefined until the log is open. */
   private replica: Replica | undefined;
-  private readonly intake: IntakeGate;
+  private readonly intake: WriteGate;
   private readonly messages: PeerMessages;
   private readonly addresses: AddressBook;
   private stopping = false;
@@ -89,7 +89,7 @@ export class Group implements LinkGroup {
     const events = {
       session: (session: number, change: "opened" | "evicted"): void =>
         trace.emit({ kind: "session", ...this.at, session, change }),
-      point: (at: number): void => replica?.keeper.point(at),
+      snapshotMarker: (at: number): void => replica?.compactor.onSnapshotMarker(at),
     };
     const commitLog = new CommitLog(this.commitLogLimits, events, this.groupConfig.application);
     const replayed = new Replayed(commitLog, trace.gapless === true);
@@ -100,14 +100,14 @@ export class Group implements LinkGroup {
       trimmed: (start: LogEnd): void => replica?.runner.step({ type: "trimmed", now: this.now, start }),
       synced: (index: number): void => {
         replica?.runner.synced(index);
-        replica?.keeper.synced();
+        replica?.compactor.synced();
         this.intake.update();
       },
       spaceChanged: (): void => this.intake.update(),
       saved: (): void => replica?.runner.saved(),
       failed: (error: Error, operation: string): void => this.health.diskFailed(error, operation),
       // Any read may find corruption, including one for a peer, and its caller may not report it.
-      damaged: (range: DamagedRange): void => this.health.damageFound(range),
+      corruptionFound: (range: CorruptIndexRange): void => this.health.corruptionFound(range),
     };
     this.opened = () => undefined;
     openGroup(
@@ -117,11 +117,11 @@ export class Group implements LinkGroup {
       storeEvents,
       () => commitLog.members,
       (error, opened) => {
-        const told = this.opened;
+        const onOpened = this.opened;
         this.opened = undefined;
         if (error !== undefined) {
           done(error);
-          return told?.();
+          return onOpened?.();
         }
         replica = new Replica({
           config: this.config,
@@ -134,13 +134,13 @@ export class Group implements LinkGroup {
           health: this.health,
           links: this.links,
           announce: () => this.links().announce(this),
-          linksChanged: () => this.addresses.follow(this.ports.clock, () => this.links().update()),
+          linksChanged: () => this.addresses.updateIfChanged(this.ports.clock, () => this.links().update()),
         });
         this.replica = replica;
         if (this.stopping) {
           return replica.close(() => {
             done(new LogError("stopping", `node ${this.self} was stopped during startup`));
-            told?.();
+            onOpened?.();
           });
         }
         this.begin(replica);
@@ -149,7 +149,7 @@ export class Group implements LinkGroup {
     );
   }
 
-  private begin({ opened, runner, membership, keeper }: Replica): void {
+  private begin({ opened, runner, identities, compactor }: Replica): void {
     const { recovered } = opened;
     const { readFrom, restored, start } = recovered;
     this.health.begin(recovered, opened.raft.view.members !== undefined);
@@ -164,7 +164,7 @@ export class Group implements LinkGroup {
       lastTerm: recovered.end.term,
       chainCrc: recovered.end.chainCrc,
       tornBytes: recovered.tornBytes,
-      directory: this.incarnation,
+      directory: this.directoryId,
       ...(restored.index >= 0 && { restoredIndex: restored.index }),
       ...(readFrom.index > start.index && { readFrom: readFrom.index + 1 }),
     });
@@ -173,10 +173,10 @@ export class Group implements LinkGroup {
     this.participate(this.health.standing === "member");
     this.intake.update();
     runner.step({ type: "start", now: this.now });
-    for (const range of opened.store.damage()) this.health.damageFound(range);
-    this.health.look();
-    membership.advance();
-    keeper.start();
+    for (const range of opened.store.corruptIndexes()) this.health.corruptionFound(range);
+    this.health.recheck();
+    identities.advance();
+    compactor.start();
   }
 
   /** Files were removed from the node's directory externally, possibly before the log was open. */
@@ -205,9 +205,9 @@ export class Group implements LinkGroup {
       this.intake.stop();
       replica.close(done);
     };
-    const { heir } = replica.runner.raft.view;
-    if (heir === "") close();
-    else replica.runner.transfer(heir, close);
+    const { bestTransferee: transferee } = replica.runner.raft.view;
+    if (transferee === "") close();
+    else replica.runner.transfer(transferee, close);
   }
 
   private makeHealth(): Health {
@@ -216,7 +216,7 @@ export class Group implements LinkGroup {
       ...this.at,
       ports: this.ports,
       repairInterval: this.config.limits.repairInterval,
-      damage: () => this.live.opened.store.damage(),
+      corruptIndexes: () => this.live.opened.store.corruptIndexes(),
       repair: {
         group: this.group,
         get others() {
@@ -224,28 +224,28 @@ export class Group implements LinkGroup {
         },
         bytesMax: repairBytesMax(this.config),
         send: (to, frame) => void this.links().send(to, this.group, "bulk", frame),
-        hole: () => this.live.opened.store.hole(),
-        mend: (entries, upTo, done) => this.live.opened.store.mend(entries, done, upTo),
+        range: () => this.live.opened.store.corruptRange(),
+        repair: (entries, upTo, done) => this.live.opened.store.repair(entries, done, upTo),
       },
-      active: () => this.live.membership.votes,
+      active: () => this.live.identities.isVoter,
       participate: (fully) => this.participate(fully),
       retryReads: () => this.replica?.applier.retry(),
       learn: (records) => this.live.runner.step({ type: "learned", now: this.now, records }),
     });
   }
 
-  private makeIntake(): IntakeGate {
-    const { messageBytesMax, roomInterval } = this.config.limits;
-    return new IntakeGate(this.config.readOnly, {
+  private makeIntake(): WriteGate {
+    const { messageBytesMax, roomInterval: spaceCheckInterval } = this.config.limits;
+    return new WriteGate(this.config.readOnly, {
       ...this.at,
       ports: this.ports,
-      roomMin: messageBytesMax,
-      roomInterval,
+      freeBytesMin: messageBytesMax,
+      spaceCheckInterval,
       store: () => (this.stopping ? undefined : this.replica?.opened.store),
-      room: () => this.live.room.clientBytes(),
-      refused: () => this.live.room.isShort,
-      told: () => this.live.runner.raft.view.intake,
-      tell: (intake) => this.live.runner.step({ type: "intake", now: this.now, intake }),
+      freeBytes: () => this.live.diskSpace.clientBytes(),
+      droppedEntries: () => this.live.diskSpace.isShort,
+      currentMode: () => this.live.runner.raft.view.intake,
+      setMode: (intake) => this.live.runner.step({ type: "intake", now: this.now, intake }),
     });
   }
 
@@ -256,7 +256,7 @@ export class Group implements LinkGroup {
       now: () => this.now,
       send: (to, frame) => void this.links().send(to, this.group, "bulk", frame),
       received: ({ before, entries }) => this.health.repair.received(before, entries),
-      refused: () => this.intake.update(),
+      droppedForSpace: () => this.intake.update(),
     });
   }
 
@@ -278,14 +278,14 @@ export class Group implements LinkGroup {
     if (this.serving(done)) this.live.reads.get(index, linearizable, done, gate);
   }
 
-  tail(request: TailRequest, done: Done<TailAnswer>, gate?: ReadGate): void {
+  tail(request: TailRequest, done: Done<TailResponse>, gate?: ReadGate): void {
     if (!this.serving(done)) return;
     const wait = Math.min(request.wait, this.config.limits.tailWaitMax);
     this.live.reads.tail({ ...request, wait }, done, gate);
   }
 
   /** Cancels a waiting tail, identified by its `done` callback, which receives `cancelled`. */
-  cancelTail(done: Done<TailAnswer>): void {
+  cancelTail(done: Done<TailResponse>): void {
     this.replica?.reads.cancelTail(done);
   }
 
@@ -298,12 +298,12 @@ export class Group implements LinkGroup {
   }
 
   trim(before: number, done: Done<number>): void {
-    if (this.serving(done)) this.live.keeper.trimBefore(before, done);
+    if (this.serving(done)) this.live.compactor.trimBefore(before, done);
   }
 
   /** Reports the members as this node sees them. With a change, waits until it is committed. */
   members(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
-    if (this.serving(done)) this.live.tellMembers(change, done);
+    if (this.serving(done)) this.live.reportMembers(change, done);
   }
 
   /** Lasts until the process exits. After a restart, the configuration applies. */
@@ -330,11 +330,11 @@ export class Group implements LinkGroup {
 
   /** The cluster that this directory belongs to; "" while it is not known. */
   get cluster(): string {
-    return this.replica?.membership.cluster ?? "";
+    return this.replica?.identities.cluster ?? "";
   }
 
-  get incarnation(): string {
-    return this.replica?.membership.incarnation ?? "";
+  get directoryId(): string {
+    return this.replica?.identities.incarnation ?? "";
   }
 
   get nodes(): readonly PeerAddress[] {
@@ -350,7 +350,7 @@ export class Group implements LinkGroup {
       ...this.at,
       processId: this.config.processId,
       voters: sortedVoters(this.groupConfig.peers),
-      ...this.health.told,
+      ...this.health.status,
       ...partsOf(this.replica),
     });
   }
@@ -358,23 +358,23 @@ export class Group implements LinkGroup {
   // ---- Links
 
   hello(): Hello {
-    return this.live.membership.hello();
+    return this.live.identities.hello();
   }
 
   announcing(): boolean {
-    const { stage } = this.live.membership;
+    const { stage } = this.live.identities;
     return stage === "empty" || stage === "adopted";
   }
 
-  heard(hello: Hello): Refusal | undefined {
-    return this.stopping ? undefined : this.live.membership.heard(hello);
+  onHello(hello: Hello): Refusal | undefined {
+    return this.stopping ? undefined : this.live.identities.heard(hello);
   }
 
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void {
     if (this.stopping || this.health.standing === "failed") return;
     // Ignore frames from another directory with the same node name.
-    if (!this.live.membership.isLatest(hello)) return;
-    this.messages.take(this.live, hello.from, type, reader);
+    if (!this.live.identities.isLatest(hello)) return;
+    this.messages.dispatch(this.live, hello.from, type, reader);
   }
 
   peerUp(peer: NodeId): void {
@@ -386,7 +386,7 @@ export class Group implements LinkGroup {
   }
 
   refusedBy(peer: NodeId, refusal: Refusal): void {
-    this.replica?.membership.lives.refused(peer, refusal.message);
+    this.replica?.identities.duplicates.refused(peer, refusal.message);
     this.ports.trace.emit({ kind: "peer", ...this.at, peer, change: "refused", reason: refusal.message });
   }
 

@@ -4,11 +4,11 @@ import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { Standing } from "../io/trace.ts";
-import type { Recovered } from "../storage/open-store.ts";
+import type { Recovered } from "../storage/recovery/open-store.ts";
 import type { NodePorts } from "./ports.ts";
-import { ReadPatience } from "./read-patience.ts";
-import type { DamagedRange, RepairOptions } from "./repair.ts";
-import { Repair } from "./repair.ts";
+import { ReadRetryBudget } from "./repair/read-retry-budget.ts";
+import type { CorruptIndexRange, RepairOptions } from "./repair/repair.ts";
+import { Repair } from "./repair/repair.ts";
 import type { Opening, StatusParts } from "./status.ts";
 
 export interface HealthOptions {
@@ -16,7 +16,7 @@ export interface HealthOptions {
   readonly group: GroupId;
   readonly ports: NodePorts;
   readonly repairInterval: Micros;
-  damage(): readonly DamagedRange[];
+  corruptIndexes(): readonly CorruptIndexRange[];
   readonly repair: RepairOptions;
   /** Whether this directory is a voter's and was never lost. */
   active(): boolean;
@@ -28,7 +28,7 @@ export interface HealthOptions {
   learn(records: readonly Entry[]): void;
 }
 
-const withoutVote = "its directory has no vote yet: it gets one once it has caught up";
+const learnerReason = "its directory has no vote yet: it gets one once it has caught up";
 
 function divergence(index: number): string {
   return `the log differs from the leader's at ${index}`;
@@ -48,14 +48,14 @@ export class Health {
   private reading: Opening | undefined = { readBytes: 0, bytes: 0 };
   private divergedAt: number | undefined;
   private armed = false;
-  private readonly reads = new ReadPatience();
+  private readonly reads = new ReadRetryBudget();
   private stopped = false;
 
   constructor(options: HealthOptions) {
     this.options = options;
     this.repair = new Repair(options.repair, {
-      placed: (copies) => this.options.learn(copies),
-      mended: (range) => this.mended(range),
+      written: (copies) => this.options.learn(copies),
+      repaired: (range) => this.onRepaired(range),
       failed: (error) => this.diskFailed(error, "mend"),
     });
   }
@@ -69,7 +69,7 @@ export class Health {
   }
 
   /** The fields for the status report. A failure takes precedence over recovery progress. */
-  get told(): Pick<StatusParts, "standing" | "reason" | "opening"> {
+  get status(): Pick<StatusParts, "standing" | "reason" | "opening"> {
     const opening = this.current === "failed" ? undefined : this.reading;
     return { standing: this.current, reason: this.why, opening };
   }
@@ -96,7 +96,10 @@ export class Health {
    * Sets the initial node state after recovery.
    * @param hasConfiguration whether the log contains a configuration entry.
    */
-  begin({ damage, meta }: Pick<Recovered, "damage" | "meta">, named = false): void {
+  begin(
+    { damage: corruptIndexes, meta }: Pick<Recovered, "damage" | "meta">,
+    hasConfiguration = false,
+  ): void {
     this.reads.clear();
     this.reading = undefined;
     this.divergedAt = meta.divergedAt;
@@ -105,9 +108,9 @@ export class Health {
       this.why = divergence(meta.divergedAt);
       return;
     }
-    this.current = damage.length > 0 ? "damaged" : this.options.active() ? "member" : "wiped";
+    this.current = corruptIndexes.length > 0 ? "damaged" : this.options.active() ? "member" : "wiped";
     if (this.options.active()) this.why = "start";
-    else this.why = named ? withoutVote : "the group is not known to be active yet";
+    else this.why = hasConfiguration ? learnerReason : "the group is not known to be active yet";
   }
 
   set(standing: Standing, reason: string): void {
@@ -135,7 +138,7 @@ export class Health {
   votesChanged(removed: string | undefined): void {
     if (this.current === "damaged" || this.current === "failed") return;
     if (this.options.active()) this.set("member", "the log names its directory");
-    else this.set("wiped", removed ?? withoutVote);
+    else this.set("wiped", removed ?? learnerReason);
   }
 
   /** A restart does not clear a divergence: it is recorded on disk. */
@@ -146,27 +149,27 @@ export class Health {
 
   /** After a failed write or sync the file's content is unknown, so nothing more may be acknowledged. */
   diskFailed(error: Error, operation: string): void {
-    this.tellDisk(error, operation);
+    this.traceDiskError(error, operation);
     this.set("failed", `${operation} failed: ${error.message}`);
   }
 
   /** Log files were removed externally. Writes to them still succeed, but are lost when the process exits. */
   filesLost(fault: DiskFault): void {
     const reason = `${fault.message}: what the log held is lost when this process ends`;
-    this.tellDisk(fault, "find its files");
+    this.traceDiskError(fault, "find its files");
     this.set("failed", reason);
     // This is the root cause, so it replaces the reason of any earlier failure.
     this.why = reason;
   }
 
-  private tellDisk(error: Error, operation: string): void {
+  private traceDiskError(error: Error, operation: string): void {
     const code = "code" in error ? String(error.code) : error.name;
     this.options.ports.trace.emit({ kind: "disk", ...this.at, code, operation });
   }
 
   /** An internal read succeeded: by the applier, or to load entries for a peer. */
-  readWorked(reader: string): void {
-    this.reads.worked(reader);
+  readSucceeded(reader: string): void {
+    this.reads.succeeded(reader);
   }
 
   /**
@@ -178,7 +181,7 @@ export class Health {
     if (error instanceof LogError && error.code === "damaged") {
       // A running repair covers all corrupt ranges, so do not report this one again.
       if (this.current === "damaged") this.arm();
-      else this.damageFound({ first: index, last: index });
+      else this.corruptionFound({ first: index, last: index });
       return;
     }
     const { clock } = this.options.ports;
@@ -193,11 +196,11 @@ export class Health {
    * alerted.
    */
   private unreadable(index: number, error: Error): void {
-    this.tellDisk(error, "read");
+    this.traceDiskError(error, "read");
     this.set("failed", `entry ${index} cannot be read, however often it was tried: ${error.message}`);
   }
 
-  damageFound(range: DamagedRange): void {
+  corruptionFound(range: CorruptIndexRange): void {
     if (this.stopped) return;
     const { trace } = this.options.ports;
     trace.emit({ kind: "damage", ...this.at, from: range.first, to: range.last, change: "found" });
@@ -206,7 +209,7 @@ export class Health {
   }
 
   /** Checks again whether the corruption is gone or obsolete. */
-  look(): void {
+  recheck(): void {
     if (this.current === "damaged") this.arm();
   }
 
@@ -221,23 +224,24 @@ export class Health {
     this.armed = false;
     if (this.stopped || this.current === "failed") return;
     // The leader's conflicting entries may have truncated the corrupt ones, which were then never committed.
-    if (this.options.damage().length === 0) return this.healed("the damaged records were cut");
-    this.repair.ask();
+    if (this.options.corruptIndexes().length === 0)
+      return this.onFullyRepaired("the damaged records were cut");
+    this.repair.requestCopies();
     this.arm();
   }
 
-  private mended(range: DamagedRange): void {
+  private onRepaired(range: CorruptIndexRange): void {
     const { trace } = this.options.ports;
     trace.emit({ kind: "damage", ...this.at, from: range.first, to: range.last, change: "mended" });
-    if (this.options.damage().length > 0) {
+    if (this.options.corruptIndexes().length > 0) {
       this.options.participate(false);
-      return this.repair.ask();
+      return this.repair.requestCopies();
     }
-    this.healed("every damaged record was mended");
+    this.onFullyRepaired("every damaged record was mended");
   }
 
   /** No corruption remains. */
-  private healed(reason: string): void {
+  private onFullyRepaired(reason: string): void {
     if (this.current === "failed") return;
     if (this.current === "damaged") this.set(this.options.active() ? "member" : "wiped", reason);
     this.options.retryReads();

@@ -33,7 +33,7 @@ export class Leadership implements Proposer {
   private readonly options: LeadershipOptions;
   private readonly proposals: Proposals;
   private gate: Admission | undefined;
-  private flushAsked = false;
+  private flushScheduled = false;
   private stopped = false;
 
   constructor(options: LeadershipOptions) {
@@ -107,10 +107,10 @@ export class Leadership implements Proposer {
 
   /** Appends that arrive in one turn are proposed together: one write, one sync, one message to each follower. */
   flushSoon(): void {
-    if (this.flushAsked) return;
-    this.flushAsked = true;
+    if (this.flushScheduled) return;
+    this.flushScheduled = true;
     this.options.ports.clock.soon(() => {
-      this.flushAsked = false;
+      this.flushScheduled = false;
       if (!this.stopped) this.proposals.flush();
     });
   }
@@ -128,7 +128,7 @@ export class Leadership implements Proposer {
     if (view.intake === "full" || bytes > this.options.clientBytes()) {
       return new LogError("disk-full", `the disk of node ${node} is full; only its reserve is left`);
     }
-    if (view.majorityHasRoom) return undefined;
+    if (view.majorityHasSpace) return undefined;
     return new LogError(
       "disk-full",
       `the disks of a majority of group ${group} are full; only their reserves are left`,

@@ -6,9 +6,9 @@ import { ClientConnection } from "./client-service.ts";
 import type { NodeConfig } from "./config.ts";
 import { checkNodeConfig } from "./config.ts";
 import { Group } from "./group.ts";
-import { PeerLinks } from "./links.ts";
+import { PeerLinks } from "./peers/links.ts";
 import type { NodePorts } from "./ports.ts";
-import { ReadTurns } from "./read-pace.ts";
+import { ReadBudget } from "./read-throttle.ts";
 
 /**
  * A node: its groups, its peer connections and its clients. Production and the simulator run this same class
@@ -20,14 +20,14 @@ export class Node {
   private readonly ports: NodePorts;
   private readonly links: PeerLinks;
   /** The per-turn read budget, shared by the clients of all protocols. */
-  readonly readTurns: ReadTurns;
+  readonly readTurns: ReadBudget;
   private readonly clients = new Set<ClientConnection>();
   /** Connection slots held by clients of other protocols. */
-  private places = 0;
+  private externalConnections = 0;
   private listener: Listener | undefined;
   private lock: DiskLock | undefined;
   /** Callbacks waiting for the node to stop. */
-  private readonly stops: (() => void)[] = [];
+  private readonly stopWaiters: (() => void)[] = [];
   private stopped = false;
   /** The callback waiting for the node to start. */
   private starting: ((error: Error | undefined) => void) | undefined;
@@ -39,7 +39,7 @@ export class Node {
     checkNodeConfig(config);
     this.config = config;
     this.ports = ports;
-    this.readTurns = new ReadTurns(ports.clock);
+    this.readTurns = new ReadBudget(ports.clock);
     const groups = new Map<GroupId, Group>();
     const addresses = new Map<NodeId, Address>();
     for (const group of config.groups) {
@@ -55,7 +55,7 @@ export class Node {
    * nothing is left open.
    */
   start(done: (error: Error | undefined) => void): void {
-    if (this.stopped || this.stops.length > 0) {
+    if (this.stopped || this.stopWaiters.length > 0) {
       const text = `node ${this.config.self} was stopped and cannot be restarted`;
       return done(new LogError("stopping", text));
     }
@@ -68,13 +68,13 @@ export class Node {
       this.locking = false;
       if (error === undefined) this.lock = lock;
       else this.started(error);
-      if (this.stops.length > 0) this.end();
+      if (this.stopWaiters.length > 0) this.end();
       else if (error === undefined) this.startGroups([...this.groups.values()]);
     });
   }
 
   private startGroups([first, ...rest]: readonly Group[]): void {
-    if (this.stops.length > 0) return;
+    if (this.stopWaiters.length > 0) return;
     if (first === undefined) return this.listen();
     first.start((error) => (error === undefined ? this.startGroups(rest) : this.fail(error)));
   }
@@ -83,7 +83,7 @@ export class Node {
     const accept = (connection: Connection, service: Service): ConnectionEvents =>
       this.accept(connection, service);
     this.listener = this.ports.network.listen(this.config.listen, accept, (error) => {
-      if (this.stops.length > 0 || this.stopped) return;
+      if (this.stopWaiters.length > 0 || this.stopped) return;
       if (error !== undefined) return this.fail(error);
       this.links.update();
       this.links.start();
@@ -92,9 +92,9 @@ export class Node {
   }
 
   private started(error: Error | undefined): void {
-    const told = this.starting;
+    const callback = this.starting;
     this.starting = undefined;
-    told?.(error);
+    callback?.(error);
   }
 
   private stoppedEarly(): Error {
@@ -109,7 +109,7 @@ export class Node {
 
   /** The number of open client connections. */
   get clientConnections(): number {
-    return this.clients.size + this.places;
+    return this.clients.size + this.externalConnections;
   }
 
   /**
@@ -118,18 +118,18 @@ export class Node {
    */
   takePlace(): (() => void) | undefined {
     if (this.clientConnections >= this.config.limits.connectionsMax) return undefined;
-    this.places += 1;
+    this.externalConnections += 1;
     let taken = true;
     return () => {
-      if (taken) this.places -= 1;
+      if (taken) this.externalConnections -= 1;
       taken = false;
     };
   }
 
   private accept(connection: Connection, service: Service): ConnectionEvents {
     if (service !== "client") return this.links.accept(connection, service);
-    const { config, ports, groups, readTurns } = this;
-    const client = new ClientConnection(connection, config, ports, groups, readTurns, () =>
+    const { config, ports, groups, readTurns: readBudget } = this;
+    const client = new ClientConnection(connection, config, ports, groups, readBudget, () =>
       this.clients.delete(client),
     );
     // At the limit, close the new connection rather than evict an idle one. The port reports the reason.
@@ -149,16 +149,16 @@ export class Node {
    */
   stop(done: () => void): void {
     if (this.stopped) return done();
-    this.stops.push(done);
+    this.stopWaiters.push(done);
     // If the lock is still being acquired, shutdown continues when that completes.
-    if (this.stops.length === 1 && !this.locking) this.end();
+    if (this.stopWaiters.length === 1 && !this.locking) this.end();
   }
 
   private end(): void {
     const ended = (): void => {
       this.stopped = true;
       this.started(this.failure ?? this.stoppedEarly());
-      for (const told of this.stops.splice(0)) told();
+      for (const callback of this.stopWaiters.splice(0)) callback();
     };
     const groups = [...this.groups.values()];
     const next = (): void => {

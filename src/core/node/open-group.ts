@@ -4,19 +4,19 @@ import type { RaftConfig } from "../raft/config.ts";
 import type { MembersAt } from "../raft/members.ts";
 import { membersOf } from "../raft/members.ts";
 import { Raft } from "../raft/raft.ts";
-import { formatVersion } from "../storage/format.ts";
-import type { Identity } from "../storage/identity.ts";
+import { formatVersion } from "../storage/format/format.ts";
+import type { Identity } from "../storage/format/identity.ts";
 import type { LogStore, StoreEvents } from "../storage/log-store.ts";
-import type { Recovered } from "../storage/open-store.ts";
-import { openStore } from "../storage/open-store.ts";
+import type { Recovered } from "../storage/recovery/open-store.ts";
+import { openStore } from "../storage/recovery/open-store.ts";
 import type { GroupConfig, NodeConfig } from "./config.ts";
 import { sortedVoters } from "./config.ts";
-import { drawId } from "./membership.ts";
-import { PatientDisk } from "./patient-disk.ts";
+import { randomId } from "./membership/peer-identities.ts";
 import type { NodePorts } from "./ports.ts";
+import { RetryingDisk } from "./repair/retrying-disk.ts";
 
 /** Only the last two are needed, but a log that is rescanned after a truncation reports some twice. */
-const listsMax = 8;
+const configurationsMax = 8;
 
 /** A group's recovered directory, and the Raft state machine initialized from it. */
 export interface OpenedGroup {
@@ -36,20 +36,20 @@ export function openGroup(
   done: Done<OpenedGroup>,
 ): void {
   const { limits } = config;
-  const fresh = (): Identity => ({
+  const newIdentity = (): Identity => ({
     formatVersion,
     cluster: "",
     group: group.group,
     node: config.self,
-    incarnation: drawId(ports.random, "incarnation", 2),
+    directoryId: randomId(ports.random, "incarnation", 2),
     voters: group.join === true ? [] : sortedVoters(group.peers),
     stage: "empty",
   });
-  const lists: MembersAt[] = [];
-  const configured = (entry: Entry): void => {
+  const configurations: MembersAt[] = [];
+  const onConfiguration = (entry: Entry): void => {
     const members = membersOf(entry);
-    if (members !== undefined) lists.push({ index: entry.index, members });
-    if (lists.length > listsMax) lists.shift();
+    if (members !== undefined) configurations.push({ index: entry.index, members });
+    if (configurations.length > configurationsMax) configurations.shift();
   };
   const options = {
     ...limits,
@@ -58,14 +58,14 @@ export function openGroup(
     node: config.self,
     voters: sortedVoters(group.peers),
   };
-  const disk = new PatientDisk(ports.disk, ports.clock, limits.repairInterval);
-  openStore(disk, options, fresh, { ...events, configured }, (error, opened) => {
+  const disk = new RetryingDisk(ports.disk, ports.clock, limits.repairInterval);
+  openStore(disk, options, newIdentity, { ...events, configured: onConfiguration }, (error, opened) => {
     if (error !== undefined) return done(error, undefined as never);
     const { store, recovered } = opened;
     const { end, restored } = recovered;
-    const found = lists.filter(({ index }) => index > restored.index && index <= end.index);
+    const found = configurations.filter(({ index }) => index > restored.index && index <= end.index);
     const start = {
-      directory: (recovered.identity ?? store.identity).incarnation,
+      directory: (recovered.identity ?? store.identity).directoryId,
       members: [...restoredList(applied()), ...found],
       hardState: { term: recovered.meta.term, votedFor: recovered.meta.votedFor },
       end: recovered.end,
@@ -73,9 +73,9 @@ export function openGroup(
       terms: recovered.terms,
       commitIndex: Math.max(recovered.replayed, recovered.start.index),
     };
-    const draw = (key: number): number => ports.random.draw(`election/${group.group}`, key);
-    const raft = new Raft(raftConfig(config, group), start, draw, ports.trace, group.group);
-    done(undefined, { identity: recovered.identity ?? fresh(), recovered, store, raft });
+    const random = (key: number): number => ports.random.draw(`election/${group.group}`, key);
+    const raft = new Raft(raftConfig(config, group), start, random, ports.trace, group.group);
+    done(undefined, { identity: recovered.identity ?? newIdentity(), recovered, store, raft });
   });
 }
 

@@ -3,7 +3,7 @@ import type { Entry, EntryContent } from "../base/entry.ts";
 import { recordOverheadBytes } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { LogError } from "../base/errors.ts";
-import { HighWater } from "../base/high-water.ts";
+import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import type { Admission, AppendBatch } from "../commitlog/admission.ts";
 
@@ -72,12 +72,14 @@ export class Proposals {
   private unproposedBytes = 0;
   /** In log order, except for duplicates, which may be anywhere. */
   private inLog: InLog[] = [];
-  private readonly mostAppends = new HighWater();
-  private readonly mostBytes = new HighWater();
+  private readonly peakAppends = new HighWaterMark();
+  private readonly peakBytes = new HighWaterMark();
   private count = 0;
   private bytes = 0;
   private requests = 0;
-  private current: { readonly submitted: Submitted; readonly known: readonly number[] } | undefined;
+  private current:
+    | { readonly submitted: Submitted; readonly duplicateIndexes: readonly number[] }
+    | undefined;
   private flushing = false;
 
   constructor(limits: ProposalLimits, proposer: Proposer) {
@@ -95,18 +97,18 @@ export class Proposals {
     let bytes = 0;
     for (const body of batch?.bodies ?? []) bytes += body.length;
     const recordBytes = recordBytesOf({ batch, bytes });
-    const refusal = this.proposer.refusal(this.unproposedBytes + recordBytes) ?? this.full(bytes);
+    const refusal = this.proposer.refusal(this.unproposedBytes + recordBytes) ?? this.queueFullError(bytes);
     if (refusal !== undefined) return fail(done, refusal);
     this.count += 1;
     this.bytes += bytes;
     this.unproposedBytes += recordBytes;
     this.unproposed.push({ batch, bytes, done });
-    if (this.mostAppends.rises(this.count)) this.proposer.backlog("appends", this.count, 1);
-    if (this.mostBytes.rises(this.bytes)) this.proposer.backlog("append-bytes", this.bytes, bytes);
+    if (this.peakAppends.rises(this.count)) this.proposer.backlog("appends", this.count, 1);
+    if (this.peakBytes.rises(this.bytes)) this.proposer.backlog("append-bytes", this.bytes, bytes);
     if (this.unproposed.length === 1) this.proposer.flushSoon();
   }
 
-  private full(bytes: number): LogError | undefined {
+  private queueFullError(bytes: number): LogError | undefined {
     if (
       this.count < this.limits.pendingAppendsMax &&
       this.bytes + bytes <= this.limits.pendingAppendBytesMax
@@ -141,11 +143,11 @@ export class Proposals {
 
   private proposeOne(
     submitted: Submitted,
-    known: readonly number[],
+    duplicateIndexes: readonly number[],
     contents: readonly EntryContent[],
   ): void {
     this.requests += 1;
-    this.current = { submitted, known };
+    this.current = { submitted, duplicateIndexes };
     this.proposer.propose(this.requests, contents);
     assert(this.current === undefined, "Raft accepts or rejects a proposal synchronously");
   }
@@ -164,36 +166,42 @@ export class Proposals {
         ? { kind: "admitted" as const, known: [], contents: [admission.sessionContent()] }
         : admission.admit(batch);
     if (admitted.kind === "refused") return this.refuse(submitted, admitted.error);
-    const { known, contents } = admitted;
+    const { known: duplicateIndexes, contents } = admitted;
     if (batch !== undefined) {
-      known.forEach((index, n) => {
+      duplicateIndexes.forEach((index, n) => {
         this.proposer.duplicate(batch.session, batch.firstSequence + n, index);
       });
     }
-    if (contents.length === 0) return this.awaitApplied(submitted, known);
+    if (contents.length === 0) return this.awaitApplied(submitted, duplicateIndexes);
     // The disk may have filled up while the append was waiting.
     const refusal = this.proposer.refusal(recordBytesOf(submitted));
     if (refusal?.code === "disk-full") return this.refuse(submitted, refusal);
-    this.proposeOne(submitted, known, contents);
+    this.proposeOne(submitted, duplicateIndexes, contents);
   }
 
   /** Raft appended the proposal. */
   proposed(request: number, entries: readonly Entry[]): void {
-    const current = this.take(request);
+    const current = this.takeCurrent(request);
     const admission = required(
       this.proposer.admission,
       "an append is proposed only through the leader's admission check",
     );
     admission.appended(entries);
-    this.awaitApplied(current.submitted, [...current.known, ...entries.map((entry) => entry.index)]);
+    this.awaitApplied(current.submitted, [
+      ...current.duplicateIndexes,
+      ...entries.map((entry) => entry.index),
+    ]);
   }
 
   /** Raft rejected the proposal: nothing was appended. */
   refused(request: number, code: FaultCode): void {
-    this.refuse(this.take(request).submitted, new LogError(code, "the leader cannot accept the append now"));
+    this.refuse(
+      this.takeCurrent(request).submitted,
+      new LogError(code, "the leader cannot accept the append now"),
+    );
   }
 
-  private take(request: number): { submitted: Submitted; known: readonly number[] } {
+  private takeCurrent(request: number): { submitted: Submitted; duplicateIndexes: readonly number[] } {
     assert(request === this.requests, "one proposal at a time");
     const current = required(this.current, "Raft answers a proposal once");
     this.current = undefined;

@@ -2,14 +2,14 @@ import type { Entry, LogEnd } from "../base/entry.ts";
 import { bodyOf } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { LogError } from "../base/errors.ts";
-import { HighWater } from "../base/high-water.ts";
+import { HighWaterMark } from "../base/high-water.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { ReadLimit } from "../storage/log-reader.ts";
-import type { ReadGate } from "./read-pace.ts";
-import { openGate } from "./read-pace.ts";
+import type { ReadGate } from "./read-throttle.ts";
+import { openGate } from "./read-throttle.ts";
 
 /** A committed entry as clients see it. */
 export interface ReadEntry {
@@ -32,17 +32,17 @@ export interface TailRequest {
 }
 
 /** Entries from the requested index on, without internal ones. `next` is the index for the next request. */
-export interface TailAnswer {
+export interface TailResponse {
   readonly next: number;
   readonly commitIndex: number;
   readonly entries: readonly ReadEntry[];
 }
 
 /** Why a node may not be receiving new entries. */
-export interface Behind {
+export interface Staleness {
   readonly why: string;
   /** Whether this lasts until the process exits. */
-  readonly lasting: boolean;
+  readonly permanent: boolean;
 }
 
 /** What `Reads` needs from its group. */
@@ -55,9 +55,9 @@ export interface ReadSource {
   /** The start of the group's log. Earlier entries count as deleted, even if they are still on disk. */
   readonly firstIndex: number;
   /** Undefined while the node leads, or follows and stores new entries. */
-  behind(): Behind | undefined;
+  staleness(): Staleness | undefined;
   /** The number of waiting tails reached a new maximum. */
-  tailsWait(count: number): void;
+  onPeakTails(count: number): void;
   /** Asks Raft to confirm a read index; `ready` or `failed` follows, perhaps inside this call. */
   confirm(request: number): void;
   fromWindow(first: number, bytesMax: number): readonly Entry[] | undefined;
@@ -73,7 +73,7 @@ interface Confirmed {
 
 interface WaitingTail {
   readonly request: TailRequest;
-  readonly done: Done<TailAnswer>;
+  readonly done: Done<TailResponse>;
   readonly gate: ReadGate;
   timer: Timer | undefined;
 }
@@ -86,7 +86,7 @@ export class Reads {
   private readonly source: ReadSource;
   private readonly confirming = new NumberMap<Confirmed>();
   private tails = new Set<WaitingTail>();
-  private readonly mostTails = new HighWater();
+  private readonly peakTails = new HighWaterMark();
   private requests = 0;
   private stopped = false;
 
@@ -174,19 +174,19 @@ export class Reads {
         const text = `entry ${index} is an internal entry (${entry.kind}); tails skip it`;
         return done(new LogError("internal-entry", text), undefined as never);
       }
-      done(undefined, readable(entry));
+      done(undefined, toReadEntry(entry));
     });
   }
 
   private load(first: number, limit: ReadLimit, gate: ReadGate, done: Done<readonly Entry[]>): void {
     gate.admit((loaded) => {
-      const answer: Done<readonly Entry[]> = (error, entries) => {
+      const respond: Done<readonly Entry[]> = (error, entries) => {
         done(error, entries);
         loaded();
       };
       // The log may have been closed while this read was throttled.
-      if (this.stopped) answer(new LogError("stopping", "the node is stopping"), []);
-      else this.loadNow(first, limit, answer);
+      if (this.stopped) respond(new LogError("stopping", "the node is stopping"), []);
+      else this.loadNow(first, limit, respond);
     });
   }
 
@@ -207,11 +207,11 @@ export class Reads {
   }
 
   /** Entries from `from` on; waits for one if the log ends there. */
-  tail(request: TailRequest, done: Done<TailAnswer>, gate: ReadGate = openGate): void {
-    if (request.from <= this.source.appliedIndex) return this.answer(request, done, gate);
+  tail(request: TailRequest, done: Done<TailResponse>, gate: ReadGate = openGate): void {
+    if (request.from <= this.source.appliedIndex) return this.respond(request, done, gate);
     // Do not make the client wait at a node that will never get the entry, when another node will.
-    if (request.wait <= 0 || this.behind(request)?.lasting === true) {
-      return this.nothingYet(request, done, gate);
+    if (request.wait <= 0 || this.staleness(request)?.permanent === true) {
+      return this.respondEmpty(request, done, gate);
     }
     if (this.tails.size >= this.source.tailsMax) {
       const error = new LogError("pending-full", `${this.tails.size} tail requests are already waiting`);
@@ -219,15 +219,15 @@ export class Reads {
     }
     const waiting: WaitingTail = { request, done, gate, timer: undefined };
     this.tails.add(waiting);
-    if (this.mostTails.rises(this.tails.size)) this.source.tailsWait(this.tails.size);
+    if (this.peakTails.rises(this.tails.size)) this.source.onPeakTails(this.tails.size);
     waiting.timer = this.source.clock.at(this.source.clock.monotonic() + request.wait, () => {
       this.tails.delete(waiting);
-      this.nothingYet(request, done, gate);
+      this.respondEmpty(request, done, gate);
     });
   }
 
   /** Cancels a waiting tail, identified by its `done` callback, which receives `cancelled`. */
-  cancelTail(done: Done<TailAnswer>): void {
+  cancelTail(done: Done<TailResponse>): void {
     for (const waiting of this.tails) {
       if (waiting.done !== done) continue;
       this.tails.delete(waiting);
@@ -236,11 +236,11 @@ export class Reads {
     }
   }
 
-  private nothingYet(request: TailRequest, done: Done<TailAnswer>, gate: ReadGate): void {
-    const behind = this.behind(request);
-    if (behind !== undefined) {
+  private respondEmpty(request: TailRequest, done: Done<TailResponse>, gate: ReadGate): void {
+    const staleness = this.staleness(request);
+    if (staleness !== undefined) {
       // An empty result would keep the client tailing this node for as long as it is stale.
-      const text = `this node cannot tell whether entry ${request.from} exists: ${behind.why}`;
+      const text = `this node cannot tell whether entry ${request.from} exists: ${staleness.why}`;
       return done(new LogError("unavailable", text), undefined as never);
     }
     if (!request.linearizable) {
@@ -249,17 +249,17 @@ export class Reads {
     }
     this.readIndex((error, index) => {
       if (error !== undefined) return done(error, undefined as never);
-      if (request.from <= this.source.appliedIndex) return this.answer(request, done, gate);
+      if (request.from <= this.source.appliedIndex) return this.respond(request, done, gate);
       done(undefined, { next: request.from, commitIndex: index, entries: [] });
     });
   }
 
   /** A linearizable read asks a majority, so this node's staleness does not matter. */
-  private behind({ linearizable }: TailRequest): Behind | undefined {
-    return linearizable ? undefined : this.source.behind();
+  private staleness({ linearizable }: TailRequest): Staleness | undefined {
+    return linearizable ? undefined : this.source.staleness();
   }
 
-  private answer(request: TailRequest, done: Done<TailAnswer>, gate: ReadGate): void {
+  private respond(request: TailRequest, done: Done<TailResponse>, gate: ReadGate): void {
     if (request.from < this.source.firstIndex) return this.belowStart(request.from, done);
     const { from, entriesMax, bytesMax } = request;
     this.load(from, { last: from + entriesMax - 1, bytesMax }, gate, (error, entries) => {
@@ -270,7 +270,7 @@ export class Reads {
       for (const entry of entries) {
         if (found.length >= request.entriesMax) break;
         next = entry.index + 1;
-        if (entry.kind === "data") found.push(readable(entry));
+        if (entry.kind === "data") found.push(toReadEntry(entry));
       }
       done(undefined, { next, commitIndex, entries: found });
     });
@@ -293,7 +293,7 @@ export class Reads {
       if (waiting.request.from > index) continue;
       this.tails.delete(waiting);
       waiting.timer?.cancel();
-      this.answer(waiting.request, waiting.done, waiting.gate);
+      this.respond(waiting.request, waiting.done, waiting.gate);
     }
   }
 
@@ -308,6 +308,6 @@ export class Reads {
   }
 }
 
-function readable(entry: Entry): ReadEntry {
+function toReadEntry(entry: Entry): ReadEntry {
   return { index: entry.index, term: entry.term, body: bodyOf(entry) };
 }

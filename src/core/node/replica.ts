@@ -10,27 +10,27 @@ import { DiskFault, isFull } from "../io/disk.ts";
 import type { Participation } from "../raft/event.ts";
 import type { MembersChange } from "../raft/members.ts";
 import { Applier } from "./applier.ts";
-import { Checkpoints } from "./checkpoints.ts";
 import type { GroupConfig, NodeConfig } from "./config.ts";
 import { sortedVoters } from "./config.ts";
-import { DiskRoom } from "./disk-room.ts";
+import { DiskSpace } from "./disk-space.ts";
 import { EffectRunner } from "./effects.ts";
 import type { Health } from "./health.ts";
-import { Keeper } from "./keeper.ts";
 import { Leadership } from "./leadership.ts";
-import type { PeerLinks } from "./links.ts";
-import { Membership } from "./membership.ts";
+import { MembershipChanger } from "./membership/membership-changer.ts";
+import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
+import type { PeerLinks } from "./peers/links.ts";
 import type { NodePorts } from "./ports.ts";
-import type { Behind } from "./reads.ts";
+import type { Staleness } from "./reads.ts";
 import { Reads } from "./reads.ts";
+import { Scrubber } from "./repair/scrubber.ts";
 import type { Replayed } from "./replayed.ts";
-import { Roster } from "./roster.ts";
-import { SnapshotTraffic } from "./snapshot-traffic.ts";
-import { Verifier } from "./verifier.ts";
+import { Checkpoints } from "./snapshot/checkpoints.ts";
+import { LogCompactor } from "./snapshot/log-compactor.ts";
+import { SnapshotTransfer } from "./snapshot/snapshot-transfer.ts";
 
 /** The applier's name as a log reader. Reads for a peer use the peer's name. */
-const applying = "the applier";
+const applierReader = "the applier";
 
 export interface ReplicaOptions {
   readonly config: NodeConfig;
@@ -56,17 +56,17 @@ export interface ReplicaOptions {
 export class Replica {
   readonly opened: OpenedGroup;
   readonly runner: EffectRunner;
-  readonly room: DiskRoom;
-  readonly membership: Membership;
+  readonly diskSpace: DiskSpace;
+  readonly identities: PeerIdentities;
   readonly commitLog: CommitLog;
   readonly applier: Applier;
   readonly leadership: Leadership;
   readonly reads: Reads;
-  readonly keeper: Keeper;
+  readonly compactor: LogCompactor;
   readonly checkpoints: Checkpoints;
-  readonly verifier: Verifier;
-  readonly traffic: SnapshotTraffic;
-  readonly roster: Roster;
+  readonly scrubber: Scrubber;
+  readonly snapshotTransfer: SnapshotTransfer;
+  readonly membershipChanger: MembershipChanger;
   private readonly options: ReplicaOptions;
 
   constructor(options: ReplicaOptions) {
@@ -74,16 +74,16 @@ export class Replica {
     this.opened = options.opened;
     this.commitLog = options.commitLog;
     this.runner = this.makeRunner();
-    this.room = new DiskRoom(this.opened.raft, this.opened.store);
-    this.membership = this.makeMembership();
+    this.diskSpace = new DiskSpace(this.opened.raft, this.opened.store);
+    this.identities = this.makeIdentities();
     this.applier = this.makeApplier();
     this.leadership = this.makeLeadership();
     this.reads = this.makeReads();
-    this.keeper = this.makeKeeper();
+    this.compactor = this.makeCompactor();
     this.checkpoints = this.makeCheckpoints();
-    this.verifier = new Verifier(options.ports.clock, options.health, this.opened);
-    this.traffic = this.makeTraffic();
-    this.roster = this.makeRoster();
+    this.scrubber = new Scrubber(options.ports.clock, options.health, this.opened);
+    this.snapshotTransfer = this.makeSnapshotTransfer();
+    this.membershipChanger = this.makeMembershipChanger();
   }
 
   private get at(): { readonly node: NodeId; readonly group: GroupId } {
@@ -105,9 +105,9 @@ export class Replica {
       store: this.opened.store,
       recovered: this.opened.recovered.meta,
       send: (to, lane, frame, rest) => links().send(to, group, lane, frame, rest),
-      isReached: (peer, directory) => links().reached(peer, group, "control") === directory,
-      directoryOf: (peer) => this.membership.latest(peer)?.incarnation,
-      peers: () => this.membership.peers,
+      isConnectedTo: (peer, directory) => links().reached(peer, group, "control") === directory,
+      directoryIdOf: (peer) => this.identities.latestHello(peer)?.incarnation,
+      peers: () => this.identities.peers,
       events: {
         committed: (index) => {
           this.opened.store.committed(index);
@@ -119,19 +119,19 @@ export class Replica {
         readFailed: (request, code) => this.reads.failed(request, code),
         roleChanged: () => {
           this.leadership.roleChanged();
-          this.roster.wake();
+          this.membershipChanger.wake();
           ports.clock.soon(() => this.options.groupConfig.application?.roleChanged?.());
         },
         membersChanged: () => this.membersChanged(),
         diverged: (index) => health.diverged(index),
-        behind: (peer) => void this.traffic.offer(peer, 0),
-        loaded: (peer) => health.readWorked(peer),
+        behind: (peer) => void this.snapshotTransfer.offer(peer, 0),
+        loaded: (peer) => health.readSucceeded(peer),
         loadFailed: (peer, index, error) => health.readFailed(index, error, peer),
       },
     });
   }
 
-  private makeMembership(): Membership {
+  private makeIdentities(): PeerIdentities {
     const { config, groupConfig, health, ports, announce } = this.options;
     const { runner } = this;
     const options = {
@@ -146,17 +146,17 @@ export class Replica {
       identity: this.opened.identity,
       meta: this.opened.recovered.meta,
       store: this.opened.store,
-      savePeers: (peers: Membership["peers"], saved: () => void): void => runner.savePeers(peers, saved),
+      savePeers: (peers: PeerIdentities["peers"], saved: () => void): void => runner.savePeers(peers, saved),
       random: ports.random,
       trace: ports.trace,
     };
-    return new Membership(options, {
+    return new PeerIdentities(options, {
       stageChanged: (_stage, reason) => health.stageChanged(reason),
-      greeted: ({ from: peer, incarnation: directory, listed }) => {
+      peerChanged: ({ from: peer, incarnation: directory, listed }) => {
         runner.step({ type: "greeted", now: this.now, peer, directory, listed: listed !== undefined });
         this.options.linksChanged();
       },
-      heard: () => this.roster.wake(),
+      heard: () => this.membershipChanger.wake(),
       peerCounts: (peer, counts) => runner.step({ type: "peer-counts", now: this.now, peer, counts }),
       announce,
       conflict: (reason) => health.set("failed", reason),
@@ -174,7 +174,7 @@ export class Replica {
           this.options.replayed.from(first) ?? this.opened.raft.entriesFrom(first, bytes),
         fromDisk: (first, limit, done) =>
           this.opened.store.read(first, limit, (error, value) => {
-            if (error === undefined) health.readWorked(applying);
+            if (error === undefined) health.readSucceeded(applierReader);
             done(error, value);
           }),
       },
@@ -182,12 +182,12 @@ export class Replica {
         applied: (entries) => {
           if (trace.detailed) trace.emit({ kind: "apply", ...this.at, entries });
           this.leadership.applied();
-          this.keeper.applied();
+          this.compactor.applied();
           this.checkpoints.applied();
           this.reads.applied(this.commitLog.appliedIndex);
-          if (this.commitLog.members !== undefined) this.membership.settle();
+          if (this.commitLog.members !== undefined) this.identities.onConfigurationCommitted();
         },
-        blocked: (index, error) => health.readFailed(index, error, applying),
+        blocked: (index, error) => health.readFailed(index, error, applierReader),
         programFailed: ({ message }) => health.set("failed", message),
       },
       groupConfig.application === undefined ? Number.POSITIVE_INFINITY : commandsMax,
@@ -204,7 +204,7 @@ export class Replica {
       commitLimits: commitLogLimits,
       proposalLimits: config.limits,
       view: opened.raft.view,
-      clientBytes: () => this.room.clientBytes(),
+      clientBytes: () => this.diskSpace.clientBytes(),
       propose: (request, contents) =>
         runner.step({ type: "propose", now: this.now, request, contents, more: true }),
       sendProposed: () => runner.step({ type: "flush", now: this.now }),
@@ -212,25 +212,25 @@ export class Replica {
     });
   }
 
-  private makeKeeper(): Keeper {
+  private makeCompactor(): LogCompactor {
     const { groupConfig, ports } = this.options;
-    const { leadership, membership, opened } = this;
-    return new Keeper({
+    const { leadership, identities, opened } = this;
+    return new LogCompactor({
       clock: ports.clock,
-      keeping: groupConfig.keeping,
+      retention: groupConfig.keeping,
       commitLog: this.commitLog,
       store: opened.store,
-      leads: () => leadership.admission !== undefined,
+      isReadyLeader: () => leadership.admission !== undefined,
       propose: (content, done) => leadership.configure(content, done),
-      forget: (end) => this.forget(end),
-      held: () => this.traffic.held,
+      ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
+      pinnedSnapshot: () => this.snapshotTransfer.pinned,
       failed: (error) => this.snapshotFailed(error),
-      alone: () => this.checkpoints.giveWay(),
-      tell: (change, index) => ports.trace.emit({ kind: "snapshot", ...this.at, change, index }),
+      cancelCheckpoint: () => this.checkpoints.cancel(),
+      notify: (change, index) => ports.trace.emit({ kind: "snapshot", ...this.at, change, index }),
       startMoved: ({ index }) => ports.trace.emit({ kind: "start", ...this.at, first: index + 1 }),
-      format: () => membership.format,
-      allRead: (version) => membership.allRead(version),
-      saveFormat: (version, refused) => membership.saveFormat(version, refused),
+      format: () => identities.format,
+      allSupport: (version) => identities.allSupport(version),
+      saveFormat: (version, refused) => identities.saveFormat(version, refused),
     });
   }
 
@@ -240,24 +240,24 @@ export class Replica {
       clock: this.options.ports.clock,
       commitLog: this.commitLog,
       opened: this.opened,
-      isTaken: () => this.keeper.isWriting,
+      isSnapshotInProgress: () => this.compactor.isWriting,
       failed: (error) => this.snapshotFailed(error),
     });
   }
 
-  private makeRoster(): Roster {
+  private makeMembershipChanger(): MembershipChanger {
     const { config, groupConfig, ports } = this.options;
-    const { commitLog, leadership, membership, opened, runner } = this;
-    return new Roster({
+    const { commitLog, leadership, identities, opened, runner } = this;
+    return new MembershipChanger({
       self: config.self,
       configured: [...groupConfig.peers].sort((a, b) => (a.node < b.node ? -1 : 1)),
       clock: ports.clock,
       view: opened.raft.view,
-      membership,
+      identities,
       lagMax: config.limits.messageEntriesMax,
       applied: () => commitLog.members?.members,
       groupFormat: () => commitLog.format,
-      leads: () => leadership.admission !== undefined,
+      isLeader: () => leadership.admission !== undefined,
       propose: (content, done) => leadership.configure(content, done),
       transfer: (to, done) => runner.transfer(to, done),
     });
@@ -265,34 +265,34 @@ export class Replica {
 
   /** Adopts the log's new configuration. */
   private membersChanged(): void {
-    this.membership.obey();
+    this.identities.onConfigurationChanged();
     this.options.health.votesChanged(this.refusal?.message);
     this.options.linksChanged();
   }
 
-  private makeTraffic(): SnapshotTraffic {
+  private makeSnapshotTransfer(): SnapshotTransfer {
     const { config, links, ports } = this.options;
     const { group } = this.at;
-    return new SnapshotTraffic({
+    return new SnapshotTransfer({
       group,
       clock: ports.clock,
       store: this.opened.store,
-      pieceBytesMax: config.limits.messageBytesMax,
-      base: () => this.keeper.offered,
+      chunkBytesMax: config.limits.messageBytesMax,
+      base: () => this.compactor.offered,
       appliedIndex: () => this.commitLog.appliedIndex,
       send: (to, frame) => void links().send(to, group, "bulk", frame),
       failed: (error) => this.snapshotFailed(error),
-      forget: (end) => this.forget(end),
+      ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
       arrived: (snapshot, chunks) => this.restore(snapshot.end, chunks),
     });
   }
 
   /** The entries up to `end` are trimmed or covered by a snapshot, so their corruption no longer matters. */
-  private forget(end: LogEnd): void {
+  private ignoreCorruptionUpTo(end: LogEnd): void {
     const { store } = this.opened;
-    const damage = store.damage();
-    store.forget(end);
-    for (const { first: from, last } of damage) {
+    const corruptIndexes = store.corruptIndexes();
+    store.ignoreCorruptionUpTo(end);
+    for (const { first: from, last } of corruptIndexes) {
       const to = Math.min(last, end.index);
       if (from <= to) this.options.ports.trace.emit({ kind: "damage", ...this.at, from, to, change: "cut" });
     }
@@ -309,8 +309,8 @@ export class Replica {
     this.commitLog.restore(chunks);
     const { members } = this.commitLog;
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
-    this.forget(end);
-    this.keeper.applied();
+    this.ignoreCorruptionUpTo(end);
+    this.compactor.applied();
     this.reads.applied(this.commitLog.appliedIndex);
     this.applier.retry();
   }
@@ -322,14 +322,14 @@ export class Replica {
       clock: ports.clock,
       tailsMax: config.limits.tailsMax,
       readsMax: config.limits.pendingReadsMax,
-      behind: () => this.behind(),
+      staleness: () => this.staleness(),
       get appliedIndex() {
         return commitLog.appliedIndex;
       },
       get firstIndex() {
         return commitLog.start.index + 1;
       },
-      tailsWait: (count) => {
+      onPeakTails: (count) => {
         const { trace } = ports;
         if (trace.detailed) trace.emit({ kind: "backlog", ...this.at, what: "tails", size: count, last: 1 });
       },
@@ -353,32 +353,32 @@ export class Replica {
 
   /** The first corrupt record bounds what the node may acknowledge. */
   participate(participation: Participation): void {
-    const damaged = this.opened.store.damage()[0];
-    const intactTo = damaged === undefined ? Number.POSITIVE_INFINITY : damaged.first - 1;
+    const firstCorrupt = this.opened.store.corruptIndexes()[0];
+    const intactTo = firstCorrupt === undefined ? Number.POSITIVE_INFINITY : firstCorrupt.first - 1;
     this.runner.step({ type: "participation", now: this.now, participation, intactTo });
   }
 
   /** A wiped node still receives new entries. A corrupt one may be unable to apply them. */
-  private behind(): Behind | undefined {
+  private staleness(): Staleness | undefined {
     const { standing, reason } = this.options.health;
     if (standing === "failed" || standing === "damaged") {
-      return { why: `the node is ${standing} (${reason})`, lasting: standing === "failed" };
+      return { why: `the node is ${standing} (${reason})`, permanent: standing === "failed" };
     }
     const { view } = this.opened.raft;
-    if (view.leader === "") return { why: "it has no leader", lasting: false };
+    if (view.leader === "") return { why: "it has no leader", permanent: false };
     const { self, limits } = this.options.config;
     if (view.leader === self) return undefined;
     const missing = view.knownCommit - this.commitLog.appliedIndex;
     if (missing > limits.uncommittedEntriesMax)
-      return { why: `it is still ${missing} entries behind`, lasting: true };
-    if (!this.room.isShort) return undefined;
-    return { why: "its disk is full, so it accepts no new entries", lasting: true };
+      return { why: `it is still ${missing} entries behind`, permanent: true };
+    if (!this.diskSpace.isShort) return undefined;
+    return { why: "its disk is full, so it accepts no new entries", permanent: true };
   }
 
-  tellMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
-    if (change !== undefined) return this.roster.change(change, done);
+  reportMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
+    if (change !== undefined) return this.membershipChanger.change(change, done);
     // A follower may have missed the latest configuration.
-    if (this.roster.tells) done(undefined, this.roster.status());
+    if (this.membershipChanger.reportsStatus) done(undefined, this.membershipChanger.status());
     else done(new LogError("not-leader", "only the leader reports the status of the members"), []);
   }
 
@@ -387,10 +387,10 @@ export class Replica {
     this.applier.stop();
     this.leadership.stop();
     this.reads.stop();
-    this.roster.stop();
+    this.membershipChanger.stop();
     this.runner.stop();
-    this.verifier.stop();
-    const close = (): void => this.traffic.stop(() => this.opened.store.close(done));
-    this.checkpoints.stop(() => this.keeper.stop(close));
+    this.scrubber.stop();
+    const close = (): void => this.snapshotTransfer.stop(() => this.opened.store.close(done));
+    this.checkpoints.stop(() => this.compactor.stop(close));
   }
 }

@@ -2,7 +2,7 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { MemberStatus, NodeStatus } from "../commitlog/protocol.ts";
 import type { Standing } from "../io/trace.ts";
 import type { RaftView } from "../raft/view.ts";
-import type { Replica } from "./replica.ts";
+import type { PeerIdentities } from "./membership/peer-identities.ts";
 
 /** Recovery progress. Both values are 0 until the scan starts. */
 export interface Opening {
@@ -58,25 +58,35 @@ export interface StatusParts {
   readonly outdated?: boolean;
 }
 
+/** The parts of a replica that its status is read from. */
+interface StatusSources {
+  readonly runner: { readonly raft: { readonly view: RaftView } };
+  readonly identities: PeerIdentities;
+  readonly commitLog: { readonly appliedIndex: number; readonly sessions: { readonly size: number } };
+  readonly leadership: { readonly inFlight: number };
+  readonly reads: { readonly pending: number; readonly waitingTails: number };
+  readonly membershipChanger: { status(): readonly MemberStatus[] };
+}
+
 /** The status fields that need an open log. */
 export function partsOf(
-  replica: Replica | undefined,
+  replica: StatusSources | undefined,
 ): Omit<StatusParts, "node" | "processId" | "group" | "voters" | "standing" | "reason" | "opening"> &
   Partial<Pick<StatusParts, "voters">> {
   const view = replica?.runner.raft.view;
   return {
     ...(view !== undefined && { voters: view.voters }),
-    waitingFor: replica?.membership.unheard() ?? [],
-    cluster: replica?.membership.cluster ?? "",
-    incarnation: replica?.membership.incarnation ?? "",
+    waitingFor: replica?.identities.unheard() ?? [],
+    cluster: replica?.identities.cluster ?? "",
+    incarnation: replica?.identities.incarnation ?? "",
     view,
     appliedIndex: replica?.commitLog.appliedIndex ?? -1,
     pendingAppends: replica?.leadership.inFlight ?? 0,
     pendingReads: replica?.reads.pending ?? 0,
     waitingTails: replica?.reads.waitingTails ?? 0,
     sessions: replica?.commitLog.sessions.size ?? 0,
-    members: replica?.roster.status() ?? [],
-    outdated: (replica?.membership.strangers().length ?? 0) > 0,
+    members: replica?.membershipChanger.status() ?? [],
+    outdated: (replica?.identities.peersWithNewerConfiguration().length ?? 0) > 0,
   };
 }
 

@@ -7,13 +7,13 @@ export class Refusal extends Error {
 }
 
 /** An outcome as encoded in the response: the command's result, or why it was rejected. */
-type Told = { readonly ok?: unknown } | { readonly refused: string };
+type EncodedOutcome = { readonly ok?: unknown } | { readonly refused: string };
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export function toldOutcome(told: Told): Uint8Array {
-  return encoder.encode(JSON.stringify(told));
+export function encodeOutcome(payload: EncodedOutcome): Uint8Array {
+  return encoder.encode(JSON.stringify(payload));
 }
 
 /**
@@ -22,14 +22,14 @@ export function toldOutcome(told: Told): Uint8Array {
  * plain log.
  */
 export function jsonOutcome<T>(outcome: Uint8Array | undefined): T {
-  let told: unknown;
+  let payload: unknown;
   try {
-    told = JSON.parse(decoder.decode(outcome));
+    payload = JSON.parse(decoder.decode(outcome));
   } catch {
-    told = undefined;
+    payload = undefined;
   }
-  if (typeof told !== "object" || told === null)
+  if (typeof payload !== "object" || payload === null)
     throw new TypeError("not the outcome of a Program: is this log served by nodes that run one?");
-  if ("refused" in told) throw new Refusal(String(told.refused));
-  return ("ok" in told ? told.ok : undefined) as T;
+  if ("refused" in payload) throw new Refusal(String(payload.refused));
+  return ("ok" in payload ? payload.ok : undefined) as T;
 }

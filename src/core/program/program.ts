@@ -1,12 +1,12 @@
-import { joined } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes.ts";
 import type { Application, Command as Entry } from "../commitlog/application.ts";
 import { snapshotChunkBytesMax } from "../commitlog/application.ts";
 import { whyNotStorable } from "./json-limits.ts";
-import { jsonOutcome, Refusal, toldOutcome } from "./json-outcome.ts";
+import { encodeOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
 import { StateMap } from "./state-map.ts";
 
 /** A command's position in the log. It is unique, and the same on every node. */
-export type Place = Pick<Entry, "index" | "term">;
+export type LogPosition = Pick<Entry, "index" | "term">;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -50,7 +50,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
    * @throws Refusal if the program's rules forbid the command; its changes are rolled back. Any other
    * exception is a bug, and stops the node.
    */
-  abstract execute(command: Command, place: Place): Outcome;
+  abstract execute(command: Command, position: LogPosition): Outcome;
 
   /**
    * Declares part of the state. The name is stored in snapshots, so keep it stable across versions of the
@@ -96,9 +96,9 @@ export abstract class Program<Command, Outcome = void> implements Application {
       const outcome = this.execute(command, { index, term });
       if (outcome instanceof Promise)
         throw new TypeError("execute may not be async: the next command follows at once");
-      const told = toldOutcome({ ok: outcome });
+      const encoded = encodeOutcome({ ok: outcome });
       end = "commit";
-      return told;
+      return encoded;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       return refused(error);
@@ -130,7 +130,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
 }
 
 function refused(error: unknown): Uint8Array {
-  return toldOutcome({ refused: error instanceof Error ? error.message : String(error) });
+  return encodeOutcome({ refused: error instanceof Error ? error.message : String(error) });
 }
 
 type Entries = ReturnType<StateMap<unknown>["snapshot"]>;
@@ -141,7 +141,7 @@ function* chunksOf(
 ): Generator<Uint8Array> {
   let lines: string[] = [];
   let length = 0;
-  function* written(): Generator<Uint8Array> {
+  function* flush(): Generator<Uint8Array> {
     const bytes = encoder.encode(lines.join(""));
     for (let at = 0; at < bytes.length; at += snapshotChunkBytesMax)
       yield bytes.subarray(at, at + snapshotChunkBytesMax);
@@ -154,10 +154,10 @@ function* chunksOf(
         const line = `${JSON.stringify([name, key, order, value])}\n`;
         lines.push(line);
         length += line.length;
-        if (length > snapshotChunkBytesMax / 8) yield* written();
+        if (length > snapshotChunkBytesMax / 8) yield* flush();
       }
     }
-    yield* written();
+    yield* flush();
   } finally {
     // An abandoned snapshot releases the maps that it has not reached, or the next snapshot would fail.
     for (const { entries } of maps) entries.return?.();
@@ -165,14 +165,14 @@ function* chunksOf(
 }
 
 function* linesOf(chunks: Iterable<Uint8Array>): Generator<string> {
-  let open: Uint8Array[] = [];
+  let partial: Uint8Array[] = [];
   for (const chunk of chunks) {
     let at = 0;
     for (let end = chunk.indexOf(newline); end >= 0; end = chunk.indexOf(newline, at)) {
-      yield decoder.decode(joined([...open, chunk.subarray(at, end)]));
-      open = [];
+      yield decoder.decode(concatBytes([...partial, chunk.subarray(at, end)]));
+      partial = [];
       at = end + 1;
     }
-    if (at < chunk.length) open.push(chunk.subarray(at));
+    if (at < chunk.length) partial.push(chunk.subarray(at));
   }
 }

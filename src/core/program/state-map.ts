@@ -1,7 +1,7 @@
 import { SnapshotMap } from "../commitlog/snapshot-map.ts";
 import { deepCopy } from "./deep-copy.ts";
 
-interface Kept<V> {
+interface StoredValue<V> {
   /** The key's insertion order, which a snapshot alone would not preserve. */
   readonly order: number;
   readonly value: V;
@@ -16,7 +16,7 @@ interface Kept<V> {
  * read returns a new copy.
  */
 export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
-  private readonly map = new SnapshotMap<Kept<V>>();
+  private readonly map = new SnapshotMap<StoredValue<V>>();
   private readonly name: string;
   private added = 0;
   /** Reverts the changes of the running command, last one first; undefined outside a command. */
@@ -36,10 +36,10 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
 
   get(key: string): Readonly<V> | undefined {
     const kept = this.map.get(key);
-    return kept && this.lend(key, kept.value);
+    return kept && this.valueForCaller(key, kept.value);
   }
 
-  private lend(key: string, stored: V): V {
+  private valueForCaller(key: string, stored: V): V {
     if (typeof stored !== "object" || stored === null) return stored;
     if (this.undo === undefined) return deepCopy(stored);
     this.map.beforeEdit(key, deepCopy);
@@ -48,7 +48,7 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
 
   set(key: string, value: V): this {
     const before = this.map.get(key);
-    this.changing(() => {
+    this.recordUndo(() => {
       if (before === undefined) this.map.delete(key);
       else this.replace(key, before.value);
     });
@@ -60,11 +60,11 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   delete(key: string): boolean {
     const before = this.map.get(key);
     if (before === undefined) return false;
-    this.changing(() => this.put(key, { order: this.added, value: before.value }));
+    this.recordUndo(() => this.put(key, { order: this.added, value: before.value }));
     return this.map.delete(key);
   }
 
-  private changing(undo: () => void): void {
+  private recordUndo(undo: () => void): void {
     if (this.undo === undefined)
       throw new TypeError(`the map ${this.name} is part of the state, which only execute may change`);
     this.undo.push(undo);
@@ -96,25 +96,25 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   }
 
   *entries(): IterableIterator<[string, Readonly<V>]> {
-    for (const [key, { value }] of this.map.entries()) yield [key, this.lend(key, value)];
+    for (const [key, { value }] of this.map.entries()) yield [key, this.valueForCaller(key, value)];
   }
 
   [Symbol.iterator](): IterableIterator<[string, Readonly<V>]> {
     return this.entries();
   }
 
-  private put(key: string, kept: Kept<V>): void {
+  private put(key: string, kept: StoredValue<V>): void {
     this.map.set(key, kept);
     this.added = Math.max(this.added, kept.order + 1);
   }
 
   /** A point-in-time view of all entries, for `restore`. */
-  snapshot(): IterableIterator<[string, Kept<V>]> {
+  snapshot(): IterableIterator<[string, StoredValue<V>]> {
     return this.map.snapshot();
   }
 
   /** Replaces the content with a snapshot's entries. */
-  restore(entries: [string, Kept<V>][]): void {
+  restore(entries: [string, StoredValue<V>][]): void {
     for (const key of [...this.map.keys()]) this.map.delete(key);
     this.added = 0;
     for (const [key, kept] of entries.sort(([, a], [, b]) => a.order - b.order)) this.put(key, kept);

@@ -30,7 +30,7 @@ const kinds: { readonly [type in Message["type"]]: number } = {
   "read-index-result": 11,
 };
 
-const intakes: readonly HeartbeatResult["intake"][] = [undefined, "read-only", "full"];
+const writeModes: readonly HeartbeatResult["intake"][] = [undefined, "read-only", "full"];
 
 const noRecords: readonly Uint8Array[] = [];
 
@@ -57,18 +57,18 @@ export function encodeHead(w: ByteWriter, m: Message): readonly Uint8Array[] {
       w.index(m.commitIndex).u64(m.round);
       return noRecords;
     case "heartbeat-result":
-      w.u64(m.round).index(m.matchIndex).u8(intakes.indexOf(m.intake));
+      w.u64(m.round).index(m.matchIndex).u8(writeModes.indexOf(m.intake));
       return noRecords;
     case "pre-vote":
       w.index(m.lastIndex)
         .u64(m.lastTerm)
-        .u8(flag(m.yields === true));
+        .u8(flag(m.lowPriority === true));
       return noRecords;
     case "request-vote":
       w.index(m.lastIndex).u64(m.lastTerm).u8(flag(m.transfer));
       return noRecords;
     case "pre-vote-result":
-      w.u8(flag(m.granted)).u8(flag(m.objects === true));
+      w.u8(flag(m.granted)).u8(flag(m.veto === true));
       return noRecords;
     case "request-vote-result":
       w.u8(flag(m.granted));
@@ -97,7 +97,7 @@ const appendHeadBytes = 44;
 function encodeAppendEntries(w: ByteWriter, m: AppendEntries): readonly Uint8Array[] {
   const { entries } = m;
   const last = entries[entries.length - 1];
-  const at = w.room(appendHeadBytes);
+  const at = w.reserve(appendHeadBytes);
   const { block } = w;
   putU64(block, at, m.prevIndex + 1);
   putU64(block, at + 8, m.prevTerm);
@@ -127,14 +127,14 @@ export function decodeMessage(r: ByteReader): Message {
     case kinds["heartbeat-result"]:
       return decodeHeartbeatResult(r, term);
     case kinds["pre-vote"]: {
-      const asked: PreVote = { type: "pre-vote", term, lastIndex: r.index(), lastTerm: r.u64() };
-      return r.flag() ? { ...asked, yields: true } : asked;
+      const request: PreVote = { type: "pre-vote", term, lastIndex: r.index(), lastTerm: r.u64() };
+      return r.flag() ? { ...request, lowPriority: true } : request;
     }
     case kinds["request-vote"]:
       return { type: "request-vote", term, lastIndex: r.index(), lastTerm: r.u64(), transfer: r.flag() };
     case kinds["pre-vote-result"]: {
-      const answer: PreVoteResult = { type: "pre-vote-result", term, granted: r.flag() };
-      return r.flag() ? { ...answer, objects: true } : answer;
+      const response: PreVoteResult = { type: "pre-vote-result", term, granted: r.flag() };
+      return r.flag() ? { ...response, veto: true } : response;
     }
     case kinds["request-vote-result"]:
       return { type: "request-vote-result", term, granted: r.flag() };
@@ -162,11 +162,11 @@ function decodeAppendResult(r: ByteReader, term: number): AppendEntriesResult {
 }
 
 function decodeHeartbeatResult(r: ByteReader, term: number): HeartbeatResult {
-  const answer: HeartbeatResult = { type: "heartbeat-result", term, round: r.u64(), matchIndex: r.index() };
+  const response: HeartbeatResult = { type: "heartbeat-result", term, round: r.u64(), matchIndex: r.index() };
   const number = r.u8();
-  if (number >= intakes.length) throw malformed(`unknown write mode ${number} in a heartbeat response`);
-  const intake = intakes[number];
-  return intake === undefined ? answer : { ...answer, intake };
+  if (number >= writeModes.length) throw malformed(`unknown write mode ${number} in a heartbeat response`);
+  const intake = writeModes[number];
+  return intake === undefined ? response : { ...response, intake };
 }
 
 function malformed(message: string): LogError {

@@ -2,8 +2,8 @@ import { quorumValue } from "../base/quorum.ts";
 import { assertCommitsOwnTerm } from "./invariants.ts";
 import type { Progress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
-import { fillReached } from "./state.ts";
-import { electorateBefore } from "./voters.ts";
+import { voterValues } from "./state.ts";
+import { previousConfiguration } from "./voters.ts";
 
 function matchOf(progress: Progress): number {
   return progress.matchIndex;
@@ -15,11 +15,11 @@ function matchOf(progress: Progress): number {
 function majorityMatch(s: RaftState): number {
   // Like any other node, the leader counts only the entries that its disk has synced (dissertation §10.2.1).
   const own = s.log.durableIndex;
-  const index = quorumValue(fillReached(s, own, -1, matchOf));
-  const before = electorateBefore(s);
+  const index = quorumValue(voterValues(s, own, -1, matchOf));
+  const before = previousConfiguration(s);
   return before === undefined
     ? index
-    : Math.min(index, quorumValue(fillReached(s, own, -1, matchOf, before)));
+    : Math.min(index, quorumValue(voterValues(s, own, -1, matchOf, before)));
 }
 
 /** Leader only: commits the entries stored on a majority. @returns whether the commit index advanced. */
@@ -49,7 +49,7 @@ export function commitAsFollower(s: RaftState, leaderCommit: number): void {
 
 export function commitUpTo(s: RaftState, index: number, leader: boolean): void {
   s.commitIndex = index;
-  if (s.log.knowsEnd(index)) s.committedPos = s.log.posAfter(index);
+  if (s.log.hasEndInMemory(index)) s.committedPos = s.log.posAfter(index);
   s.out.push({ type: "commit", index });
   if (s.trace.detailed) {
     s.trace.emit({ kind: "commit", node: s.self, group: s.group, term: s.term, index, leader });

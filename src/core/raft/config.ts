@@ -71,4 +71,4 @@ export interface RaftConfig extends RaftLimits {
  * Randomness for election timeouts and request ids. The same key always yields the same integer in [0, 2^32).
  * The Raft state machine uses a counter as the key.
  */
-export type RaftDraw = (key: number) => number;
+export type RaftRandom = (key: number) => number;

@@ -13,13 +13,13 @@ import type { RaftState } from "./state.ts";
 const unsyncedEntriesFactor = 4;
 
 /** Whether too many entries would be waiting for the local disk. */
-export function isCrowded({ log, config }: RaftState, added: number): boolean {
+export function hasTooManyUnsynced({ log, config }: RaftState, added: number): boolean {
   return log.lastIndex - log.durableIndex + added > unsyncedEntriesFactor * config.uncommittedEntriesMax;
 }
 
 /** Whether committed but unsynced entries take up more than half of the unsynced limit. */
 export function isDiskFarBehind({ log, commitIndex, committedPos, config }: RaftState): boolean {
-  const bytes = log.undurableBytes - (log.endPos - committedPos);
+  const bytes = log.unsyncedBytes - (log.endPos - committedPos);
   const entries = commitIndex - log.durableIndex;
   return (
     bytes > config.unsyncedBytesMax / 2 ||
@@ -38,11 +38,11 @@ export function noteDiskLag(s: RaftState): void {
  * The local disk made progress, or entries committed without it. Clears the lag unless the disk is far
  * behind.
  */
-export function easeDiskLag(s: RaftState): void {
-  if (s.diskBehindSince !== Number.POSITIVE_INFINITY && !isDiskFarBehind(s)) forgetDiskLag(s);
+export function updateDiskLag(s: RaftState): void {
+  if (s.diskBehindSince !== Number.POSITIVE_INFINITY && !isDiskFarBehind(s)) clearDiskLag(s);
 }
 
-export function forgetDiskLag(s: RaftState): void {
+export function clearDiskLag(s: RaftState): void {
   s.diskBehindSince = Number.POSITIVE_INFINITY;
 }
 

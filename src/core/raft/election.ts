@@ -1,46 +1,46 @@
 import type { NodeId } from "../base/brand.ts";
 import { majority, quorumValue } from "../base/quorum.ts";
-import { isAsComplete } from "./log.ts";
+import { isUpToDate } from "./log.ts";
 import type { Message, PreVote, PreVoteResult, RequestVote, RequestVoteResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { failReads } from "./read-index.ts";
-import { awaitsObjections, givesWay, objectsTo } from "./read-only.ts";
+import { acceptVeto, awaitsVetoes, shouldVeto } from "./read-only.ts";
 import { startLeading } from "./replication.ts";
 import type { RaftState } from "./state.ts";
-import { fillReached, forgetCompared, send, tellRole, traceOwnVote } from "./state.ts";
-import { leaveTransfer, settleHandOver } from "./transfer.ts";
+import { emitRoleChange, resetVerification, send, traceOwnVote, voterValues } from "./state.ts";
+import { leaveTransfer, settleTransfer } from "./transfer.ts";
 import { counts, mayAskForVote, mayLead, mayVoteFor } from "./voters.ts";
 
 /** Raft §5.2 and §5.4.1; dissertation §4.2.3 (disruptive servers) and §9.6 (pre-vote). */
 
-function drawWithin(s: RaftState, low: number, high: number): number {
-  const draw = s.draw(s.draws);
-  s.draws += 1;
-  return low + (draw % (high - low + 1));
+function randomBetween(s: RaftState, low: number, high: number): number {
+  const value = s.random(s.randomCounter);
+  s.randomCounter += 1;
+  return low + (value % (high - low + 1));
 }
 
 /** Raft §5.2: a new random timeout each time, so that split votes are rare and soon resolved. */
 export function resetElectionTimer(s: RaftState): void {
   s.hinted = false;
-  s.electionDeadline = s.now + drawWithin(s, s.config.electionTimeoutMin, s.config.electionTimeoutMax);
+  s.electionDeadline = s.now + randomBetween(s, s.config.electionTimeoutMin, s.config.electionTimeoutMax);
 }
 
 /** The connection to the leader broke. Forget the last contact and start a pre-vote soon. */
 export function leaderLost(s: RaftState): void {
   s.leaderHeardAt = Number.NEGATIVE_INFINITY;
   s.hinted = true;
-  s.electionDeadline = Math.min(s.electionDeadline, s.now + drawWithin(s, 0, s.config.hintDelayMax));
+  s.electionDeadline = Math.min(s.electionDeadline, s.now + randomBetween(s, 0, s.config.hintDelayMax));
 }
 
 /** A message from the leader of the current term arrived. */
 export function leaderHeard(s: RaftState): void {
   s.leaderHeardAt = s.now;
-  s.yields = 0;
+  s.vetoCount = 0;
   resetElectionTimer(s);
 }
 
 /** Whether there is a live leader, in which case we support no other campaign (dissertation §4.2.3). */
-function hearsLeader(s: RaftState): boolean {
+function hasLiveLeader(s: RaftState): boolean {
   if (s.role === "leader") return true;
   return s.leader !== "" && s.now - s.leaderHeardAt < s.config.electionTimeoutMin;
 }
@@ -49,26 +49,26 @@ function hearsLeader(s: RaftState): boolean {
  * Becomes a follower of `leader` ("" if unknown) in `term`, which must not be lower than the current term.
  */
 export function becomeFollower(s: RaftState, term: number, leader: NodeId | "", reason: string): void {
-  const raised = term > s.term;
-  if (!raised && s.role === "follower" && s.leader === leader) return;
-  if (raised) {
+  const termIncreased = term > s.term;
+  if (!termIncreased && s.role === "follower" && s.leader === leader) return;
+  if (termIncreased) {
     s.term = term;
     s.votedFor = "";
     s.hardStateChanged = true;
-    forgetCompared(s);
+    resetVerification(s);
   }
-  const led = s.role === "leader";
+  const wasLeader = s.role === "leader";
   s.role = "follower";
   s.leader = leader;
   s.votes.clear();
-  if (led) stopLeading(s, raised);
-  settleHandOver(s);
+  if (wasLeader) stopLeading(s, termIncreased);
+  settleTransfer(s);
   failReads(s);
-  tellRole(s, reason);
+  emitRoleChange(s, reason);
 }
 
-function stopLeading(s: RaftState, raised: boolean): void {
-  leaveTransfer(s, raised);
+function stopLeading(s: RaftState, termIncreased: boolean): void {
+  leaveTransfer(s, termIncreased);
   s.progress.clear();
   s.termStart = -1;
   s.heartbeatDeadline = Number.POSITIVE_INFINITY;
@@ -84,7 +84,7 @@ export function electionTimeout(s: RaftState): void {
   resetElectionTimer(s);
   if (!mayLead(s)) becomeFollower(s, s.term, "", "timeout");
   // The pre-vote had a majority and was only waiting for vetoes. None came.
-  else if (s.role === "pre-candidate" && wonBy(s)) campaign(s, false, "quorum");
+  else if (s.role === "pre-candidate" && hasMajority(s)) campaign(s, false, "quorum");
   else preCampaign(s, reason);
 }
 
@@ -95,18 +95,18 @@ function preCampaign(s: RaftState, reason: string): void {
   failReads(s);
   s.votes.clear();
   s.votes.add(s.self);
-  tellRole(s, reason);
-  if (wonBy(s)) {
+  emitRoleChange(s, reason);
+  if (hasMajority(s)) {
     campaign(s, false, "quorum");
     return;
   }
   const { lastIndex, lastTerm } = s.log;
-  const question = { type: "pre-vote", term: s.term + 1, lastIndex, lastTerm } as const;
-  askVoters(s, s.intake === "open" ? question : { ...question, yields: true });
+  const request = { type: "pre-vote", term: s.term + 1, lastIndex, lastTerm } as const;
+  sendToVoters(s, s.intake === "open" ? request : { ...request, lowPriority: true });
 }
 
-function askVoters(s: RaftState, question: Message): void {
-  for (const voter of s.voters) if (voter !== s.self) send(s, voter, question);
+function sendToVoters(s: RaftState, request: Message): void {
+  for (const voter of s.voters) if (voter !== s.self) send(s, voter, request);
 }
 
 /** Raft §5.2: increment the term, vote for self, and send RequestVote to all voters. */
@@ -114,17 +114,17 @@ export function campaign(s: RaftState, transfer: boolean, reason: string): void 
   s.term += 1;
   s.votedFor = s.self;
   s.hardStateChanged = true;
-  forgetCompared(s);
+  resetVerification(s);
   s.role = "candidate";
   s.leader = "";
   failReads(s);
   // `ownVoteSaved` counts our own vote once it is durable; until then a crash could undo it.
   s.votes.clear();
   resetElectionTimer(s);
-  tellRole(s, reason);
+  emitRoleChange(s, reason);
   const { term } = s;
   const { lastIndex, lastTerm } = s.log;
-  askVoters(s, { type: "request-vote", term, lastIndex, lastTerm, transfer });
+  sendToVoters(s, { type: "request-vote", term, lastIndex, lastTerm, transfer });
 }
 
 /** Term and vote are durable: a candidate's own vote counts from now on. */
@@ -132,10 +132,10 @@ export function ownVoteSaved(s: RaftState): void {
   if (s.role !== "candidate" || s.votes.has(s.self)) return;
   s.votes.add(s.self);
   traceOwnVote(s);
-  if (wonBy(s)) becomeLeader(s);
+  if (hasMajority(s)) becomeLeader(s);
 }
 
-function wonBy(s: RaftState): boolean {
+function hasMajority(s: RaftState): boolean {
   let votes = 0;
   for (const voter of s.voters) if (s.votes.has(voter) && counts(s, voter)) votes += 1;
   return votes >= majority(s.voters.length);
@@ -146,47 +146,47 @@ function becomeLeader(s: RaftState): void {
   s.leader = s.self;
   s.votes.clear();
   s.electionDeadline = Number.POSITIVE_INFINITY;
-  settleHandOver(s);
-  tellRole(s, "quorum");
+  settleTransfer(s);
+  emitRoleChange(s, "quorum");
   startLeading(s);
 }
 
 /** Whether this node has not yet voted in the current term, or has voted for `candidate`. */
-function voteIsFree(s: RaftState, candidate: NodeId): boolean {
+function canVoteFor(s: RaftState, candidate: NodeId): boolean {
   return (s.votedFor === "" && s.leader === "") || s.votedFor === candidate;
 }
 
 export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
-  const objects = !hearsLeader(s) && objectsTo(s, m);
+  const veto = !hasLiveLeader(s) && shouldVeto(s, m);
   const granted =
     mayVoteFor(s, from) &&
     mayAskForVote(s, from) &&
-    (m.term > s.term || (m.term === s.term && voteIsFree(s, from))) &&
-    !hearsLeader(s) &&
-    !objects &&
-    isAsComplete(m, s.log);
-  const answer = { type: "pre-vote-result", term: granted ? m.term : s.term, granted } as const;
-  send(s, from, objects ? { ...answer, objects: true } : answer);
+    (m.term > s.term || (m.term === s.term && canVoteFor(s, from))) &&
+    !hasLiveLeader(s) &&
+    !veto &&
+    isUpToDate(m, s.log);
+  const response = { type: "pre-vote-result", term: granted ? m.term : s.term, granted } as const;
+  send(s, from, veto ? { ...response, veto: true } : response);
   // We vetoed a low-priority candidate, so we must campaign ourselves. Shorten the election timer.
-  if (objects && s.role === "follower") leaderLost(s);
+  if (veto && s.role === "follower") leaderLost(s);
 }
 
 export function onPreVoteResult(s: RaftState, from: NodeId, m: PreVoteResult): void {
   if (!m.granted) {
     // A rejection carries the voter's term. A stale node must adopt it, or its pre-votes would fail forever.
     if (m.term > s.term) becomeFollower(s, m.term, "", "higher-term");
-    else if (m.objects === true && givesWay(s)) becomeFollower(s, s.term, "", "yields");
+    else if (m.veto === true && acceptVeto(s)) becomeFollower(s, s.term, "", "yields");
     return;
   }
   if (s.role !== "pre-candidate" || m.term !== s.term + 1) return;
   s.votes.add(from);
-  if (wonBy(s) && !awaitsObjections(s)) campaign(s, false, "quorum");
+  if (hasMajority(s) && !awaitsVetoes(s)) campaign(s, false, "quorum");
 }
 
 export function onRequestVote(s: RaftState, from: NodeId, m: RequestVote): void {
   if (m.term > s.term) {
     // Dissertation §4.2.3: within the minimum election timeout of a leader's message, neither term nor vote changes.
-    if (!m.transfer && hearsLeader(s)) return;
+    if (!m.transfer && hasLiveLeader(s)) return;
     if (!mayAskForVote(s, from)) {
       send(s, from, { type: "request-vote-result", term: s.term, granted: false });
       return;
@@ -197,11 +197,11 @@ export function onRequestVote(s: RaftState, from: NodeId, m: RequestVote): void 
     m.term === s.term &&
     mayVoteFor(s, from) &&
     mayAskForVote(s, from) &&
-    voteIsFree(s, from) &&
-    isAsComplete(m, s.log);
+    canVoteFor(s, from) &&
+    isUpToDate(m, s.log);
   if (granted) vote(s, from);
   else {
-    const why = isAsComplete(m, s.log) ? "other" : "log";
+    const why = isUpToDate(m, s.log) ? "other" : "log";
     s.trace.emit({ kind: "vote-refused", node: s.self, group: s.group, term: m.term, candidate: from, why });
   }
   send(s, from, { type: "request-vote-result", term: s.term, granted });
@@ -224,7 +224,7 @@ export function onRequestVoteResult(s: RaftState, from: NodeId, m: RequestVoteRe
   }
   if (s.role !== "candidate" || m.term !== s.term || !m.granted) return;
   s.votes.add(from);
-  if (wonBy(s)) becomeLeader(s);
+  if (hasMajority(s)) becomeLeader(s);
 }
 
 /** Dissertation §3.10: the leader asks this node to campaign immediately. The normal voting rules apply. */
@@ -245,13 +245,13 @@ function heardAt(progress: Progress): number {
  * §6.2).
  */
 export function checkQuorum(s: RaftState): void {
-  const lastHeard = quorumValue(fillReached(s, s.now, Number.NEGATIVE_INFINITY, heardAt));
+  const lastHeard = quorumValue(voterValues(s, s.now, Number.NEGATIVE_INFINITY, heardAt));
   s.quorumDeadline = lastHeard + s.config.electionTimeoutMax;
   if (s.now >= s.quorumDeadline) becomeFollower(s, s.term, "", "check-quorum");
 }
 
 /** This node no longer participates: it stops leading or campaigning. */
-export function stopTakingPart(s: RaftState): void {
+export function stopParticipating(s: RaftState): void {
   if (s.role !== "follower") becomeFollower(s, s.term, "", "participation");
 }
 

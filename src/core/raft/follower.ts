@@ -8,43 +8,43 @@ import type { MembersAt } from "./members.ts";
 import type { AppendEntries, Heartbeat } from "./message.ts";
 import type { RaftState } from "./state.ts";
 import { saveHardState, send, traceMatch } from "./state.ts";
-import { forgetMembers, noteMembers, restoreMembers } from "./voters.ts";
+import { noteMembers, restoreMembers, rollBackMembers } from "./voters.ts";
 
 /** The follower's side of Raft §5.3. */
 
 export function onAppendEntries(s: RaftState, from: NodeId, m: AppendEntries): void {
   if (!followLeader(s, from, m.term)) {
     // The sender's term is stale. It learns the current term from the rejection.
-    refuse(s, from, m);
+    reject(s, from, m);
     return;
   }
   s.leaderCommit = Math.max(s.leaderCommit, m.commitIndex);
   // Backpressure from the local disk: drop the message, and the leader will retransmit it.
-  if (m.entries.length > 0 && s.log.undurableBytes > s.config.uncommittedBytesMax) return;
+  if (m.entries.length > 0 && s.log.unsyncedBytes > s.config.uncommittedBytesMax) return;
   // Raft §5.3: reject unless the log contains an entry at prevIndex whose term is prevTerm.
   if (!s.log.matchesTerm(m.prevIndex, m.prevTerm)) {
-    refuse(s, from, m);
+    reject(s, from, m);
     return;
   }
   // If `prevIndex` is in a corrupt range, we know only bounds of its term, so a match proves nothing. Reject,
   // and hint the last index that we have checked: the leader resends from there.
-  const known = s.log.provenTo(m.prevIndex);
+  const known = s.log.verifiableIndex(m.prevIndex);
   const seen = Math.max(s.verifiedIndex, s.seenIndex);
   if (known < m.prevIndex && seen < m.prevIndex) {
-    refuseAt(s, from, m, Math.max(known, seen));
+    rejectWithHint(s, from, m, Math.max(known, seen));
     return;
   }
   if (!sameChain(s, m.prevIndex, m.prevChainCrc)) {
     s.out.push({ type: "diverged", index: m.prevIndex });
     return;
   }
-  const held = knownEntries(s, m.entries);
-  if (held === -1) return;
-  if (held < m.entries.length && !takeEntries(s, m, held)) return;
+  const existing = countExistingEntries(s, m.entries);
+  if (existing === -1) return;
+  if (existing < m.entries.length && !appendNewEntries(s, m, existing)) return;
   const last = m.prevIndex + m.entries.length;
   // The log matches the leader's up to here, whatever follows. Entries with unknown terms do not count as
   // verified yet.
-  s.verifiedIndex = Math.max(s.verifiedIndex, s.log.provenTo(last));
+  s.verifiedIndex = Math.max(s.verifiedIndex, s.log.verifiableIndex(last));
   s.seenIndex = Math.max(s.seenIndex, last);
   commitAsFollower(s, m.commitIndex);
   // Unsynced entries are acknowledged after the sync.
@@ -56,13 +56,13 @@ export function onAppendEntries(s: RaftState, from: NodeId, m: AppendEntries): v
  * memory.
  */
 function sameChain(s: RaftState, index: number, chainCrc: number): boolean {
-  return !s.log.knowsEnd(index) || s.log.chainAt(index) === chainCrc;
+  return !s.log.hasEndInMemory(index) || s.log.chainAt(index) === chainCrc;
 }
 
 /**
  * Counts the leading entries that the log already contains. Returns -1 if one of them has different content.
  */
-function knownEntries(s: RaftState, entries: readonly Entry[]): number {
+function countExistingEntries(s: RaftState, entries: readonly Entry[]): number {
   let known = 0;
   for (; known < entries.length; known++) {
     const entry = entries[known] as Entry;
@@ -79,7 +79,7 @@ function knownEntries(s: RaftState, entries: readonly Entry[]): number {
  * Appends the entries from `known` on, first truncating any conflicting suffix. @returns false if that would
  * be unsafe.
  */
-function takeEntries(s: RaftState, m: AppendEntries, known: number): boolean {
+function appendNewEntries(s: RaftState, m: AppendEntries, known: number): boolean {
   const fresh = known === 0 ? m.entries : m.entries.slice(known);
   const from = m.prevIndex + known + 1;
   // Raft §5.3: only an existing entry with a different term is a conflict. A short or stale message is not.
@@ -90,7 +90,7 @@ function takeEntries(s: RaftState, m: AppendEntries, known: number): boolean {
       return false;
     }
     const before = m.entries[known - 1];
-    cut(s, before === undefined ? endBefore(m) : endOf(before));
+    truncateLog(s, before === undefined ? endBefore(m) : endOf(before));
   }
   s.log.append(fresh);
   noteMembers(s, fresh);
@@ -106,11 +106,11 @@ function endBefore(m: AppendEntries): LogEnd {
   return { index: m.prevIndex, term: m.prevTerm, chainCrc: m.prevChainCrc, pos: m.prevPos };
 }
 
-function cut(s: RaftState, end: LogEnd): void {
+function truncateLog(s: RaftState, end: LogEnd): void {
   assertDoesNotLead(s);
   s.log.truncate(end, s.commitIndex);
-  forgetMembers(s, end.index);
-  sawNoFurther(s, end.index);
+  rollBackMembers(s, end.index);
+  rewindSeenIndex(s, end.index);
   // The corrupt entries were truncated too.
   if (end.index <= s.intactTo) s.intactTo = Number.POSITIVE_INFINITY;
   saveHardState(s);
@@ -134,14 +134,14 @@ export function restored(s: RaftState, end: LogEnd, members: MembersAt | undefin
   restoreMembers(s, members, replaced);
   if (replaced) {
     log.replace(end);
-    sawNoFurther(s, end.index);
+    rewindSeenIndex(s, end.index);
     s.intactTo = Number.POSITIVE_INFINITY;
     s.out.push({ type: "replace", end });
   } else if (!sameChain(s, end.index, end.chainCrc)) {
     s.out.push({ type: "diverged", index: end.index });
     return;
   }
-  s.verifiedIndex = Math.max(s.verifiedIndex, log.provenTo(end.index));
+  s.verifiedIndex = Math.max(s.verifiedIndex, log.verifiableIndex(end.index));
   s.seenIndex = Math.max(s.seenIndex, s.verifiedIndex);
   if (end.index > s.commitIndex) commitUpTo(s, end.index, false);
 }
@@ -155,13 +155,13 @@ export function learnTerms(s: RaftState, records: readonly Entry[]): void {
   if (first === undefined) return;
   s.log.learn(records);
   noteMembers(s, records);
-  sawNoFurther(s, Math.max(s.verifiedIndex, first.index - 1));
+  rewindSeenIndex(s, Math.max(s.verifiedIndex, first.index - 1));
 }
 
 /** Rewinds the seen index, so that later entries are checked and reported to the leader again. */
-function sawNoFurther(s: RaftState, index: number): void {
+function rewindSeenIndex(s: RaftState, index: number): void {
   s.seenIndex = Math.min(s.seenIndex, index);
-  s.assertedSeen = Math.min(s.assertedSeen, index);
+  s.sentSeenIndex = Math.min(s.sentSeenIndex, index);
 }
 
 /**
@@ -180,8 +180,8 @@ function seenIndexOf(s: RaftState): number {
 function accept(s: RaftState, leader: NodeId): void {
   const matchIndex = matchIndexOf(s);
   const seen = seenIndexOf(s);
-  s.assertedMatch = matchIndex;
-  s.assertedSeen = seen;
+  s.sentMatchIndex = matchIndex;
+  s.sentSeenIndex = seen;
   traceMatch(s, matchIndex);
   send(s, leader, {
     type: "append-entries-result",
@@ -192,11 +192,11 @@ function accept(s: RaftState, leader: NodeId): void {
   });
 }
 
-function refuse(s: RaftState, from: NodeId, m: AppendEntries): void {
-  refuseAt(s, from, m, s.log.lastIndexWithTermAtMost(m.prevIndex, m.prevTerm));
+function reject(s: RaftState, from: NodeId, m: AppendEntries): void {
+  rejectWithHint(s, from, m, s.log.lastIndexWithTermAtMost(m.prevIndex, m.prevTerm));
 }
 
-function refuseAt(s: RaftState, from: NodeId, m: AppendEntries, hintIndex: number): void {
+function rejectWithHint(s: RaftState, from: NodeId, m: AppendEntries, hintIndex: number): void {
   send(s, from, {
     type: "append-entries-result",
     term: s.term,
@@ -212,13 +212,13 @@ export function onHeartbeat(s: RaftState, from: NodeId, m: Heartbeat): void {
   // A stale leader learns the current term from the response.
   const matchIndex = m.term === s.term ? matchIndexOf(s) : -1;
   if (matchIndex >= 0) traceMatch(s, matchIndex);
-  const answer = { type: "heartbeat-result", term: s.term, round: m.round, matchIndex } as const;
-  send(s, from, s.intake === "open" ? answer : { ...answer, intake: s.intake });
+  const response = { type: "heartbeat-result", term: s.term, round: m.round, matchIndex } as const;
+  send(s, from, s.intake === "open" ? response : { ...response, intake: s.intake });
 }
 
 /** The disk synced: acknowledge the entries that are now both verified and durable. */
 export function followerSynced(s: RaftState): void {
   trimWindow(s);
   if (s.leader === "" || s.leader === s.self) return;
-  if (matchIndexOf(s) > s.assertedMatch || seenIndexOf(s) > s.assertedSeen) accept(s, s.leader);
+  if (matchIndexOf(s) > s.sentMatchIndex || seenIndexOf(s) > s.sentSeenIndex) accept(s, s.leader);
 }

@@ -5,7 +5,7 @@ import type { RaftLog } from "./log.ts";
 import type { RaftState } from "./state.ts";
 
 /** The state at the end of the previous step. */
-export interface Checked {
+export interface PreviousStep {
   term: number;
   votedFor: NodeId | "";
   commitIndex: number;
@@ -14,7 +14,7 @@ export interface Checked {
   verifiedIndex: number;
 }
 
-export function firstChecked(s: RaftState): Checked {
+export function initialPreviousStep(s: RaftState): PreviousStep {
   return {
     term: s.term,
     votedFor: s.votedFor,
@@ -26,7 +26,7 @@ export function firstChecked(s: RaftState): Checked {
 }
 
 /** Called at the end of every step. */
-export function checkStep(s: RaftState, before: Checked): void {
+export function checkStep(s: RaftState, before: PreviousStep): void {
   assert(s.term >= before.term, "a term never goes backwards");
   const sameTerm = s.term === before.term;
   assert(

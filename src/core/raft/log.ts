@@ -21,7 +21,7 @@ interface LogTip {
  * Raft §5.4.1: the higher last term wins, then the longer log. @returns whether `one` is at least as up to
  * date.
  */
-export function isAsComplete(one: LogTip, other: LogTip): boolean {
+export function isUpToDate(one: LogTip, other: LogTip): boolean {
   if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
   return one.lastIndex >= other.lastIndex;
 }
@@ -90,7 +90,7 @@ export class RaftLog {
    * Given a term match at `index`, returns the index up to which the logs are proven equal. A match within
    * bounds proves nothing, but a match at a later entry with a known term does, by Log Matching (Raft §5.3).
    */
-  provenTo(index: number): number {
+  verifiableIndex(index: number): number {
     if (index <= this.start.index || index >= this.lastIndex) return index;
     const run = this.runOf(index);
     return this.runTermMax[run] === this.runTerm[run] ? index : (this.runFirst[run] as number) - 1;
@@ -102,14 +102,14 @@ export class RaftLog {
     const last = entries[entries.length - 1];
     if (first === undefined || last === undefined) return;
     assertTermsFit(this, entries);
-    const behind = this.runsFrom(last.index + 1, last.term);
+    const laterRuns = this.runsFrom(last.index + 1, last.term);
     this.dropRunsFrom(first.index);
     let term = -1;
     for (const entry of entries) {
       if (entry.term !== term) this.beginRun(entry.index, entry.term);
       term = entry.term;
     }
-    for (const run of behind) this.beginRun(run.firstIndex, run.term, run.termMax);
+    for (const run of laterRuns) this.beginRun(run.firstIndex, run.term, run.termMax);
   }
 
   /**
@@ -171,7 +171,7 @@ export class RaftLog {
   }
 
   /** Records that are not durable yet, in bytes; those before the window always are. */
-  get undurableBytes(): number {
+  get unsyncedBytes(): number {
     return this.endPos - this.posAfter(this.durableIndex);
   }
 
@@ -180,7 +180,7 @@ export class RaftLog {
   }
 
   /** Whether the chainCrc and end position of `index` are in memory. */
-  knowsEnd(index: number): boolean {
+  hasEndInMemory(index: number): boolean {
     return index >= this.before.index && index <= this.lastIndex;
   }
 

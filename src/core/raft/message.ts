@@ -29,7 +29,7 @@ export interface PreVote {
    * The sender does not accept client writes, and defers to any node that does and whose log is as up to
    * date.
    */
-  readonly yields?: true;
+  readonly lowPriority?: true;
 }
 
 export interface PreVoteResult {
@@ -38,7 +38,7 @@ export interface PreVoteResult {
   readonly term: number;
   readonly granted: boolean;
   /** Rejected because the receiver is a better candidate than the low-priority sender. */
-  readonly objects?: true;
+  readonly veto?: true;
 }
 
 /** Raft §5.2. */
@@ -74,7 +74,7 @@ export interface AppendEntries {
   readonly entries: readonly Entry[];
 }
 
-export type AppendEntriesResult = AppendAccepted | AppendRefused;
+export type AppendEntriesResult = AppendAccepted | AppendRejected;
 
 export interface AppendAccepted {
   readonly type: "append-entries-result";
@@ -89,7 +89,7 @@ export interface AppendAccepted {
   readonly seenIndex: number;
 }
 
-export interface AppendRefused {
+export interface AppendRejected {
   readonly type: "append-entries-result";
   readonly term: number;
   readonly accepted: false;

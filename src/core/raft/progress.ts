@@ -1,5 +1,5 @@
 import type { NodeId } from "../base/brand.ts";
-import { HighWater } from "../base/high-water.ts";
+import { HighWaterMark } from "../base/high-water.ts";
 import type { Micros } from "../base/units.ts";
 import type { Intake } from "../io/trace.ts";
 
@@ -20,7 +20,7 @@ export class Progress {
   /** In `probe`: a probe is in flight. */
   probeSent = false;
   /** In `probe`: a probe was rejected, so the next one carries no entries. */
-  guessRefused = false;
+  probeRejected = false;
   /** The first index of the pending `load` effect; -1 if there is none. */
   loadFirst = -1;
   /** The write mode that the follower last reported. */
@@ -28,7 +28,7 @@ export class Progress {
   /**
    * The index in the follower's latest acknowledgement. Below matchIndex if it restarted or found corruption.
    */
-  vouched = -1;
+  lastAckedIndex = -1;
   /** When the follower last responded in this term. */
   heardAt: Micros;
   /** The latest heartbeat round that it acknowledged. */
@@ -38,7 +38,7 @@ export class Progress {
   /** When the wait for an AppendEntries response started; Infinity if none is in flight. */
   waitingSince: Micros = Number.POSITIVE_INFINITY;
   inFlightBytes = 0;
-  readonly mostInFlightBytes: HighWater = new HighWater();
+  readonly peakInFlightBytes: HighWaterMark = new HighWaterMark();
   inFlightCount = 0;
   /** A ring buffer of in-flight messages: the last index and size of each. */
   private readonly lastIndexes: Float64Array;
@@ -91,7 +91,7 @@ export class Progress {
 
   private beginReplicating(index: number): void {
     this.state = "replicate";
-    this.guessRefused = false;
+    this.probeRejected = false;
     this.probeSent = false;
     this.clearInFlight();
     this.nextIndex = Math.max(this.nextIndex, index + 1);
@@ -102,7 +102,7 @@ export class Progress {
     this.state = "probe";
     this.nextIndex = nextIndex;
     this.probeSent = false;
-    this.guessRefused = false;
+    this.probeRejected = false;
     this.clearInFlight();
   }
 
@@ -131,7 +131,7 @@ export class Progress {
   }
 
   /** Whether a rejection refers to a message that is still outstanding. */
-  isFreshRefusal(rejectedIndex: number): boolean {
+  isCurrentRejection(rejectedIndex: number): boolean {
     if (this.state === "probe") return this.probeSent && rejectedIndex === this.nextIndex - 1;
     return rejectedIndex > this.matchIndex && rejectedIndex < this.nextIndex;
   }

@@ -3,9 +3,8 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry, LogEnd } from "../base/entry.ts";
 import type { Micros } from "../base/units.ts";
 import type { Trace } from "../io/trace.ts";
-import { matchGrew, onAppendEntriesResult, onHeartbeatResult, stepDownBefore } from "./answers.ts";
 import { commitAtStart } from "./commit.ts";
-import type { RaftConfig, RaftDraw } from "./config.ts";
+import type { RaftConfig, RaftRandom } from "./config.ts";
 import {
   checkQuorum,
   electionTimeout,
@@ -17,29 +16,30 @@ import {
   onTimeoutNow,
   ownVoteSaved,
   resetElectionTimer,
-  stopTakingPart,
+  stopParticipating,
 } from "./election.ts";
 import type { Effect, Participation, RaftEvent, RaftStart } from "./event.ts";
 import { followerSynced, learnTerms, onAppendEntries, onHeartbeat, restored } from "./follower.ts";
-import type { Checked } from "./invariants.ts";
-import { assertOneLeader, checkStep, firstChecked } from "./invariants.ts";
+import type { PreviousStep } from "./invariants.ts";
+import { assertOneLeader, checkStep, initialPreviousStep } from "./invariants.ts";
 import type { Message } from "./message.ts";
-import { confirmReads, forwardAnswered, forwardTick, read, readForPeer } from "./read-index.ts";
-import { setIntake } from "./read-only.ts";
+import { confirmReads, forwardTick, onReadIndexResult, read, readForPeer } from "./read-index.ts";
+import { setWriteMode } from "./read-only.ts";
 import {
   beginRound,
   leaderSynced,
   loaded,
-  nextGuess,
+  probeStartIndex,
   propose,
   pump,
   pumpAll,
   retransmit,
 } from "./replication.ts";
-import { RaftState, saveHardState, tellRole } from "./state.ts";
-import { beginTransfer, settleHandOver, transferTick } from "./transfer.ts";
+import { onAppendEntriesResult, onHeartbeatResult, onMatchAdvanced, stepDownIfStale } from "./responses.ts";
+import { emitRoleChange, RaftState, saveHardState } from "./state.ts";
+import { beginTransfer, settleTransfer, transferTick } from "./transfer.ts";
 import { RaftView } from "./view.ts";
-import { greet, mayHear, newProgress, traceMembers } from "./voters.ts";
+import { acceptsMessagesFrom, newProgress, onHandshake, traceMembers } from "./voters.ts";
 
 export type { ProgressView, RaftView } from "./view.ts";
 
@@ -52,13 +52,13 @@ export type { ProgressView, RaftView } from "./view.ts";
 export class Raft {
   readonly view: RaftView;
   private readonly state: RaftState;
-  private readonly checked: Checked;
+  private readonly previousStep: PreviousStep;
   private readonly committed: number;
 
-  constructor(config: RaftConfig, start: RaftStart, draw: RaftDraw, trace: Trace, group: GroupId) {
-    this.state = new RaftState(config, start, draw, trace, group);
+  constructor(config: RaftConfig, start: RaftStart, random: RaftRandom, trace: Trace, group: GroupId) {
+    this.state = new RaftState(config, start, random, trace, group);
     this.committed = start.commitIndex ?? -1;
-    this.checked = firstChecked(this.state);
+    this.previousStep = initialPreviousStep(this.state);
     this.view = new RaftView(this.state);
   }
 
@@ -67,16 +67,17 @@ export class Raft {
     const s = this.state;
     s.now = event.now;
     s.out = out;
-    this.take(event);
+    this.dispatch(event);
     saveHardState(s);
-    checkStep(s, this.checked);
+    checkStep(s, this.previousStep);
   }
 
-  private take(event: RaftEvent): void {
+  private dispatch(event: RaftEvent): void {
     const s = this.state;
     switch (event.type) {
       case "receive":
-        if (event.from !== s.self && mayHear(s, event.from)) this.receive(event.from, event.message);
+        if (event.from !== s.self && acceptsMessagesFrom(s, event.from))
+          this.receive(event.from, event.message);
         return;
       case "propose":
         propose(s, event.request, event.contents, event.more ?? false);
@@ -112,13 +113,13 @@ export class Raft {
         this.peerUp(event.peer);
         return;
       case "greeted":
-        if (greet(s, event.peer, event)) this.beginAnew(event.peer);
+        if (onHandshake(s, event.peer, event)) this.resetProgress(event.peer);
         return;
       case "peer-counts":
         this.peerCounts(event.peer, event.counts);
         return;
       case "intake":
-        setIntake(s, event.intake);
+        setWriteMode(s, event.intake);
         return;
       case "trimmed":
         s.log.trimmed(event.start);
@@ -170,11 +171,11 @@ export class Raft {
         onTimeoutNow(s, from, m.term);
         return;
       case "read-index":
-        stepDownBefore(s, m.term);
+        stepDownIfStale(s, m.term);
         readForPeer(s, from, m.request);
         return;
       case "read-index-result":
-        forwardAnswered(s, from, m);
+        onReadIndexResult(s, from, m);
         return;
       default:
         unreachable(m);
@@ -186,7 +187,7 @@ export class Raft {
     if (!s.log.synced(index)) return;
     if (s.role === "leader") {
       leaderSynced(s);
-      matchGrew(s);
+      onMatchAdvanced(s);
     } else {
       followerSynced(s);
     }
@@ -203,7 +204,7 @@ export class Raft {
     // A single-node group cannot have another leader, so it campaigns immediately.
     if (s.peers.length === 0) s.electionDeadline = s.now;
     if (s.members !== undefined) traceMembers(s);
-    tellRole(s, "start");
+    emitRoleChange(s, "start");
     commitAtStart(s, this.committed);
   }
 
@@ -211,7 +212,7 @@ export class Raft {
     const s = this.state;
     if (s.role !== "leader") {
       forwardTick(s);
-      settleHandOver(s);
+      settleTransfer(s);
       if (s.now >= s.electionDeadline) electionTimeout(s);
       return;
     }
@@ -228,28 +229,28 @@ export class Raft {
     const s = this.state;
     if (s.role === "follower" && peer === s.leader) leaderLost(s);
     const progress = s.progress.get(peer);
-    if (progress !== undefined) progress.pause(nextGuess(s, progress), s.now);
+    if (progress !== undefined) progress.pause(probeStartIndex(s, progress), s.now);
   }
 
   private peerUp(peer: NodeId): void {
     const s = this.state;
     const progress = s.progress.get(peer);
     if (progress === undefined) return;
-    progress.toProbe(nextGuess(s, progress));
+    progress.toProbe(probeStartIndex(s, progress));
     pump(s, progress);
   }
 
   private peerCounts(peer: NodeId, peerCounts: boolean): void {
     const s = this.state;
-    const configured = s.lists.find(({ members }) => members === undefined);
+    const configured = s.configurations.find(({ members }) => members === undefined);
     if (configured === undefined || configured.uncounted.has(peer) !== peerCounts) return;
     if (peerCounts) configured.uncounted.delete(peer);
     else configured.uncounted.add(peer);
-    if (s.members === undefined) this.beginAnew(peer);
+    if (s.members === undefined) this.resetProgress(peer);
   }
 
   /** The peer has a different directory now, so its earlier acknowledgements no longer hold. */
-  private beginAnew(peer: NodeId): void {
+  private resetProgress(peer: NodeId): void {
     const s = this.state;
     if (!s.progress.has(peer)) return;
     const progress = newProgress(s, peer);
@@ -261,15 +262,15 @@ export class Raft {
     const s = this.state;
     s.intactTo = intactTo;
     s.participation = participation;
-    if (participation === "none") stopTakingPart(s);
+    if (participation === "none") stopParticipating(s);
   }
 
   /** The monotonic time of the next `tick`; Infinity if none is needed. An early or late tick is harmless. */
   deadline(): Micros {
     const s = this.state;
     if (s.role !== "leader") {
-      const { forwarded, handedOver } = s;
-      const due = Math.min(s.electionDeadline, handedOver?.deadline ?? Number.POSITIVE_INFINITY);
+      const { forwarded, unconfirmedTransfer } = s;
+      const due = Math.min(s.electionDeadline, unconfirmedTransfer?.deadline ?? Number.POSITIVE_INFINITY);
       return forwarded === undefined ? due : Math.min(due, forwarded.deadline, forwarded.resendAt);
     }
     let earliest = Math.min(s.heartbeatDeadline, s.quorumDeadline);

@@ -5,41 +5,41 @@ import type { ReadIndexResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./replication.ts";
 import type { RaftState } from "./state.ts";
-import { fillReached, send, traceBacklog } from "./state.ts";
+import { send, traceBacklog, voterValues } from "./state.ts";
 
 /** The spacing between the randomly chosen initial ids of forwarded reads. */
-const forwardsApart = 2 ** 20;
+const forwardIdSpacing = 2 ** 20;
 
 /** Linearizable reads without a log entry. Source: Raft §8; dissertation §6.4. */
 
 export function read(s: RaftState, request: number): void {
-  if (pendingReads(s) >= s.config.pendingReadsMax) refuse(s, "", request, "pending-full");
+  if (pendingReads(s) >= s.config.pendingReadsMax) reject(s, "", request, "pending-full");
   else if (s.role === "leader") admit(s, "", request);
-  else if (s.leader === "") refuse(s, "", request, "unavailable");
+  else if (s.leader === "") reject(s, "", request, "unavailable");
   else {
     s.readsToForward.push(request);
     if (s.forwarded === undefined) forward(s);
   }
-  tellPending(s);
+  tracePendingReads(s);
 }
 
 /** Handles a read that a follower forwarded on behalf of its clients. */
 export function readForPeer(s: RaftState, from: NodeId, request: number): void {
-  if (s.role !== "leader") refuse(s, from, request, "not-leader");
-  else if (pendingReads(s) >= s.config.pendingReadsMax) refuse(s, from, request, "pending-full");
+  if (s.role !== "leader") reject(s, from, request, "not-leader");
+  else if (pendingReads(s) >= s.config.pendingReadsMax) reject(s, from, request, "pending-full");
   else admit(s, from, request);
-  tellPending(s);
+  tracePendingReads(s);
 }
 
 export function pendingReads(s: RaftState): number {
   return s.earlyReads.length + s.reads.length + s.readsToForward.length + (s.forwarded?.requests.length ?? 0);
 }
 
-function tellPending(s: RaftState): void {
-  traceBacklog(s, s.mostReads, { what: "reads", size: pendingReads(s), last: 1 });
+function tracePendingReads(s: RaftState): void {
+  traceBacklog(s, s.peakReads, { what: "reads", size: pendingReads(s), last: 1 });
 }
 
-function refuse(s: RaftState, from: NodeId | "", request: number, code: FaultCode): void {
+function reject(s: RaftState, from: NodeId | "", request: number, code: FaultCode): void {
   if (from === "") s.out.push({ type: "read-failed", request, code });
   else send(s, from, { type: "read-index-result", term: s.term, request, index: -1 });
 }
@@ -77,18 +77,18 @@ function roundOf(progress: Progress): number {
  */
 export function confirmReads(s: RaftState): void {
   while (s.reads.length > 0) {
-    const confirmed = quorumValue(fillReached(s, s.round, 0, roundOf));
+    const confirmed = quorumValue(voterValues(s, s.round, 0, roundOf));
     const before = s.reads.length;
     const waiting = s.reads.findIndex((pending) => pending.round > confirmed);
     const ready = s.reads.splice(0, waiting === -1 ? before : waiting);
-    for (const pending of ready) answer(s, pending.from, pending.request, pending.index);
+    for (const pending of ready) respond(s, pending.from, pending.request, pending.index);
     const next = s.reads[0];
     if (next === undefined || next.round <= s.round) return;
     beginRound(s);
   }
 }
 
-function answer(s: RaftState, from: NodeId | "", request: number, index: number): void {
+function respond(s: RaftState, from: NodeId | "", request: number, index: number): void {
   if (from === "") ready(s, request, index);
   else send(s, from, { type: "read-index-result", term: s.term, request, index });
 }
@@ -101,7 +101,7 @@ function ready(s: RaftState, request: number, index: number): void {
 /** Forwards all waiting reads to the leader in one request. */
 function forward(s: RaftState): void {
   if (s.readsToForward.length === 0 || s.leader === "") return;
-  s.lastForward = s.lastForward === 0 ? firstForward(s) : s.lastForward + 1;
+  s.lastForward = s.lastForward === 0 ? firstForwardId(s) : s.lastForward + 1;
   const deadline = s.now + s.config.electionTimeoutMax;
   const resendAt = s.now + s.config.heartbeatInterval;
   s.forwarded = { id: s.lastForward, requests: s.readsToForward, deadline, resendAt };
@@ -113,19 +113,19 @@ function forward(s: RaftState): void {
  * Picks a random initial id, so that a late response to a request from before a restart is not mistaken for a
  * current one. The clock alone is not enough, because it may count from the start of the process.
  */
-function firstForward(s: RaftState): number {
-  const drawn = s.draw(s.draws);
-  s.draws += 1;
-  return drawn * forwardsApart + s.now;
+function firstForwardId(s: RaftState): number {
+  const random = s.random(s.randomCounter);
+  s.randomCounter += 1;
+  return random * forwardIdSpacing + s.now;
 }
 
 /** The leader's answer to a forwarded read. */
-export function forwardAnswered(s: RaftState, from: NodeId, m: ReadIndexResult): void {
+export function onReadIndexResult(s: RaftState, from: NodeId, m: ReadIndexResult): void {
   const forwarded = s.forwarded;
   if (forwarded === undefined || forwarded.id !== m.request || from !== s.leader || m.term !== s.term) return;
   s.forwarded = undefined;
   for (const request of forwarded.requests) {
-    if (m.index === -1) refuse(s, "", request, "unavailable");
+    if (m.index === -1) reject(s, "", request, "unavailable");
     else ready(s, request, m.index);
   }
   forward(s);
@@ -137,7 +137,7 @@ export function forwardTick(s: RaftState): void {
   if (forwarded === undefined) return;
   if (s.now >= forwarded.deadline) {
     s.forwarded = undefined;
-    for (const request of forwarded.requests) refuse(s, "", request, "unavailable");
+    for (const request of forwarded.requests) reject(s, "", request, "unavailable");
     forward(s);
   } else if (s.now >= forwarded.resendAt && s.leader !== "") {
     forwarded.resendAt = s.now + s.config.heartbeatInterval;
@@ -159,8 +159,8 @@ export function failReads(s: RaftState): void {
   s.readsToForward = [];
   const count = early.length + reads.length;
   if (count > 0) s.trace.emit({ kind: "reads-aborted", node: s.self, group: s.group, term: s.term, count });
-  for (const { from, request } of early) refuse(s, from, request, "not-leader");
-  for (const { from, request } of reads) refuse(s, from, request, "not-leader");
-  for (const request of forwarded) refuse(s, "", request, "not-leader");
-  for (const request of waiting) refuse(s, "", request, "not-leader");
+  for (const { from, request } of early) reject(s, from, request, "not-leader");
+  for (const { from, request } of reads) reject(s, from, request, "not-leader");
+  for (const request of forwarded) reject(s, "", request, "not-leader");
+  for (const request of waiting) reject(s, "", request, "not-leader");
 }

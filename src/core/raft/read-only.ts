@@ -1,10 +1,10 @@
 import type { NodeId } from "../base/brand.ts";
 import type { Intake } from "../io/trace.ts";
 import { hasDiskLagged } from "./disk-lag.ts";
-import { isAsComplete } from "./log.ts";
+import { isUpToDate } from "./log.ts";
 import type { PreVote } from "./message.ts";
 import type { RaftState } from "./state.ts";
-import { beginTransfer, heirOf } from "./transfer.ts";
+import { beginTransfer, bestTransferee } from "./transfer.ts";
 import { mayLead } from "./voters.ts";
 
 /**
@@ -22,38 +22,38 @@ import { mayLead } from "./voters.ts";
  */
 
 /** A read-only node accepts this many vetoes in a row. Then it takes leadership and transfers it. */
-const yieldsMax = 4;
+const vetoesMax = 4;
 
 /** The request id of transfers that the leader starts itself. */
-const ownTransfer = 0;
+const automaticTransferId = 0;
 
 /** This node's write mode changed. */
-export function setIntake(s: RaftState, intake: Intake): void {
+export function setWriteMode(s: RaftState, intake: Intake): void {
   if (s.intake === intake) return;
   s.intake = intake;
-  s.yields = 0;
-  handOver(s);
+  s.vetoCount = 0;
+  transferIfUnfit(s);
 }
 
 /** Whether a pre-candidate with a majority must wait, because a veto may still be in flight. */
-export function awaitsObjections(s: RaftState): boolean {
-  return s.intake !== "open" && s.yields < yieldsMax && s.votes.size < s.voters.length;
+export function awaitsVetoes(s: RaftState): boolean {
+  return s.intake !== "open" && s.vetoCount < vetoesMax && s.votes.size < s.voters.length;
 }
 
 /** Whether this voter should veto the pre-vote and campaign itself. */
-export function objectsTo(s: RaftState, m: PreVote): boolean {
-  return m.yields === true && s.intake === "open" && mayLead(s) && isAsComplete(s.log, m);
+export function shouldVeto(s: RaftState, m: PreVote): boolean {
+  return m.lowPriority === true && s.intake === "open" && mayLead(s) && isUpToDate(s.log, m);
 }
 
 /** Handles a veto from a writable voter. @returns whether this pre-candidate withdraws. */
-export function givesWay(s: RaftState): boolean {
-  if (s.role !== "pre-candidate" || s.intake === "open" || s.yields >= yieldsMax) return false;
-  s.yields += 1;
+export function acceptVeto(s: RaftState): boolean {
+  if (s.role !== "pre-candidate" || s.intake === "open" || s.vetoCount >= vetoesMax) return false;
+  s.vetoCount += 1;
   return true;
 }
 
 /** Leader only: records the write mode that a follower reported. */
-export function noteIntake(s: RaftState, from: NodeId, intake: Intake): void {
+export function noteWriteMode(s: RaftState, from: NodeId, intake: Intake): void {
   const progress = s.progress.get(from);
   if (progress !== undefined) progress.intake = intake;
 }
@@ -62,13 +62,13 @@ export function noteIntake(s: RaftState, from: NodeId, intake: Intake): void {
  * Transfers leadership to a writable follower if this leader does not accept writes, or soon will not because
  * its disk is lagging.
  */
-export function handOver(s: RaftState): void {
+export function transferIfUnfit(s: RaftState): void {
   if (s.role !== "leader" || s.transfer !== undefined) return;
   const lags = hasDiskLagged(s);
   if (s.intake === "open" && !lags) return;
   // Commit the no-op first, or readers on followers would not learn which entries are committed. The
   // exception is a hung disk, which may prevent that commit.
   if (s.commitIndex < s.termStart && !lags) return;
-  const heir = heirOf(s);
-  if (heir !== "") beginTransfer(s, ownTransfer, heir);
+  const transferee = bestTransferee(s);
+  if (transferee !== "") beginTransfer(s, automaticTransferId, transferee);
 }

@@ -2,9 +2,9 @@ import type { Entry, EntryContent, LogEnd } from "../base/entry.ts";
 import { encodeEntries, endOf, entryBodyBytesMax, recordBytes } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { trimWindow } from "./commit.ts";
-import { easeDiskLag, forgetDiskLag, isCrowded, noteDiskLag } from "./disk-lag.ts";
+import { clearDiskLag, hasTooManyUnsynced, noteDiskLag, updateDiskLag } from "./disk-lag.ts";
+import { majorityHasSpace } from "./disk-space.ts";
 import type { Progress } from "./progress.ts";
-import { majorityHasRoom } from "./room.ts";
 import type { RaftState } from "./state.ts";
 import { saveHardState, send, traceBacklog, traceMatch } from "./state.ts";
 import { mayPropose, newProgress, noteMembers } from "./voters.ts";
@@ -21,7 +21,7 @@ export function startLeading(s: RaftState): void {
     s.progress.set(peer, newProgress(s, peer));
   }
   s.termStart = s.log.lastIndex + 1;
-  forgetDiskLag(s);
+  clearDiskLag(s);
   s.quorumDeadline = s.now + s.config.electionTimeoutMax;
   // Raft §8: a blank no-op at the start of the term, so that the leader finds out which entries are committed.
   appendContents(s, [{ kind: "no-op", body: new Uint8Array(0), session: 0, sequence: 0 }]);
@@ -32,7 +32,7 @@ export function startLeading(s: RaftState): void {
 function appendContents(s: RaftState, contents: readonly EntryContent[]): readonly Entry[] {
   const { log } = s;
   const end = { index: log.lastIndex, term: log.lastTerm, chainCrc: log.chainCrc, pos: log.endPos };
-  const entries = encodeEntries(end, s.term, contents, s.space);
+  const entries = encodeEntries(end, s.term, contents, s.allocator);
   log.append(entries);
   noteMembers(s, entries);
   saveHardState(s);
@@ -50,33 +50,33 @@ export function propose(
   contents: readonly EntryContent[],
   more: boolean,
 ): void {
-  const refusal = refusalOf(s, contents);
-  if (refusal === undefined) {
+  const rejection = rejectionCode(s, contents);
+  if (rejection === undefined) {
     s.out.push({ type: "proposed", request, entries: appendContents(s, contents) });
     const size = s.log.endPos - s.committedPos;
-    traceBacklog(s, s.mostUncommittedBytes, { what: "uncommitted-bytes", size, last: 0 });
-    const unsynced = s.log.undurableBytes;
-    traceBacklog(s, s.mostUnsyncedBytes, { what: "unsynced-bytes", size: unsynced, last: 0 });
-  } else s.out.push({ type: "propose-failed", request, code: refusal });
+    traceBacklog(s, s.peakUncommittedBytes, { what: "uncommitted-bytes", size, last: 0 });
+    const unsynced = s.log.unsyncedBytes;
+    traceBacklog(s, s.peakUnsyncedBytes, { what: "unsynced-bytes", size: unsynced, last: 0 });
+  } else s.out.push({ type: "propose-failed", request, code: rejection });
   if (!more) pumpAll(s);
 }
 
-function refusalOf(s: RaftState, contents: readonly EntryContent[]): FaultCode | undefined {
+function rejectionCode(s: RaftState, contents: readonly EntryContent[]): FaultCode | undefined {
   if (s.role !== "leader") return "not-leader";
   // Dissertation §3.10: the leader stops accepting client requests during a transfer.
   if (s.transfer !== undefined) return "leader-transferring";
   // Configuration entries are exempt: they do not come from clients, and they may free space on a full disk.
-  const own = contents.every(({ kind }) => kind === "configuration");
+  const configurationOnly = contents.every(({ kind }) => kind === "configuration");
   if (!mayPropose(s, contents)) return "leader-not-ready";
-  if (s.intake === "read-only" && !own) return "read-only";
-  if ((s.intake === "full" || !majorityHasRoom(s)) && !own) return "disk-full";
+  if (s.intake === "read-only" && !configurationOnly) return "read-only";
+  if ((s.intake === "full" || !majorityHasSpace(s)) && !configurationOnly) return "disk-full";
   let added = 0;
   for (const content of contents) {
     if (content.body.length > entryBodyBytesMax) return "entry-too-large";
     added += recordBytes(content);
   }
   const { uncommittedBytesMax, uncommittedEntriesMax, unsyncedBytesMax } = s.config;
-  if (s.log.undurableBytes + added > unsyncedBytesMax || isCrowded(s, contents.length)) {
+  if (s.log.unsyncedBytes + added > unsyncedBytesMax || hasTooManyUnsynced(s, contents.length)) {
     noteDiskLag(s);
     return "pending-full";
   }
@@ -89,7 +89,7 @@ function refusalOf(s: RaftState, contents: readonly EntryContent[]): FaultCode |
  * Where to start probing a follower after its connection was lost. If it has not responded in this term,
  * start at the end of the log: a probe at the first entry would succeed, and the whole log would be resent.
  */
-export function nextGuess(s: RaftState, p: Progress): number {
+export function probeStartIndex(s: RaftState, p: Progress): number {
   return (p.matchIndex === -1 ? s.log.lastIndex : p.matchIndex) + 1;
 }
 
@@ -114,14 +114,14 @@ function sendNext(s: RaftState, p: Progress): boolean {
   // The follower may already have the entries that we removed. Probe at our log's start to find out.
   if (p.nextIndex <= log.start.index) p.toProbe(log.start.index + 1);
   const previous = p.nextIndex - 1;
-  const roomBytes = config.inFlightBytesMax - p.inFlightBytes;
-  if (!log.knowsEnd(previous)) {
+  const availableBytes = config.inFlightBytesMax - p.inFlightBytes;
+  if (!log.hasEndInMemory(previous)) {
     // Entry sizes are unknown until they are read, so require space for one full message.
-    if (p.inFlightCount > 0 && roomBytes < config.messageBytesMax) return false;
+    if (p.inFlightCount > 0 && availableBytes < config.messageBytesMax) return false;
     p.loadFirst = p.nextIndex;
     // An empty probe needs only the end of the preceding entry.
-    const most = p.state === "probe" ? config.messageBytesMax : config.loadBytesMax;
-    const bytes = travelsBare(s, p) ? 1 : Math.min(roomBytes, most);
+    const loadBytesMax = p.state === "probe" ? config.messageBytesMax : config.loadBytesMax;
+    const bytes = sendsEmptyProbe(s, p) ? 1 : Math.min(availableBytes, loadBytesMax);
     s.out.push({ type: "load", peer: p.peer, first: p.nextIndex, bytes });
     return false;
   }
@@ -129,10 +129,12 @@ function sendNext(s: RaftState, p: Progress): boolean {
     // Wait for another response rather than send many small messages instead of a few full ones.
     const pending = log.endPos - log.posAfter(previous);
     const first = log.entryAt(p.nextIndex)?.size ?? 0;
-    if (roomBytes < Math.max(first, Math.min(pending, config.messageBytesMax))) return false;
+    if (availableBytes < Math.max(first, Math.min(pending, config.messageBytesMax))) return false;
   }
-  const bytesMax = Math.min(roomBytes, config.messageBytesMax);
-  const entries = travelsBare(s, p) ? noEntries : log.slice(p.nextIndex, bytesMax, config.messageEntriesMax);
+  const bytesMax = Math.min(availableBytes, config.messageBytesMax);
+  const entries = sendsEmptyProbe(s, p)
+    ? noEntries
+    : log.slice(p.nextIndex, bytesMax, config.messageEntriesMax);
   sendAppend(
     s,
     p,
@@ -146,8 +148,8 @@ function sendNext(s: RaftState, p: Progress): boolean {
 }
 
 /** A probe carries no entries if the previous one was rejected, or if the follower is unresponsive. */
-function travelsBare(s: RaftState, p: Progress): boolean {
-  return p.state === "probe" && (p.guessRefused || s.now - p.heardAt >= s.config.electionTimeoutMax);
+function sendsEmptyProbe(s: RaftState, p: Progress): boolean {
+  return p.state === "probe" && (p.probeRejected || s.now - p.heardAt >= s.config.electionTimeoutMax);
 }
 
 function sendAppend(
@@ -168,7 +170,7 @@ function sendAppend(
     if (last !== undefined) {
       const bytes = last.pos + last.size - prevPos;
       p.sent(last.index, bytes, s.now);
-      traceBacklog(s, p.mostInFlightBytes, { what: "in-flight-bytes", size: p.inFlightBytes, last: bytes });
+      traceBacklog(s, p.peakInFlightBytes, { what: "in-flight-bytes", size: p.inFlightBytes, last: bytes });
     }
   }
   send(s, p.peer, {
@@ -215,7 +217,7 @@ function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly
       // An oversized entry is sent alone.
       if (to > from && bytes > messageBytesMax) break;
     }
-    const taken = travelsBare(s, p) ? noEntries : entries.slice(from, to);
+    const taken = sendsEmptyProbe(s, p) ? noEntries : entries.slice(from, to);
     sendAppend(s, p, end.index, end.term, end.chainCrc, end.pos, taken);
     const last = taken[taken.length - 1];
     if (last === undefined || p.state === "probe" || p.inFlightFull) return;
@@ -244,12 +246,12 @@ function sendHeartbeat(s: RaftState, p: Progress): void {
  * Sends the commit index unless a recent message carried it, so that the follower's readers need not wait for
  * a heartbeat.
  */
-export function tellCommit(s: RaftState, p: Progress): void {
+export function sendCommitIndex(s: RaftState, p: Progress): void {
   if (p.commitSent < Math.min(s.commitIndex, p.matchIndex)) sendHeartbeat(s, p);
 }
 
-export function tellCommitAll(s: RaftState): void {
-  for (const progress of s.progress.values()) tellCommit(s, progress);
+export function broadcastCommitIndex(s: RaftState): void {
+  for (const progress of s.progress.values()) sendCommitIndex(s, progress);
 }
 
 /** Retransmits to followers that have not responded in time. */
@@ -269,6 +271,6 @@ export function retransmit(s: RaftState): void {
 /** The leader's own disk synced. */
 export function leaderSynced(s: RaftState): void {
   traceMatch(s, s.log.durableIndex);
-  easeDiskLag(s);
+  updateDiskLag(s);
   trimWindow(s);
 }

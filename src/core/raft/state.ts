@@ -1,17 +1,17 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
-import { BlockSpace } from "../base/bytes.ts";
-import { HighWater } from "../base/high-water.ts";
+import { SlabAllocator } from "../base/bytes.ts";
+import { HighWaterMark } from "../base/high-water.ts";
 import type { Micros } from "../base/units.ts";
 import { kibibyte } from "../base/units.ts";
 import type { BacklogEvent, Intake, Role, Trace } from "../io/trace.ts";
-import type { RaftConfig, RaftDraw } from "./config.ts";
+import type { RaftConfig, RaftRandom } from "./config.ts";
 import type { Effect, Participation, RaftStart } from "./event.ts";
 import { RaftLog } from "./log.ts";
 import type { Member } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Progress } from "./progress.ts";
-import type { Electorate, Greeted } from "./voters.ts";
-import { configured, openLists } from "./voters.ts";
+import type { Configuration, PeerHandshake } from "./voters.ts";
+import { restoreConfigurations, staticConfiguration } from "./voters.ts";
 
 /** The size of the blocks that small records share. */
 const recordBlockBytes = 16 * kibibyte;
@@ -48,7 +48,7 @@ export class RaftState {
   readonly config: RaftConfig;
   readonly self: NodeId;
   readonly group: GroupId;
-  readonly draw: RaftDraw;
+  readonly random: RaftRandom;
   readonly trace: Trace;
   readonly log: RaftLog;
 
@@ -57,11 +57,11 @@ export class RaftState {
   out: Effect[] = [];
 
   /** The id of this node's data directory. */
-  readonly directory: string;
+  readonly directoryId: string;
   /** The latest handshake from each peer. */
-  readonly greeted: Map<NodeId, Greeted> = new Map();
+  readonly handshakes: Map<NodeId, PeerHandshake> = new Map();
   /** The last two configurations in the log. The latest is in effect, and is cached in the fields below. */
-  lists: readonly Electorate[];
+  configurations: readonly Configuration[];
   /** The members according to the log; undefined until it contains a configuration. */
   members: readonly Member[] | undefined;
   /** Sorted. */
@@ -95,25 +95,25 @@ export class RaftState {
   /** The write mode: whether this node accepts client entries. */
   intake: Intake = "open";
   /** Consecutive vetoes that this node has accepted as a low-priority pre-candidate. */
-  yields = 0;
+  vetoCount = 0;
   /** The last index before any corruption. */
   intactTo: number = Number.POSITIVE_INFINITY;
   /** As a follower: the highest match that was sent to the leader of this term. */
-  assertedMatch = -1;
+  sentMatchIndex = -1;
   /** As a follower: the seen index that was last sent to the leader. */
-  assertedSeen = -1;
+  sentSeenIndex = -1;
   leaderHeardAt: Micros = Number.NEGATIVE_INFINITY;
 
   electionDeadline: Micros = Number.POSITIVE_INFINITY;
   /** The election timer was shortened by a hint that the leader is gone. */
   hinted = false;
   /** The key for the next random value. */
-  draws = 0;
+  randomCounter = 0;
   /** Voters that granted the vote or pre-vote in the current campaign. */
   readonly votes: Set<NodeId> = new Set();
 
   /** As a leader: the allocator for new records. */
-  readonly space: BlockSpace = new BlockSpace(recordBlockBytes);
+  readonly allocator: SlabAllocator = new SlabAllocator(recordBlockBytes);
   /** As a leader: the index of this term's no-op; -1 otherwise. */
   termStart = -1;
   /** As a leader: one for each peer, in the order of `peers`. */
@@ -130,11 +130,11 @@ export class RaftState {
    * A transfer whose TimeoutNow was sent and after which a newer term began. Its result is reported once the
    * new leader is known.
    */
-  handedOver: Transfer | undefined = undefined;
+  unconfirmedTransfer: Transfer | undefined = undefined;
 
-  readonly mostReads: HighWater = new HighWater();
-  readonly mostUncommittedBytes: HighWater = new HighWater();
-  readonly mostUnsyncedBytes: HighWater = new HighWater();
+  readonly peakReads: HighWaterMark = new HighWaterMark();
+  readonly peakUncommittedBytes: HighWaterMark = new HighWaterMark();
+  readonly peakUnsyncedBytes: HighWaterMark = new HighWaterMark();
   /** Reads that came before the leader committed an entry of its term. */
   earlyReads: { readonly from: NodeId | ""; readonly request: number }[] = [];
   /** Reads in the order of their rounds. */
@@ -150,16 +150,16 @@ export class RaftState {
   /** A scratch array for quorum arithmetic, with one value per voter. */
   readonly reached: number[] = [];
 
-  constructor(config: RaftConfig, start: RaftStart, draw: RaftDraw, trace: Trace, group: GroupId) {
+  constructor(config: RaftConfig, start: RaftStart, random: RaftRandom, trace: Trace, group: GroupId) {
     this.config = config;
     this.self = config.self;
     this.group = group;
-    this.draw = draw;
+    this.random = random;
     this.trace = trace;
     this.log = new RaftLog(start.end, start.terms, start.start);
-    this.directory = start.directory ?? "";
-    const voters = configured(config.voters);
-    this.lists = [voters];
+    this.directoryId = start.directory ?? "";
+    const voters = staticConfiguration(config.voters);
+    this.configurations = [voters];
     this.voters = voters.voters;
     this.uncounted = voters.uncounted;
     this.peers = config.voters.filter((voter) => voter !== config.self);
@@ -172,7 +172,7 @@ export class RaftState {
       this.votedFor = "";
       this.hardStateChanged = true;
     }
-    if (start.members !== undefined && start.members.length > 0) openLists(this, start.members);
+    if (start.members !== undefined && start.members.length > 0) restoreConfigurations(this, start.members);
   }
 }
 
@@ -197,7 +197,7 @@ export function send(s: RaftState, to: NodeId, message: Message): void {
 }
 
 /** Notifies the driver that the role, term or known leader changed. */
-export function tellRole(s: RaftState, reason: string): void {
+export function emitRoleChange(s: RaftState, reason: string): void {
   s.out.push({ type: "role", reason });
   s.trace.emit({
     kind: "role",
@@ -219,11 +219,11 @@ export function traceOwnVote(s: RaftState): void {
 }
 
 /** A new term began: nothing has been verified against its leader's log or acknowledged yet. */
-export function forgetCompared(s: RaftState): void {
+export function resetVerification(s: RaftState): void {
   s.verifiedIndex = -1;
-  s.assertedMatch = -1;
+  s.sentMatchIndex = -1;
   s.seenIndex = -1;
-  s.assertedSeen = -1;
+  s.sentSeenIndex = -1;
 }
 
 /** Traces that this node acknowledges the current leader's log up to `index`. */
@@ -235,20 +235,20 @@ export function traceMatch(s: RaftState, index: number): void {
 /** Traces a queue's size if it is a new maximum. `last` is the size of the latest item. */
 export function traceBacklog(
   s: RaftState,
-  most: HighWater,
+  peak: HighWaterMark,
   { what, size, last }: Pick<BacklogEvent, "what" | "size" | "last">,
 ): void {
-  if (!s.trace.detailed || !most.rises(size)) return;
+  if (!s.trace.detailed || !peak.rises(size)) return;
   s.trace.emit({ kind: "backlog", node: s.self, group: s.group, what, size, last });
 }
 
 /** Collects one value per voter, including this node, as input for `quorumValue`. */
-export function fillReached(
+export function voterValues(
   s: RaftState,
   own: number,
   none: number,
-  reachedBy: (progress: Progress) => number,
-  { voters, uncounted }: Pick<Electorate, "voters" | "uncounted"> = s,
+  valueOfFollower: (progress: Progress) => number,
+  { voters, uncounted }: Pick<Configuration, "voters" | "uncounted"> = s,
 ): number[] {
   const { reached } = s;
   reached.length = voters.length;
@@ -257,7 +257,7 @@ export function fillReached(
     const progress = s.progress.get(voter);
     if (voter === s.self) reached[i] = own;
     // An uncounted peer is still a voter, so it does not reduce the quorum size.
-    else reached[i] = progress === undefined || uncounted.has(voter) ? none : reachedBy(progress);
+    else reached[i] = progress === undefined || uncounted.has(voter) ? none : valueOfFollower(progress);
   }
   return reached;
 }

@@ -9,7 +9,7 @@ import { counts, isVoter } from "./voters.ts";
 /** Leadership transfer. Source: dissertation §3.10. */
 
 export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
-  const code = immediateAnswer(s, to);
+  const code = immediateResult(s, to);
   if (code !== undefined) {
     s.out.push({ type: "transferred", request, code });
     return;
@@ -22,7 +22,7 @@ export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
   continueTransfer(s, progress);
 }
 
-function immediateAnswer(s: RaftState, to: NodeId): FaultCode | "ok" | undefined {
+function immediateResult(s: RaftState, to: NodeId): FaultCode | "ok" | undefined {
   if (s.role !== "leader") return "not-leader";
   if (!isVoter(s, to)) return "unknown-node";
   if (to === s.self) return "ok";
@@ -39,19 +39,19 @@ function immediateAnswer(s: RaftState, to: NodeId): FaultCode | "ok" | undefined
  * The best target for a transfer: the live, writable follower with the longest matching log; "" if there is
  * none.
  */
-export function heirOf(s: RaftState): NodeId | "" {
-  let heir: NodeId | "" = "";
-  let most = -1;
+export function bestTransferee(s: RaftState): NodeId | "" {
+  let transferee: NodeId | "" = "";
+  let bestIndex = -1;
   for (const progress of s.progress.values()) {
-    const able = progress.intake === "open" && counts(s, progress.peer) && isActive(s, progress);
+    const eligible = progress.intake === "open" && counts(s, progress.peer) && isActive(s, progress);
     // matchIndex never decreases, but a follower that has since found corruption acknowledges less and will
     // not campaign.
-    const holds = Math.min(progress.matchIndex, progress.vouched);
-    if (!able || holds <= most) continue;
-    heir = progress.peer;
-    most = holds;
+    const ackedIndex = Math.min(progress.matchIndex, progress.lastAckedIndex);
+    if (!eligible || ackedIndex <= bestIndex) continue;
+    transferee = progress.peer;
+    bestIndex = ackedIndex;
   }
-  return heir;
+  return transferee;
 }
 
 /** A follower's match index advanced. Once the target has the whole log, send it TimeoutNow. */
@@ -89,20 +89,20 @@ function endTransfer(s: RaftState, code: FaultCode | "ok"): void {
 }
 
 /** This node stepped down. @param termIncreased a newer term began, which may or may not be the target's. */
-export function leaveTransfer(s: RaftState, raised: boolean): void {
+export function leaveTransfer(s: RaftState, termIncreased: boolean): void {
   const transfer = s.transfer;
   if (transfer === undefined) return;
-  const told = transfer.sendAt !== Number.POSITIVE_INFINITY;
-  if (!told || !raised) return endTransfer(s, "transfer-failed");
+  const timeoutNowSent = transfer.sendAt !== Number.POSITIVE_INFINITY;
+  if (!timeoutNowSent || !termIncreased) return endTransfer(s, "transfer-failed");
   s.transfer = undefined;
-  s.handedOver = transfer;
+  s.unconfirmedTransfer = transfer;
 }
 
 /** Reports the result of a transfer once the new leader is known or the deadline has passed. */
-export function settleHandOver(s: RaftState): void {
-  const transfer = s.handedOver;
+export function settleTransfer(s: RaftState): void {
+  const transfer = s.unconfirmedTransfer;
   if (transfer === undefined || (s.leader === "" && s.now < transfer.deadline)) return;
-  s.handedOver = undefined;
+  s.unconfirmedTransfer = undefined;
   reportEnd(s, transfer, s.leader === transfer.to ? "ok" : "transfer-failed");
 }
 

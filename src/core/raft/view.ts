@@ -1,20 +1,20 @@
 import type { NodeId } from "../base/brand.ts";
 import type { TermRun } from "../base/entry.ts";
 import type { Intake, Role } from "../io/trace.ts";
+import { majorityHasSpace } from "./disk-space.ts";
 import type { Participation } from "./event.ts";
 import type { Member } from "./members.ts";
 import type { ProgressState } from "./progress.ts";
-import { majorityHasRoom } from "./room.ts";
 import type { RaftState } from "./state.ts";
 import { isActive } from "./state.ts";
-import { heirOf } from "./transfer.ts";
+import { bestTransferee } from "./transfer.ts";
 import { counts, isListed } from "./voters.ts";
 
 /** The leader's view of one follower. */
 export interface ProgressView {
   readonly matchIndex: number;
   /** Its latest acknowledgement. Below matchIndex if it restarted or found corruption. */
-  readonly vouchedIndex: number;
+  readonly lastAckedIndex: number;
   readonly nextIndex: number;
   /** Whether the follower responded within the election timeout. */
   readonly active: boolean;
@@ -63,7 +63,7 @@ export class RaftView {
 
   /** The index of the latest configuration entry; -1 if there is none. */
   get membersIndex(): number {
-    return this.state.lists[this.state.lists.length - 1]?.index ?? -1;
+    return this.state.configurations[this.state.configurations.length - 1]?.index ?? -1;
   }
 
   /** Whether the latest configuration is not yet known to be committed. */
@@ -128,8 +128,8 @@ export class RaftView {
   }
 
   /** Leader only: the best target for a transfer; "" if there is none. */
-  get heir(): NodeId | "" {
-    return heirOf(this.state);
+  get bestTransferee(): NodeId | "" {
+    return bestTransferee(this.state);
   }
 
   /** The write mode: whether this node accepts client entries. */
@@ -138,8 +138,8 @@ export class RaftView {
   }
 
   /** Leader only: whether a majority of voters has disk space for new entries. */
-  get majorityHasRoom(): boolean {
-    return majorityHasRoom(this.state);
+  get majorityHasSpace(): boolean {
+    return majorityHasSpace(this.state);
   }
 
   /** The terms of the log's entries, in order. */
@@ -158,8 +158,8 @@ export class RaftView {
   }
 
   /** Record bytes that are not durable yet. */
-  get undurableBytes(): number {
-    return this.state.log.undurableBytes;
+  get unsyncedBytes(): number {
+    return this.state.log.unsyncedBytes;
   }
 
   /** Record bytes that are not known to be committed. */
@@ -173,7 +173,7 @@ export class RaftView {
     if (progress === undefined) return undefined;
     return {
       matchIndex: progress.matchIndex,
-      vouchedIndex: Math.min(progress.matchIndex, progress.vouched),
+      lastAckedIndex: Math.min(progress.matchIndex, progress.lastAckedIndex),
       nextIndex: progress.nextIndex,
       active: isActive(this.state, progress),
       intake: progress.intake,

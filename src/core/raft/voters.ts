@@ -21,7 +21,7 @@ import type { RaftState } from "./state.ts";
  * A voter is a data directory, which may go offline and return. A different directory under the same node
  * name is a different voter.
  */
-export interface Electorate {
+export interface Configuration {
   /** The entry's index; -1 for the static configuration, which applies until the log contains one. */
   readonly index: number;
   readonly members: readonly Member[] | undefined;
@@ -37,17 +37,20 @@ export interface Electorate {
 }
 
 /** The content of a peer's latest handshake. */
-export interface Greeted {
+export interface PeerHandshake {
   readonly directory: string;
   /** Its log contains a configuration. */
   readonly listed: boolean;
 }
 
-export function configured(voters: readonly NodeId[], uncounted: Set<NodeId> = new Set()): Electorate {
+export function staticConfiguration(
+  voters: readonly NodeId[],
+  uncounted: Set<NodeId> = new Set(),
+): Configuration {
   return { index: -1, members: undefined, nodes: voters, voters, uncounted };
 }
 
-function electorate(s: RaftState, { index, members }: MembersAt): Electorate {
+function configurationOf(s: RaftState, { index, members }: MembersAt): Configuration {
   const nodes = members.map(({ node }) => node);
   const voters = members.filter(({ directory }) => directory !== "").map(({ node }) => node);
   const list = { index, members, nodes, voters, uncounted: new Set<NodeId>() };
@@ -55,25 +58,25 @@ function electorate(s: RaftState, { index, members }: MembersAt): Electorate {
   return list;
 }
 
-function recount(s: RaftState, { members = [], uncounted }: Electorate): void {
+function recount(s: RaftState, { members = [], uncounted }: Configuration): void {
   for (const { node, directory } of members) {
-    const answers = node === s.self ? s.directory : s.greeted.get(node)?.directory;
-    if (directory !== "" && answers === directory) uncounted.delete(node);
+    const actualDirectory = node === s.self ? s.directoryId : s.handshakes.get(node)?.directory;
+    if (directory !== "" && actualDirectory === directory) uncounted.delete(node);
     else uncounted.add(node);
   }
 }
 
 /** Loads the configurations found during recovery. */
-export function openLists(s: RaftState, found: readonly MembersAt[]): void {
+export function restoreConfigurations(s: RaftState, found: readonly MembersAt[]): void {
   for (const list of found) add(s, list);
-  follow(s);
+  cacheConfiguration(s);
 }
 
 /** At most one configuration is uncommitted, so only the last two can ever apply again. */
 function add(s: RaftState, list: MembersAt): void {
-  const later = s.lists.filter(({ index }) => index > list.index);
-  const before = s.lists.filter(({ index }) => index < list.index);
-  s.lists = [...before, electorate(s, list), ...later].slice(-2);
+  const later = s.configurations.filter(({ index }) => index > list.index);
+  const before = s.configurations.filter(({ index }) => index < list.index);
+  s.configurations = [...before, configurationOf(s, list), ...later].slice(-2);
 }
 
 /** Adopts any configuration among entries that were appended or repaired. */
@@ -86,19 +89,19 @@ export function noteMembers(s: RaftState, entries: readonly Entry[]): void {
     add(s, { index: entry.index, members });
     found = true;
   }
-  if (found) obey(s);
+  if (found) adoptConfiguration(s);
 }
 
 /** The log was truncated after `lastIndex`. */
-export function forgetMembers(s: RaftState, lastIndex: number): void {
-  const kept = s.lists.filter(({ index }) => index <= lastIndex);
-  if (kept.length === s.lists.length) return;
+export function rollBackMembers(s: RaftState, lastIndex: number): void {
+  const kept = s.configurations.filter(({ index }) => index <= lastIndex);
+  if (kept.length === s.configurations.length) return;
   assert(
     kept.length > 0,
     "a configuration is proposed only after the previous one is committed, so that one is never truncated",
   );
-  s.lists = kept;
-  obey(s);
+  s.configurations = kept;
+  adoptConfiguration(s);
 }
 
 /** A snapshot replaced the log or a prefix of it. */
@@ -106,27 +109,29 @@ export function restoreMembers(s: RaftState, list: MembersAt | undefined, replac
   if (replaced) {
     // An uncounted directory stays uncounted, whatever the log contains: only the caller knows which
     // directory came first.
-    const { uncounted } = s.lists.find(({ index }) => index === -1) ?? {
+    const { uncounted } = s.configurations.find(({ index }) => index === -1) ?? {
       uncounted: new Set(s.config.voters),
     };
-    s.lists = [configured(s.config.voters, uncounted)];
+    s.configurations = [staticConfiguration(s.config.voters, uncounted)];
   }
   if (list !== undefined) add(s, list);
-  if (replaced || list !== undefined) obey(s);
+  if (replaced || list !== undefined) adoptConfiguration(s);
 }
 
-function latest(s: RaftState): Electorate {
-  return s.lists[s.lists.length - 1] as Electorate;
+function latest(s: RaftState): Configuration {
+  return s.configurations[s.configurations.length - 1] as Configuration;
 }
 
 /** Leader only: the previous configuration, while the latest one is this leader's own and uncommitted. */
-export function electorateBefore(s: RaftState): Electorate | undefined {
+export function previousConfiguration(s: RaftState): Configuration | undefined {
   const { index } = latest(s);
-  return s.lists.length > 1 && index > s.commitIndex && index > s.termStart ? s.lists[0] : undefined;
+  return s.configurations.length > 1 && index > s.commitIndex && index > s.termStart
+    ? s.configurations[0]
+    : undefined;
 }
 
-function obey(s: RaftState): void {
-  follow(s);
+function adoptConfiguration(s: RaftState): void {
+  cacheConfiguration(s);
   s.out.push({ type: "members" });
   traceMembers(s);
 }
@@ -135,13 +140,13 @@ export function traceMembers(s: RaftState): void {
   s.trace.emit({ kind: "members", node: s.self, group: s.group, index: latest(s).index, voters: s.voters });
 }
 
-function follow(s: RaftState): void {
+function cacheConfiguration(s: RaftState): void {
   const { voters, uncounted, members } = latest(s);
   s.voters = voters;
   s.uncounted = uncounted;
   s.members = members;
   // Keep replicating to a removed node, so that it learns of its removal.
-  const nodes = new Set(s.lists.flatMap((list) => list.nodes));
+  const nodes = new Set(s.configurations.flatMap((list) => list.nodes));
   nodes.delete(s.self);
   s.peers = [...nodes].sort();
   if (s.role === "leader") {
@@ -164,11 +169,11 @@ export function releaseRemoved(s: RaftState, { peer, matchIndex, commitSent }: P
 }
 
 /** Records a peer's handshake. @returns whether its directory id changed. */
-export function greet(s: RaftState, peer: NodeId, greeted: Greeted): boolean {
-  const before = s.greeted.get(peer);
-  s.greeted.set(peer, greeted);
-  if (before?.directory === greeted.directory) return false;
-  for (const list of s.lists) recount(s, list);
+export function onHandshake(s: RaftState, peer: NodeId, handshake: PeerHandshake): boolean {
+  const before = s.handshakes.get(peer);
+  s.handshakes.set(peer, handshake);
+  if (before?.directory === handshake.directory) return false;
+  for (const list of s.configurations) recount(s, list);
   s.votes.delete(peer);
   return before !== undefined;
 }
@@ -188,7 +193,7 @@ export function counts(s: RaftState, node: NodeId): boolean {
 export function isListed(s: RaftState): boolean {
   return s.members === undefined
     ? s.voters.includes(s.self)
-    : s.members.some(({ node, directory }) => node === s.self && directory === s.directory);
+    : s.members.some(({ node, directory }) => node === s.self && directory === s.directoryId);
 }
 
 /** Whether this node may campaign, which requires it to be a voter according to its own log. */
@@ -201,8 +206,8 @@ export function mayLead(s: RaftState): boolean {
  * Whether this node's log or the peer's contains a configuration. If so, the static configuration does not
  * decide who counts.
  */
-function logNamesMembers(s: RaftState, node: NodeId): boolean {
-  return s.members !== undefined || s.greeted.get(node)?.listed === true;
+function usesLogMembership(s: RaftState, node: NodeId): boolean {
+  return s.members !== undefined || s.handshakes.get(node)?.listed === true;
 }
 
 /**
@@ -212,15 +217,15 @@ function logNamesMembers(s: RaftState, node: NodeId): boolean {
  */
 export function mayVoteFor(s: RaftState, candidate: NodeId): boolean {
   if (s.participation !== "learning") return s.participation === "full";
-  return logNamesMembers(s, candidate);
+  return usesLogMembership(s, candidate);
 }
 
 /**
  * Whether to accept a node's messages: from a voter or, with log-based membership, from any peer that
  * completed the handshake.
  */
-export function mayHear(s: RaftState, node: NodeId): boolean {
-  return isVoter(s, node) || logNamesMembers(s, node);
+export function acceptsMessagesFrom(s: RaftState, node: NodeId): boolean {
+  return isVoter(s, node) || usesLogMembership(s, node);
 }
 
 /**
@@ -228,7 +233,7 @@ export function mayHear(s: RaftState, node: NodeId): boolean {
  * voter list.
  */
 export function mayAskForVote(s: RaftState, candidate: NodeId): boolean {
-  return logNamesMembers(s, candidate) || counts(s, candidate);
+  return usesLogMembership(s, candidate) || counts(s, candidate);
 }
 
 // ---- Changes
@@ -253,7 +258,7 @@ function isSettled(s: RaftState): boolean {
  */
 function isOneVoteApart(s: RaftState, members: readonly Member[]): boolean {
   const votes = members.filter(({ directory }) => directory !== "");
-  if (!votes.some(({ node, directory }) => node === s.self && directory === s.directory)) return false;
+  if (!votes.some(({ node, directory }) => node === s.self && directory === s.directoryId)) return false;
   const before = s.members?.filter(({ directory }) => directory !== "");
   const same = votes.filter(({ node, directory }) =>
     before === undefined

@@ -5,23 +5,23 @@ import { LogError } from "../base/errors.ts";
 import type { Done, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
+import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
+import type { SegmentManifest } from "./format/manifest.ts";
+import { decodeManifest, encodeManifest } from "./format/manifest.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { Outline } from "./outline.ts";
-import { decodeOutline, encodeOutline } from "./outline.ts";
 import type { StateHeader } from "./state-file.ts";
 import { chunkBytesMax, readState, readStateHeader, writeState } from "./state-file.ts";
-import { wholeOr } from "./whole.ts";
 
 const checkpointName = "checkpoint";
-const unfinishedName = "checkpoint.new";
-const outlineVersion = 1;
+const temporaryName = "checkpoint.new";
+const manifestVersion = 1;
 /** The size of the first chunk, which holds the manifest's length and checksum. */
 const headBytes = 16;
 
 /** A decoded checkpoint: the segment manifest, and the state in snapshot format. */
 export interface ReadCheckpoint {
   readonly end: LogEnd;
-  readonly outline: Outline;
+  readonly manifest: SegmentManifest;
   readonly chunks: readonly Uint8Array[];
 }
 
@@ -51,8 +51,8 @@ export class Checkpoint {
   /** @returns undefined if there is no valid checkpoint. */
   *read(names: readonly string[]): Task<ReadCheckpoint | undefined> {
     const { disk } = this.files;
-    if (names.includes(unfinishedName))
-      yield* wait<void>((done) => disk.remove(this.path(unfinishedName), done));
+    if (names.includes(temporaryName))
+      yield* wait<void>((done) => disk.remove(this.path(temporaryName), done));
     if (!names.includes(checkpointName)) return undefined;
     this.exists = true;
     try {
@@ -72,23 +72,23 @@ export class Checkpoint {
   }
 
   private decode(head: Uint8Array, chunks: readonly Uint8Array[]): Omit<ReadCheckpoint, "end"> {
-    return wholeOr("a checkpoint", () => {
+    return decodeOrCorrupt("a checkpoint", () => {
       const r = new ByteReader(head);
       const [version, seed, bytes, checksum] = [r.u32(), r.u32(), r.u32(), r.u32()];
-      if (version !== outlineVersion || seed !== this.files.seed)
+      if (version !== manifestVersion || seed !== this.files.seed)
         throw new LogError("damaged", "a checkpoint of another log, or in another format");
-      const outline = new Uint8Array(Math.min(bytes, chunks.length * chunkBytesMax));
+      const manifest = new Uint8Array(Math.min(bytes, chunks.length * chunkBytesMax));
       let [at, count] = [0, 0];
       for (; at < bytes; count++) {
         const chunk = chunks[count];
         if (chunk === undefined || at + chunk.length > bytes)
           throw new LogError("damaged", "the checkpoint's segment manifest is incomplete");
-        outline.set(chunk, at);
+        manifest.set(chunk, at);
         at += chunk.length;
       }
-      if (crc32c(outline) !== checksum)
+      if (crc32c(manifest) !== checksum)
         throw new LogError("damaged", "the checkpoint's segment manifest is corrupt");
-      return { outline: decodeOutline(new ByteReader(outline)), chunks: chunks.slice(count) };
+      return { manifest: decodeManifest(new ByteReader(manifest)), chunks: chunks.slice(count) };
     });
   }
 
@@ -97,7 +97,7 @@ export class Checkpoint {
    * @param chunks throws LogError stopping to cancel the write.
    * @returns whether it was written: false if the disk is full or the log changed in the meantime.
    */
-  *write(header: StateHeader, outline: Outline, chunks: Iterator<Uint8Array>): Task<boolean> {
+  *write(header: StateHeader, manifest: SegmentManifest, chunks: Iterator<Uint8Array>): Task<boolean> {
     const { disk, directory } = this.files;
     if (this.busy) {
       chunks.return?.();
@@ -106,37 +106,37 @@ export class Checkpoint {
     this.busy = true;
     this.outdated = false;
     try {
-      const all = this.encode(outline, chunks);
-      yield* writeState({ disk, directory, name: unfinishedName }, header, all, (done) =>
+      const all = this.encode(manifest, chunks);
+      yield* writeState({ disk, directory, name: temporaryName }, header, all, (done) =>
         done(undefined, false),
       );
       if (!this.outdated) {
         this.exists = true;
-        yield* wait<void>((done) => disk.rename(this.path(unfinishedName), this.path(checkpointName), done));
+        yield* wait<void>((done) => disk.rename(this.path(temporaryName), this.path(checkpointName), done));
         yield* this.files.syncDirectory();
       }
       if (this.outdated) yield* this.removeFile();
       return !this.outdated;
     } catch (error) {
-      const isGivenUp = error instanceof LogError && error.code === "stopping";
-      if (!isGivenUp && !isFull(error as Error)) throw error;
+      const isCancelled = error instanceof LogError && error.code === "stopping";
+      if (!isCancelled && !isFull(error as Error)) throw error;
       return false;
     } finally {
       // Close the iterator: until then, the program keeps old versions of its state for this reader.
       chunks.return?.();
-      this.leave();
+      this.release();
     }
   }
 
-  private leave(): void {
+  private release(): void {
     this.busy = false;
     for (const done of this.waiting.splice(0)) done(undefined, undefined);
   }
 
-  private *encode(outline: Outline, chunks: Iterator<Uint8Array>): Generator<Uint8Array, void> {
-    const bytes = encodeOutline(outline);
+  private *encode(manifest: SegmentManifest, chunks: Iterator<Uint8Array>): Generator<Uint8Array, void> {
+    const bytes = encodeManifest(manifest);
     yield new ByteWriter(headBytes)
-      .u32(outlineVersion)
+      .u32(manifestVersion)
       .u32(this.files.seed)
       .u32(bytes.length)
       .u32(crc32c(bytes))
@@ -156,7 +156,7 @@ export class Checkpoint {
     try {
       yield* this.removeFile();
     } finally {
-      this.leave();
+      this.release();
     }
   }
 

@@ -4,36 +4,36 @@ import { emptyLogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
-import { directorySeed } from "./batch.ts";
-import type { Place } from "./format.ts";
-import { segmentHeaderBytes, segmentNumberMax, wholeLogSegmentNumberMax } from "./format.ts";
-import type { Identity } from "./identity.ts";
+import { directorySeed } from "./format/batch.ts";
+import type { FilePosition } from "./format/format.ts";
+import { segmentHeaderBytes, segmentNumberMax, untrimmedSegmentNumberMax } from "./format/format.ts";
+import type { Identity } from "./format/identity.ts";
+import type { Segment } from "./format/segment.ts";
+import { encodeSegmentHeader, segmentName, unfinishedName, unfinishedNumber } from "./format/segment.ts";
 import { OpenFiles, openSegmentsDefault } from "./open-files.ts";
-import type { Segment } from "./segment.ts";
-import { encodeSegmentHeader, segmentName, unfinishedName, unfinishedNumber } from "./segment.ts";
 
 /** Zeros are written in chunks of this size. */
-const zeroPieceBytes = 4 * 1_024 * 1_024;
+const zeroChunkBytes = 4 * 1_024 * 1_024;
 const zeroBlockBytes = 65_536;
 /**
  * When no append is competing for the disk, a segment is zeroed in this many chunks. Syncing each
  * normal-sized chunk would take a second.
  */
-const piecesAtOnce = 16;
+const unpacedChunkCount = 16;
 /**
  * How many trimmed segments are kept for recycling: one, or this fraction of a long log, which is how much is
  * trimmed at a time.
  */
-const formersLeast = 1;
-const formersPart = 1 / 8;
+const recycledSegmentsMin = 1;
+const recycledSegmentsFraction = 1 / 8;
 
 /** The position of the log's first record. */
 export interface LogStart {
-  readonly place: Place;
+  readonly place: FilePosition;
   readonly end: LogEnd;
 }
 
-const wholeLog: LogStart = { place: { segment: 0, offset: segmentHeaderBytes }, end: emptyLogEnd };
+const untrimmedStart: LogStart = { place: { segment: 0, offset: segmentHeaderBytes }, end: emptyLogEnd };
 
 /** The segment files of one log. */
 export class LogFiles {
@@ -47,14 +47,14 @@ export class LogFiles {
   /** The log's segments by number, excluding the preallocated one. */
   readonly segments: Map<number, Segment> = new Map<number, Segment>();
   /** Where the log's files begin. */
-  start: LogStart = wholeLog;
+  start: LogStart = untrimmedStart;
   /** The log's end before the first record of a segment, where that is known. */
-  readonly begins: Map<number, LogEnd> = new Map<number, LogEnd>();
+  readonly segmentStarts: Map<number, LogEnd> = new Map<number, LogEnd>();
   /**
    * Trimmed segments that are kept for recycling. They keep their names, which recovery recognizes as
    * obsolete.
    */
-  private readonly formers: number[] = [];
+  private readonly recycled: number[] = [];
   private readonly openFiles: OpenFiles;
   private readonly zeros = new Uint8Array(zeroBlockBytes);
 
@@ -73,7 +73,7 @@ export class LogFiles {
     this.segmentBytes = sizes.segmentBytes;
     this.aheadBytes = sizes.aheadBytes;
     this.identity = identity;
-    this.seed = directorySeed(identity.incarnation);
+    this.seed = directorySeed(identity.directoryId);
     this.openFiles = new OpenFiles(disk, sizes.openSegmentsMax ?? openSegmentsDefault);
   }
 
@@ -92,13 +92,13 @@ export class LogFiles {
   }
 
   /** Keeps the active segment open. */
-  hold(number: number): void {
-    this.openFiles.hold(this.get(number).file);
+  pin(number: number): void {
+    this.openFiles.pin(this.get(number).file);
   }
 
   /** Keeps the next segment open. */
-  holdNext({ file }: Segment): void {
-    this.openFiles.holdNext(file);
+  pinNext({ file }: Segment): void {
+    this.openFiles.pinNext(file);
   }
 
   get lastNumber(): number {
@@ -108,8 +108,8 @@ export class LogFiles {
   }
 
   /** Whether the log may start a segment with this number. */
-  mayBegin(number: number): boolean {
-    return number <= (this.start.place.segment > 0 ? segmentNumberMax : wholeLogSegmentNumberMax);
+  isValidSegmentNumber(number: number): boolean {
+    return number <= (this.start.place.segment > 0 ? segmentNumberMax : untrimmedSegmentNumberMax);
   }
 
   *open(number: number): Task<Segment> {
@@ -120,7 +120,7 @@ export class LogFiles {
 
   /** Wraps an open file as a segment. The file cache may close and reopen it from now on. */
   segment(number: number, file: DiskFile, size: number): Segment {
-    return { number, file: this.openFiles.keep(this.path(number), file), size };
+    return { number, file: this.openFiles.adopt(this.path(number), file), size };
   }
 
   /**
@@ -136,10 +136,13 @@ export class LogFiles {
       // From now on this file proves that the previous segment existed, even if a power failure loses that
       // one.
       yield* this.syncDirectory();
-      const pieceBytes = Math.max(this.aheadBytes, pace === undefined ? this.segmentBytes / piecesAtOnce : 0);
-      for (let at = 0; at < this.segmentBytes; at += pieceBytes) {
+      const chunkBytes = Math.max(
+        this.aheadBytes,
+        pace === undefined ? this.segmentBytes / unpacedChunkCount : 0,
+      );
+      for (let at = 0; at < this.segmentBytes; at += chunkBytes) {
         if (pace !== undefined) yield* pace(at);
-        yield* this.zeroSynced(file, at, Math.min(this.segmentBytes, at + pieceBytes));
+        yield* this.zeroSynced(file, at, Math.min(this.segmentBytes, at + chunkBytes));
       }
       yield* wait<void>((done) => this.disk.rename(unfinished, this.path(number), done));
       yield* this.syncDirectory();
@@ -160,30 +163,30 @@ export class LogFiles {
    * - If a crash leaves a new header in front of old records, they do not continue the checksum chain.
    * @returns undefined if there is no segment to recycle.
    */
-  *useAgain(number: number): Task<Segment | undefined> {
-    const [former] = this.formers;
-    if (former === undefined) return undefined;
-    assert(former < number, "a recycled file gets a higher segment number");
-    yield* wait<void>((done) => this.disk.rename(this.path(former), this.path(number), done));
-    this.formers.shift();
+  *recycle(number: number): Task<Segment | undefined> {
+    const [recycledNumber] = this.recycled;
+    if (recycledNumber === undefined) return undefined;
+    assert(recycledNumber < number, "a recycled file gets a higher segment number");
+    yield* wait<void>((done) => this.disk.rename(this.path(recycledNumber), this.path(number), done));
+    this.recycled.shift();
     yield* this.syncDirectory();
     return yield* this.open(number);
   }
 
   *zeroSynced(file: DiskFile, from: number, to: number): Task<void> {
-    for (const { at, parts } of this.zeroPieces(from, to))
+    for (const { at, parts } of this.zeroChunks(from, to))
       yield* wait<void>((done) => file.writeSynced(at, parts, done));
   }
 
   /** The caller syncs. */
   *zero(file: DiskFile, from: number, to: number): Task<void> {
-    for (const { at, parts } of this.zeroPieces(from, to))
+    for (const { at, parts } of this.zeroChunks(from, to))
       yield* wait<void>((done) => file.write(at, parts, done));
   }
 
-  private *zeroPieces(from: number, to: number): Generator<{ at: number; parts: Uint8Array[] }> {
-    for (let at = from; at < to; at += zeroPieceBytes) {
-      const end = Math.min(to, at + zeroPieceBytes);
+  private *zeroChunks(from: number, to: number): Generator<{ at: number; parts: Uint8Array[] }> {
+    for (let at = from; at < to; at += zeroChunkBytes) {
+      const end = Math.min(to, at + zeroChunkBytes);
       const parts: Uint8Array[] = [];
       for (let n = at; n < end; n += zeroBlockBytes) {
         parts.push(this.zeros.subarray(0, Math.min(zeroBlockBytes, end - n)));
@@ -199,7 +202,7 @@ export class LogFiles {
   *remove(segments: readonly Segment[]): Task<void> {
     for (const segment of [...segments].sort((a, b) => b.number - a.number)) {
       this.segments.delete(segment.number);
-      this.begins.delete(segment.number);
+      this.segmentStarts.delete(segment.number);
       yield* wait<void>((done) => segment.file.close(done));
       yield* wait<void>((done) => this.disk.remove(this.path(segment.number), done));
       yield* this.syncDirectory();
@@ -211,25 +214,28 @@ export class LogFiles {
    * crash, recovery removes the rest.
    */
   *removeTrimmed(): Task<void> {
-    const gone = [...this.segments.values()].filter(({ number }) => number < this.start.place.segment);
-    const formersMax = Math.max(formersLeast, (this.segments.size - gone.length) * formersPart);
-    for (const segment of gone.sort((a, b) => a.number - b.number)) {
+    const trimmed = [...this.segments.values()].filter(({ number }) => number < this.start.place.segment);
+    const recycledMax = Math.max(
+      recycledSegmentsMin,
+      (this.segments.size - trimmed.length) * recycledSegmentsFraction,
+    );
+    for (const segment of trimmed.sort((a, b) => a.number - b.number)) {
       this.segments.delete(segment.number);
-      this.begins.delete(segment.number);
+      this.segmentStarts.delete(segment.number);
       yield* wait<void>((done) => segment.file.close(done));
-      if (segment.size === this.segmentBytes && this.formers.length < formersMax)
-        this.formers.push(segment.number);
+      if (segment.size === this.segmentBytes && this.recycled.length < recycledMax)
+        this.recycled.push(segment.number);
       else yield* wait<void>((done) => this.disk.remove(this.path(segment.number), done));
     }
-    if (gone.length > 0) yield* this.syncDirectory();
+    if (trimmed.length > 0) yield* this.syncDirectory();
   }
 
   /** Removes the files kept for recycling. @returns whether there were any. */
-  *removeFormers(): Task<boolean> {
-    const formers = this.formers.splice(0);
-    for (const number of formers) yield* wait<void>((done) => this.disk.remove(this.path(number), done));
-    if (formers.length > 0) yield* this.syncDirectory();
-    return formers.length > 0;
+  *removeRecycled(): Task<boolean> {
+    const recycled = this.recycled.splice(0);
+    for (const number of recycled) yield* wait<void>((done) => this.disk.remove(this.path(number), done));
+    if (recycled.length > 0) yield* this.syncDirectory();
+    return recycled.length > 0;
   }
 
   /**
@@ -249,11 +255,11 @@ export class LogFiles {
 
   /** Encodes a segment's header page. The file length that it records must be durable. */
   header(segment: Segment, generation: number, previous: LogEnd, syncedPosition: number): Uint8Array {
-    const { cluster, group, node, incarnation, voters } = this.identity;
+    const { cluster, group, node, directoryId, voters } = this.identity;
     const { number, size: fileBytes } = segment;
-    const who = { cluster, group, node, incarnation, voters };
+    const owner = { cluster, group, node, incarnation: directoryId, voters };
     return encodeSegmentHeader(
-      { number, generation, previous, syncedPosition, fileBytes, ...who },
+      { number, generation, previous, syncedPosition, fileBytes, ...owner },
       this.seed,
     );
   }

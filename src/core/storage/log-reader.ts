@@ -2,14 +2,14 @@ import type { Entry, LogEnd } from "../base/entry.ts";
 import { endOf } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
-import type { Hole, PlacedBatch } from "./damage.ts";
-import { damageOf } from "./damage.ts";
-import type { Place } from "./format.ts";
-import { segmentHeaderBytes } from "./format.ts";
+import type { CorruptRange, LocatedBatch } from "./corruption.ts";
+import { indexesOf } from "./corruption.ts";
+import type { FilePosition } from "./format/format.ts";
+import { segmentHeaderBytes } from "./format/format.ts";
+import type { Truncation } from "./format/meta.ts";
 import type { LogFiles } from "./log-files.ts";
 import type { LogVisitor } from "./log-walk.ts";
 import { LogWalk } from "./log-walk.ts";
-import type { Cut } from "./meta.ts";
 import type { Anchor } from "./scanner.ts";
 import { Scanner } from "./scanner.ts";
 import type { SparseIndex } from "./sparse-index.ts";
@@ -18,14 +18,14 @@ import type { SparseIndex } from "./sparse-index.ts";
 export interface LogView {
   readonly files: LogFiles;
   readonly index: SparseIndex;
-  readonly cut: Cut;
+  readonly truncation: Truncation;
   /** The end of the synced records. */
   readonly limit: Anchor;
   /** Records up to here are no longer needed. */
-  readonly needless: LogEnd;
+  readonly obsoleteUpTo: LogEnd;
   readonly readBytesMax: number;
   /** Called when the read finds corruption. */
-  readonly damaged: (hole: Hole) => void;
+  readonly onCorruption: (range: CorruptRange) => void;
 }
 
 export interface ReadResult {
@@ -42,7 +42,7 @@ export interface ReadLimit {
 
 /** A record's location: its batch, its offset, and the log end before it. */
 export interface Located {
-  readonly batch: PlacedBatch;
+  readonly batch: LocatedBatch;
   readonly offset: number;
   readonly before: LogEnd;
 }
@@ -51,8 +51,8 @@ export interface Located {
  * Finds the batch at which to start reading for `index`. If an indexed batch is corrupt, falls back to an
  * earlier one.
  */
-function* startFor(view: LogView, index: number): Task<{ place: Place; end: LogEnd }> {
-  const scanner = new Scanner(view.files, view.cut, segmentHeaderBytes, view.files.lastNumber);
+function* startFor(view: LogView, index: number): Task<{ place: FilePosition; end: LogEnd }> {
+  const scanner = new Scanner(view.files, view.truncation, segmentHeaderBytes, view.files.lastNumber);
   for (let back = 0; ; back++) {
     const place = view.index.find(index, back);
     if (place === undefined) return view.files.start;
@@ -72,12 +72,12 @@ function* walkFrom(
   take: (
     entry: Entry,
     before: LogEnd,
-    place: { readonly batch: PlacedBatch; readonly offset: number },
+    place: { readonly batch: LocatedBatch; readonly offset: number },
   ) => boolean,
-): Task<{ readonly end: LogEnd; readonly damage: Hole | undefined }> {
+): Task<{ readonly end: LogEnd; readonly corruption: CorruptRange | undefined }> {
   const start = yield* startFor(view, index);
   let { end } = start;
-  let damage: Hole | undefined;
+  let corruption: CorruptRange | undefined;
   const visitor: LogVisitor = {
     resumed: (anchor) => {
       end = anchor.previous;
@@ -87,17 +87,17 @@ function* walkFrom(
       end = endOf(entry);
       return take(entry, before, { batch, offset });
     },
-    hole: (hole) => {
-      view.damaged(hole);
-      end = hole.after;
-      if (hole.after.index < index) return true;
-      damage ??= hole;
+    corruption: (range) => {
+      view.onCorruption(range);
+      end = range.after;
+      if (range.after.index < index) return true;
+      corruption ??= range;
       return false;
     },
   };
-  const synced = { upTo: view.limit, isEnd: true, needless: view.needless };
-  yield* new LogWalk(view.files, view.cut, view.readBytesMax, start, visitor, synced).run();
-  return { end, damage };
+  const synced = { upTo: view.limit, isEnd: true, obsoleteUpTo: view.obsoleteUpTo };
+  yield* new LogWalk(view.files, view.truncation, view.readBytesMax, start, visitor, synced).run();
+  return { end, corruption };
 }
 
 /**
@@ -109,7 +109,7 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
   const entries: Entry[] = [];
   let front: LogEnd | undefined;
   let bytes = 0;
-  const { end, damage } = yield* walkFrom(view, first, (entry, before) => {
+  const { end, corruption } = yield* walkFrom(view, first, (entry, before) => {
     if (entry.index < first) return bytes < limit.bytesMax && entry.index < last;
     if (entries.length > 0 && bytes + entry.size > limit.bytesMax) return false;
     front ??= before;
@@ -117,8 +117,8 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
     bytes += entry.size;
     return bytes < limit.bytesMax && entry.index < last;
   });
-  if (damage !== undefined && entries.length === 0) {
-    const range = damageOf(damage);
+  if (corruption !== undefined && entries.length === 0) {
+    const range = indexesOf(corruption);
     throw new LogError("damaged", `records ${range.first} to ${range.last} cannot be read`);
   }
   return { before: front ?? end, entries };
@@ -129,14 +129,15 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
  * with it.
  * @returns undefined if the record is inside a corrupt range that starts earlier.
  */
-export function* locate(view: LogView, index: number): Task<Located | Place | undefined> {
+export function* locate(view: LogView, index: number): Task<Located | FilePosition | undefined> {
   let located: Located | undefined;
-  const { damage } = yield* walkFrom(view, index, (entry, before, place) => {
+  const { corruption } = yield* walkFrom(view, index, (entry, before, place) => {
     if (entry.index === index) located = { ...place, before };
     return located === undefined;
   });
   if (located !== undefined) return located;
-  const extent = damage?.extents[0];
-  if (damage === undefined || damage.before.index + 1 !== index || extent === undefined) return undefined;
+  const extent = corruption?.extents[0];
+  if (corruption === undefined || corruption.before.index + 1 !== index || extent === undefined)
+    return undefined;
   return { segment: extent.segment, offset: extent.from };
 }

@@ -4,28 +4,34 @@ import { LogError } from "../base/errors.ts";
 import type { Done, Task } from "../base/task.ts";
 import { runTask } from "../base/task.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
-import type { Damage, HoleEnds } from "./damage.ts";
-import type { Identity } from "./identity.ts";
-import { writeIdentity } from "./identity.ts";
-import { lendRoom } from "./lent-room.ts";
+import type { CorruptIndexes, CorruptRangeEnds } from "./corruption.ts";
+import type { Identity } from "./format/identity.ts";
+import { writeIdentity } from "./format/identity.ts";
+import type { Meta } from "./format/meta.ts";
 import type { ReadLimit, ReadResult } from "./log-reader.ts";
 import { LogWriter } from "./log-writer.ts";
-import type { Meta } from "./meta.ts";
 import type { MetaFile } from "./meta-file.ts";
-import type { OpenedLog } from "./open-log.ts";
-import { closeOpened } from "./open-log.ts";
-import type { Operation, Writing } from "./operation.ts";
 import type { StoreOptions } from "./options.ts";
-import type { Unread } from "./patient-read.ts";
 import type { Expected } from "./read-queue.ts";
 import { ReadQueue } from "./read-queue.ts";
+import { closeOpened } from "./recovery/open-log.ts";
+import type { OpenedLog } from "./recovery/opened-log.ts";
+import { releaseReservedSpace } from "./reserved-space.ts";
+import type { ReadErrorHandler } from "./retrying-read.ts";
+import { isStopping, SegmentPreallocator } from "./segment-preallocator.ts";
 import type { SnapshotFiles } from "./snapshot-files.ts";
-import { isStopping, Spare } from "./spare.ts";
-import type { StoreEvents } from "./store-events.ts";
+import type { Operation, StoreEvents, WriteOperation } from "./store-types.ts";
 import { SyncedEnds } from "./synced-ends.ts";
-import { replaceLog, startWithout, trimLog } from "./trim.ts";
+import { replaceLog, startAfterTrim, trimLog } from "./trim.ts";
 
-export type { Damage, HoleEnds, Identity, Meta, StoreEvents, StoreOptions };
+export type {
+  CorruptIndexes as Damage,
+  CorruptRangeEnds as HoleEnds,
+  Identity,
+  Meta,
+  StoreEvents,
+  StoreOptions,
+};
 
 /** The maximum length of the writer's queue. Consecutive appends count as one operation. */
 const operationsMax = 16_384;
@@ -39,7 +45,7 @@ export class LogStore {
   private readonly options: StoreOptions;
   private readonly events: StoreEvents;
   readonly meta: MetaFile;
-  readonly spare: Spare;
+  readonly preallocator: SegmentPreallocator;
   readonly writer: LogWriter;
   private readonly reads: ReadQueue;
   private readonly queue: Operation[] = [];
@@ -50,7 +56,7 @@ export class LogStore {
   private durable: number;
   private state: "open" | "failed" | "closed" = "open";
   /** In a failed log, the first index of a truncation that never reached the disk. */
-  private uncutFrom = Number.POSITIVE_INFINITY;
+  private unappliedTruncationFrom = Number.POSITIVE_INFINITY;
   private identitySaves = 0;
   private readonly ends: SyncedEnds;
   private closing = false;
@@ -61,22 +67,22 @@ export class LogStore {
     this.meta = opened.meta;
     this.snapshots = opened.snapshots;
     this.ends = new SyncedEnds((end) => this.meta.noteCommitted(end));
-    this.spare = new Spare(opened, options.reserveBytes, {
-      changed: () => this.spareChanged(),
+    this.preallocator = new SegmentPreallocator(opened, options.reserveBytes, {
+      changed: () => this.onPreallocatorChanged(),
       failed: (error, operation) => this.fail(error, operation),
     });
-    this.writer = new LogWriter(opened, options, this.spare, (hole) => {
-      const { checkpoint, holes } = this.writer;
+    this.writer = new LogWriter(opened, options, this.preallocator, (corruptRange) => {
+      const { checkpoint, corruptRanges } = this.writer;
       runTask(checkpoint.remove(), (error) => error && this.fail(error, "remove checkpoint"));
-      events.damaged?.({
-        first: Math.max(hole.before.index, holes.needless.index) + 1,
-        last: hole.after.index,
+      events.corruptionFound?.({
+        first: Math.max(corruptRange.before.index, corruptRanges.obsoleteUpTo.index) + 1,
+        last: corruptRange.after.index,
       });
     });
     this.reads = new ReadQueue(this.writer, () => this.expected);
     this.lastIndex = opened.scan.end.index;
     this.durable = this.lastIndex;
-    this.spare.make();
+    this.preallocator.ensureNext();
   }
 
   get identity(): Identity {
@@ -93,13 +99,13 @@ export class LogStore {
     return this.durable;
   }
 
-  damage(): readonly Damage[] {
-    return this.writer.holes.ranges;
+  corruptIndexes(): readonly CorruptIndexes[] {
+    return this.writer.corruptRanges.ranges;
   }
 
   /** The log ends before and after the first corrupt range. */
-  hole(): HoleEnds | undefined {
-    return this.writer.holes.all[0];
+  corruptRange(): CorruptRangeEnds | undefined {
+    return this.writer.corruptRanges.all[0];
   }
 
   /**
@@ -108,9 +114,12 @@ export class LogStore {
    */
   space(): { readonly clientBytes: number; readonly reserveBytes: number } {
     const { reserveBytes } = this.options;
-    if (!this.spare.full) return { clientBytes: Number.MAX_SAFE_INTEGER, reserveBytes };
-    const room = this.writer.room + this.spare.bytes;
-    return { clientBytes: Math.max(0, room - reserveBytes), reserveBytes: Math.min(room, reserveBytes) };
+    if (!this.preallocator.full) return { clientBytes: Number.MAX_SAFE_INTEGER, reserveBytes };
+    const freeBytes = this.writer.freeBytes + this.preallocator.bytes;
+    return {
+      clientBytes: Math.max(0, freeBytes - reserveBytes),
+      reserveBytes: Math.min(freeBytes, reserveBytes),
+    };
   }
 
   // ---- Meta and identity
@@ -125,7 +134,7 @@ export class LogStore {
   /** Replaces the identity file atomically. Calls must not overlap. */
   saveIdentity(identity: Identity, done: Done<void>): void {
     const { files } = this.writer;
-    assert(identity.incarnation === files.identity.incarnation, "a directory keeps its id");
+    assert(identity.directoryId === files.identity.directoryId, "a directory keeps its id");
     assert(this.identitySaves === 0, "one identity is saved at a time");
     if (this.state !== "open") return;
     this.identitySaves += 1;
@@ -162,18 +171,18 @@ export class LogStore {
    * @param before the log end before `from`; needed only if that record is corrupt.
    * @param onReadError handles a read that fails before anything was changed. Without it, the log fails.
    */
-  truncate(from: number, before?: LogEnd, unread?: Unread): void {
+  truncate(from: number, before?: LogEnd, onReadError?: ReadErrorHandler): void {
     if (this.state !== "open") return;
     assert(from >= 0 && from <= this.lastIndex + 1, "a truncation point lies within the log");
     this.lastIndex = from - 1;
     this.durable = Math.min(this.durable, from - 1);
-    this.ends.cut(from);
+    this.ends.truncate(from);
     // The caller now treats the corrupt records before `from` as its leader's, so queued copies of the old
     // ones are stale.
     for (const waiting of this.queue) {
       if (waiting.kind === "mend" && from <= waiting.last) waiting.stale = true;
     }
-    this.queue.push({ kind: "truncate", from, before, unread });
+    this.queue.push({ kind: "truncate", from, before, onReadError });
     this.next();
   }
 
@@ -183,11 +192,11 @@ export class LogStore {
    * its end, taken from copies whose chain was verified through the whole range. `done` receives false if the
    * copies do not chain, or if a truncation into the range is pending.
    */
-  mend(entries: readonly Entry[], done: Done<boolean>, upTo?: LogEnd): void {
+  repair(entries: readonly Entry[], done: Done<boolean>, upTo?: LogEnd): void {
     if (this.state !== "open") return;
-    const through = this.hole()?.after;
-    const last = Math.max(through?.index ?? -1, entries[entries.length - 1]?.index ?? -1);
-    this.queue.push({ kind: "mend", entries, upTo, through, last, stale: this.cutFrom <= last, done });
+    const rangeEnd = this.corruptRange()?.after;
+    const last = Math.max(rangeEnd?.index ?? -1, entries[entries.length - 1]?.index ?? -1);
+    this.queue.push({ kind: "mend", entries, upTo, rangeEnd, last, stale: this.truncatedFrom <= last, done });
     this.next();
   }
 
@@ -197,13 +206,13 @@ export class LogStore {
   }
 
   /** Ignores corruption up to `end`, which is committed and no longer needed. */
-  forget(end: LogEnd): void {
-    this.writer.holes.forget(end);
+  ignoreCorruptionUpTo(end: LogEnd): void {
+    this.writer.corruptRanges.forget(end);
   }
 
   /** Removes the segments that contain no entry after `index`. */
   trim(index: number): void {
-    if (this.state !== "open" || startWithout(this.writer, index) === undefined) return;
+    if (this.state !== "open" || startAfterTrim(this.writer, index) === undefined) return;
     this.queue.push({ kind: "trim", index });
     this.next();
   }
@@ -212,8 +221,8 @@ export class LogStore {
    * Releases some reserved space on a full disk, for a snapshot. `done` receives false if there is none left
    * to release.
    */
-  lendRoom(done: Done<boolean>): void {
-    if (this.state !== "open" || this.spare.isAwaited) return done(undefined, false);
+  releaseReservedSpace(done: Done<boolean>): void {
+    if (this.state !== "open" || this.preallocator.isAwaited) return done(undefined, false);
     this.queue.push({ kind: "lend", done });
     this.next();
   }
@@ -226,7 +235,7 @@ export class LogStore {
     if (this.state !== "open") return;
     this.lastIndex = end.index;
     this.durable = -1;
-    this.ends.cut(0);
+    this.ends.truncate(0);
     for (const waiting of this.queue) if (waiting.kind === "mend") waiting.stale = true;
     this.queue.push({ kind: "replace", end });
     this.next();
@@ -247,7 +256,7 @@ export class LogStore {
 
   /** Checks again for space on a disk that was full; `spaceChanged` follows. */
   lookForRoom(): void {
-    if (this.state === "open") this.spare.look();
+    if (this.state === "open") this.preallocator.checkForSpace();
   }
 
   /**
@@ -258,19 +267,19 @@ export class LogStore {
     if (this.state === "open") this.queue.push({ kind: "mark" });
     this.queue.push({ kind: "close", done });
     this.closing = true;
-    this.spareChanged();
+    this.onPreallocatorChanged();
     this.next();
   }
 
-  private spareChanged(): void {
+  private onPreallocatorChanged(): void {
     // A request to release space that is queued after an append waiting for space would deadlock.
-    if (this.spare.full && this.spare.isAwaited) this.refuseToLend();
+    if (this.preallocator.full && this.preallocator.isAwaited) this.rejectSpaceRequests();
     // An append that waits for space on a full disk would block the close forever.
-    if (this.closing && this.spare.full) this.spare.cease();
+    if (this.closing && this.preallocator.full) this.preallocator.halt();
     else if (!this.closing) this.events.spaceChanged?.();
   }
 
-  private refuseToLend(): void {
+  private rejectSpaceRequests(): void {
     for (const waiting of this.queue.slice()) {
       if (waiting.kind !== "lend" || waiting === this.current) continue;
       this.queue.splice(this.queue.indexOf(waiting), 1);
@@ -286,28 +295,28 @@ export class LogStore {
     this.current = operation;
     if (operation.kind === "close") return this.beginClose(operation.done);
     if (operation.kind !== "append" && operation.kind !== "mark")
-      this.reads.whenAlone(() => this.run(operation));
+      this.reads.runExclusive(() => this.run(operation));
     else this.run(operation);
   }
 
-  private run(operation: Writing): void {
-    runTask(this.carryOut(operation), (error, result) => {
+  private run(operation: WriteOperation): void {
+    runTask(this.execute(operation), (error, result) => {
       this.current = undefined;
-      this.reads.aloneDone();
+      this.reads.exclusiveDone();
       if (error !== undefined) this.fail(error, operation.kind);
-      else this.carriedOut(operation, result as number | boolean);
+      else this.onExecuted(operation, result as number | boolean);
       this.reads.resume();
       this.next();
     });
   }
 
   /** @returns the number of entries written for an append; otherwise whether the operation took effect. */
-  private *carryOut(operation: Writing): Task<number | boolean> {
+  private *execute(operation: WriteOperation): Task<number | boolean> {
     switch (operation.kind) {
       case "append":
         return yield* this.writer.append(operation.entries);
       case "mend":
-        return yield* this.writer.mend(operation);
+        return yield* this.writer.repair(operation);
       case "truncate":
         yield* this.writer.truncate(operation);
         return true;
@@ -318,19 +327,19 @@ export class LogStore {
         yield* replaceLog(this, operation.end);
         return true;
       case "lend":
-        return yield* lendRoom(this, this.options.reserveBytes);
+        return yield* releaseReservedSpace(this, this.options.reserveBytes);
       case "mark":
         yield* this.writer.mark();
         return true;
     }
   }
 
-  private carriedOut(operation: Writing, result: number | boolean): void {
+  private onExecuted(operation: WriteOperation, result: number | boolean): void {
     // The log failed in the meantime, and all operations have already been completed.
     if (this.queue[0] !== operation) return;
     if (operation.kind === "append") operation.entries.splice(0, Number(result));
     if (operation.kind !== "append" || operation.entries.length === 0) this.queue.shift();
-    if (operation.kind === "append" || operation.kind === "replace") this.tellSynced();
+    if (operation.kind === "append" || operation.kind === "replace") this.notifySynced();
     if (operation.kind === "trim") this.events.trimmed?.(this.start);
     if (operation.kind === "mend" || operation.kind === "lend") operation.done(undefined, Boolean(result));
   }
@@ -339,17 +348,17 @@ export class LogStore {
   private get expected(): Expected {
     // In a corrupt range that a queued truncation splits, the disk may still return records that the leader's
     // will replace.
-    const cutFrom = this.writer.holes.frontOf(this.cutFrom);
-    const last = this.state === "open" ? this.lastIndex : Math.min(this.writer.end.index, cutFrom - 1);
-    return { last, cutFrom };
+    const truncatedFrom = this.writer.corruptRanges.startOf(this.truncatedFrom);
+    const last = this.state === "open" ? this.lastIndex : Math.min(this.writer.end.index, truncatedFrom - 1);
+    return { last, truncatedFrom };
   }
 
   /**
    * The first index that a queued truncation removes, or that a failed one should have; Infinity if there is
    * none.
    */
-  private get cutFrom(): number {
-    let from = this.uncutFrom;
+  private get truncatedFrom(): number {
+    let from = this.unappliedTruncationFrom;
     for (const waiting of this.queue) {
       if (waiting.kind === "truncate") from = Math.min(from, waiting.from);
       if (waiting.kind === "replace") from = 0;
@@ -358,8 +367,8 @@ export class LogStore {
   }
 
   /** Reports the synced index, excluding entries that are about to be truncated. */
-  private tellSynced(): void {
-    const index = Math.min(this.writer.end.index, this.cutFrom - 1);
+  private notifySynced(): void {
+    const index = Math.min(this.writer.end.index, this.truncatedFrom - 1);
     if (index <= this.durable || this.state !== "open") return;
     this.durable = index;
     // Part of the last batch may be about to be truncated.
@@ -389,14 +398,15 @@ export class LogStore {
     if (!(error instanceof DiskFault) && !(error instanceof LogError)) throw error;
     if (this.state !== "open") return;
     this.state = "failed";
-    this.uncutFrom = this.cutFrom;
+    this.unappliedTruncationFrom = this.truncatedFrom;
     const waiting = this.queue.splice(0);
     // A closing log still writes its sync marker, even if other operations were waiting for space.
     const stopping = isStopping(error);
-    for (const left of waiting)
-      if (left.kind === "close" || (stopping && left.kind === "mark")) this.queue.push(left);
-    for (const left of waiting)
-      if (left.kind === "mend" || left.kind === "lend") left.done(stopping ? undefined : error, false);
+    for (const pending of waiting)
+      if (pending.kind === "close" || (stopping && pending.kind === "mark")) this.queue.push(pending);
+    for (const pending of waiting)
+      if (pending.kind === "mend" || pending.kind === "lend")
+        pending.done(stopping ? undefined : error, false);
     // An append that stopped waiting for space because the log is closing is not a failure.
     if (stopping) return;
     const fault = error instanceof DiskFault ? error : new DiskFault("io", error.message, error);
@@ -404,16 +414,16 @@ export class LogStore {
   }
 
   private beginClose(done: () => void): void {
-    this.reads.whenAlone(() => {
+    this.reads.runExclusive(() => {
       // Do not wait for a partly preallocated segment.
-      this.spare.cease();
-      this.meta.whenIdle(() => this.spare.whenIdle(() => runTask(this.closeAll(), () => done())));
+      this.preallocator.halt();
+      this.meta.whenIdle(() => this.preallocator.whenIdle(() => runTask(this.closeAll(), () => done())));
     });
   }
 
   private *closeAll(): Task<void> {
     this.state = "closed";
-    yield* closeOpened({ spare: this.spare.stop(), meta: this.meta, files: this.writer.files });
-    this.reads.giveUp();
+    yield* closeOpened({ spare: this.preallocator.stop(), meta: this.meta, files: this.writer.files });
+    this.reads.rejectWaiting();
   }
 }

@@ -1,26 +1,26 @@
 import type { Entry, LogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
-import type { BatchHeader } from "./batch.ts";
-import { batchBytes } from "./batch.ts";
-import { endAfterCut, payloadEndOf } from "./cut.ts";
-import type { Flaw, Hole, PlacedBatch } from "./damage.ts";
-import { framesBetween, holeOfBody, holeOfFlaw } from "./damage.ts";
-import type { Place } from "./format.ts";
-import { alignUp, batchHeaderBytes, positionOf } from "./format.ts";
+import type { BadRecord, CorruptRange, LocatedBatch } from "./corruption.ts";
+import { framesBetween, rangeOfBadBody, rangeOfBadRecord } from "./corruption.ts";
+import type { BatchHeader } from "./format/batch.ts";
+import { batchBytes } from "./format/batch.ts";
+import type { FilePosition } from "./format/format.ts";
+import { alignUp, batchHeaderBytes, positionOf } from "./format/format.ts";
+import type { Truncation } from "./format/meta.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { Cut } from "./meta.ts";
-import type { Anchor, Leftovers, Walked } from "./scanner.ts";
+import type { Anchor, Leftovers, WalkResult } from "./scanner.ts";
 import { continues, follows, Scanner } from "./scanner.ts";
+import { endAfterTruncation, payloadEndOf } from "./truncate.ts";
 
 /** Callbacks of a walk. Returning false ends the walk. */
 export interface LogVisitor {
-  batch?(batch: PlacedBatch): void;
+  batch?(batch: LocatedBatch): void;
   /** The walk entered a segment whose first record follows `end`. */
   segment?(number: number, end: LogEnd): Task<void>;
   /** Reading resumes after an unreadable region. Records were lost only if `corruption` was called first. */
   resumed?(anchor: Anchor): void;
-  entry(entry: Entry, offset: number, batch: PlacedBatch): boolean;
-  hole(hole: Hole): boolean;
+  entry(entry: Entry, offset: number, batch: LocatedBatch): boolean;
+  corruption(corruption: CorruptRange): boolean;
 }
 
 /** A position up to which the log is known to have been synced. */
@@ -29,11 +29,11 @@ export interface Synced {
   /** Whether this is the end of an open log, where the walk stops. */
   readonly isEnd: boolean;
   /** Records up to here are no longer needed. Corruption among them does not hide later records. */
-  readonly needless?: LogEnd;
+  readonly obsoleteUpTo?: LogEnd;
 }
 
 /** A batch that was not read to its end, and the offset at which it now ends. */
-export interface Clip extends PlacedBatch {
+export interface Clip extends LocatedBatch {
   readonly offset: number;
   /** Its next record is bad and nothing proves that it was ever synced. */
   readonly torn: boolean;
@@ -51,30 +51,30 @@ export class LogWalk {
   readonly leftovers: Leftovers = { dirty: new Map<number, number>(), stale: false };
   end: LogEnd;
   /** Where the next frame is expected. */
-  place: Place;
+  place: FilePosition;
   clip: Clip | undefined;
   private readonly files: LogFiles;
-  private readonly cut: Cut;
+  private readonly truncation: Truncation;
   private readonly visitor: LogVisitor;
   private readonly synced: Synced | undefined;
   private stopped = false;
 
   constructor(
     files: LogFiles,
-    cut: Cut,
+    truncation: Truncation,
     readBytesMax: number,
-    start: { readonly place: Place; readonly end: LogEnd },
+    start: { readonly place: FilePosition; readonly end: LogEnd },
     visitor: LogVisitor,
     synced?: Synced,
   ) {
     this.files = files;
-    this.cut = cut;
+    this.truncation = truncation;
     this.visitor = visitor;
     this.synced = synced;
     this.place = start.place;
     this.end = start.end;
     // Without a known end, read to the end of the files.
-    this.scanner = new Scanner(files, cut, readBytesMax, files.lastNumber, synced?.isEnd !== true);
+    this.scanner = new Scanner(files, truncation, readBytesMax, files.lastNumber, synced?.isEnd !== true);
   }
 
   *run(): Task<void> {
@@ -82,13 +82,13 @@ export class LogWalk {
       const next = yield* this.scanner.next(this.place, this.end);
       if (next !== undefined) {
         yield* this.moveTo(next.place);
-        if (next.header !== undefined) yield* this.takeBatch(next.header);
+        if (next.header !== undefined) yield* this.readBatch(next.header);
         continue;
       }
       const anchor = yield* this.search(this.place, positionOf(this.place.segment, this.place.offset));
       if (anchor === undefined) return;
       const extents = framesBetween(this.files, this.place, anchor.place);
-      this.tellHole({ before: this.end, after: anchor.previous, extents, batch: undefined });
+      this.reportCorruption({ before: this.end, after: anchor.previous, extents, batch: undefined });
       yield* this.resume(anchor);
     }
   }
@@ -100,7 +100,7 @@ export class LogWalk {
   /**
    * Finds the first position after `from` at which the log continues, or that proves that `here` was synced.
    */
-  private *search(from: Place, here: number): Task<Anchor | undefined> {
+  private *search(from: FilePosition, here: number): Task<Anchor | undefined> {
     const { end, synced } = this;
     const accept = (anchor: Anchor): boolean =>
       follows(end, anchor.previous) && (anchor.syncedPosition > here || continues(end, anchor.previous));
@@ -112,14 +112,15 @@ export class LogWalk {
     return upTo.syncedPosition > here && follows(end, upTo.previous) ? upTo : undefined;
   }
 
-  private *moveTo(place: Place): Task<void> {
+  private *moveTo(place: FilePosition): Task<void> {
     const entered = place.segment !== this.place.segment;
     this.place = place;
     if (entered && this.visitor.segment !== undefined) yield* this.visitor.segment(place.segment, this.end);
   }
 
-  private tellHole(hole: Hole): void {
-    if (hole.after.index > hole.before.index && !this.visitor.hole(hole)) this.stopped = true;
+  private reportCorruption(corruption: CorruptRange): void {
+    if (corruption.after.index > corruption.before.index && !this.visitor.corruption(corruption))
+      this.stopped = true;
   }
 
   private *resume(anchor: Anchor): Task<void> {
@@ -129,14 +130,14 @@ export class LogWalk {
   }
 
   /** Reads the records of the batch at `place`, then moves past it or to where reading can resume. */
-  private *takeBatch(header: BatchHeader): Task<void> {
+  private *readBatch(header: BatchHeader): Task<void> {
     const { place } = this;
     const { segment, offset } = place;
     const batch = { place, header };
     this.visitor.batch?.(batch);
-    const stop = endAfterCut(this.cut, batch);
+    const stop = endAfterTruncation(this.truncation, batch);
     const clipped = stop < payloadEndOf(batch);
-    const resumed = yield* this.takeRecords(batch, stop);
+    const resumed = yield* this.readRecords(batch, stop);
     if (this.stopped) return;
     if (clipped) this.clip = { ...batch, offset: stop, torn: false };
     if (resumed) return;
@@ -144,7 +145,7 @@ export class LogWalk {
   }
 
   /** @returns whether reading resumed elsewhere, after corruption. */
-  private *takeRecords(batch: PlacedBatch, stop: number): Task<boolean> {
+  private *readRecords(batch: LocatedBatch, stop: number): Task<boolean> {
     const { place, header } = batch;
     const segment = this.files.get(place.segment);
     const take = (entry: Entry, offset: number): boolean => {
@@ -155,22 +156,28 @@ export class LogWalk {
     for (;;) {
       const walked = yield* this.scanner.walk(segment, offset, stop, this.end, take);
       this.end = walked.end;
-      if (walked.flaw === undefined) return false;
-      const behind = { segment: place.segment, offset: place.offset + batchBytes(header) };
-      const anchor = yield* this.search(behind, positionOf(place.segment, walked.offset));
+      if (walked.error === undefined) return false;
+      const nextFrame = { segment: place.segment, offset: place.offset + batchBytes(header) };
+      const anchor = yield* this.search(nextFrame, positionOf(place.segment, walked.offset));
       if (anchor === undefined) {
         this.stopped = true;
         this.clip = { place, header, offset: walked.offset, torn: true };
         return false;
       }
-      const flaw: Flaw = { place, header, offset: walked.offset, payloadEnd: stop, before: walked.end };
-      const next = walked.next ?? this.behindNeedless(flaw);
+      const badRecord: BadRecord = {
+        place,
+        header,
+        offset: walked.offset,
+        payloadEnd: stop,
+        before: walked.end,
+      };
+      const next = walked.next ?? this.skipObsolete(badRecord);
       if (next === undefined) {
-        this.tellHole(holeOfFlaw(this.files, flaw, anchor));
+        this.reportCorruption(rangeOfBadRecord(this.files, badRecord, anchor));
         yield* this.resume(anchor);
         return true;
       }
-      this.tellHole(holeOfBody(flaw, next));
+      this.reportCorruption(rangeOfBadBody(badRecord, next));
       if (this.stopped) return false;
       this.end = next.end;
       offset = next.offset;
@@ -180,8 +187,8 @@ export class LogWalk {
   /**
    * Where the batch of a bad record continues after the obsolete records. The chain is known at that point.
    */
-  private behindNeedless({ before, place, header, payloadEnd }: Flaw): Walked["next"] {
-    const end = this.synced?.needless;
+  private skipObsolete({ before, place, header, payloadEnd }: BadRecord): WalkResult["next"] {
+    const end = this.synced?.obsoleteUpTo;
     if (end === undefined || end.index <= before.index) return undefined;
     const offset = place.offset + batchHeaderBytes + end.pos - header.previous.pos;
     return end.index < header.previous.index + header.count && offset < payloadEnd

@@ -5,40 +5,40 @@ import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import { isFull } from "../io/disk.ts";
-import { encodeBatchHeader } from "./batch.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import type { CutPoint } from "./cut.ts";
-import { cutLog, cutWithin, saveCut } from "./cut.ts";
-import type { Hole, Holes } from "./damage.ts";
-import { cutHole, frontOf, isTight, withRest } from "./damage.ts";
-import type { Place } from "./format.ts";
+import type { CorruptRange, CorruptRanges } from "./corruption.ts";
+import { extendToSegmentEnd, mayNotFit, startOf, truncateRange } from "./corruption.ts";
+import { encodeBatchHeader } from "./format/batch.ts";
+import type { FilePosition } from "./format/format.ts";
 import {
   batchHeaderBytes,
   frameAlignmentBytes,
   frameBytes,
   positionOf,
   segmentHeaderBytes,
-} from "./format.ts";
+} from "./format/format.ts";
+import type { SyncMarker } from "./format/meta.ts";
+import type { Segment } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";
 import type { LogView } from "./log-reader.ts";
 import { locate } from "./log-reader.ts";
-import type { Filling, Mending } from "./mend.ts";
-import { beginMending, fillHole } from "./mend.ts";
-import type { Mark } from "./meta.ts";
 import type { MetaFile } from "./meta-file.ts";
-import type { OpenedLog } from "./open-log.ts";
-import type { Cutting } from "./operation.ts";
 import type { StoreOptions } from "./options.ts";
-import { readPatiently } from "./patient-read.ts";
+import type { OpenedLog } from "./recovery/opened-log.ts";
+import type { RepairProgress, RepairRequest } from "./repair.ts";
+import { beginRepair, repairRange } from "./repair.ts";
+import { readWithRetries } from "./retrying-read.ts";
 import { continues } from "./scanner.ts";
-import type { Segment } from "./segment.ts";
-import type { Spare } from "./spare.ts";
+import type { SegmentPreallocator } from "./segment-preallocator.ts";
 import type { SparseIndex } from "./sparse-index.ts";
+import type { TruncateRequest } from "./store-types.ts";
+import type { TruncationPoint } from "./truncate.ts";
+import { saveTruncation, truncateLog, truncationWithin } from "./truncate.ts";
 
 /**
  * A segment ends with zeros. Without them, recovery could not detect that a shortened file had lost records.
  */
-const endBytes = frameAlignmentBytes;
+const trailingZeroBytes = frameAlignmentBytes;
 
 /**
  * The single writer of a log's segments. Each method is a task, and only one runs at a time. When one
@@ -47,37 +47,42 @@ const endBytes = frameAlignmentBytes;
 export class LogWriter {
   readonly files: LogFiles;
   readonly index: SparseIndex;
-  readonly holes: Holes;
+  readonly corruptRanges: CorruptRanges;
   readonly checkpoint: Checkpoint;
   private readonly options: StoreOptions;
   private readonly meta: MetaFile;
-  private readonly spare: Spare;
-  private readonly found: (hole: Hole) => void;
+  private readonly preallocator: SegmentPreallocator;
+  private readonly found: (range: CorruptRange) => void;
   /** The end of the synced records. */
   end: LogEnd;
   /** The position of the next frame. */
-  place: Place;
+  place: FilePosition;
   private headerWritten: boolean;
   /** Some synced records are covered by neither the last truncation record nor the sync marker. */
   private unmarked: boolean;
   /** The end of the previous segment, for the headers of a new one. */
   private syncedBefore: number;
   /** The progress of a chunked repair. */
-  private filling: Filling | undefined;
+  private repairProgress: RepairProgress | undefined;
 
-  constructor(opened: OpenedLog, options: StoreOptions, spare: Spare, found: (hole: Hole) => void) {
+  constructor(
+    opened: OpenedLog,
+    options: StoreOptions,
+    preallocator: SegmentPreallocator,
+    found: (range: CorruptRange) => void,
+  ) {
     const { scan } = opened;
     this.files = opened.files;
     this.meta = opened.meta;
     this.options = options;
-    this.spare = spare;
+    this.preallocator = preallocator;
     this.found = found;
     this.index = scan.index;
-    this.holes = scan.holes;
+    this.corruptRanges = scan.corruptRanges;
     this.checkpoint = opened.checkpoint;
     this.end = scan.end;
     this.place = scan.place;
-    this.files.hold(scan.place.segment);
+    this.files.pin(scan.place.segment);
     this.headerWritten = opened.headerWritten;
     this.syncedBefore = this.endBefore(scan.place.segment);
     const { cut, mark } = opened.meta.record;
@@ -102,12 +107,12 @@ export class LogWriter {
   }
 
   /** The synced end of the log and its file position. */
-  get syncedEnd(): Mark {
+  get syncedEnd(): SyncMarker {
     return { position: this.position, previous: this.end };
   }
 
   /** Free bytes in the active segment; 0 while a truncation is removing it. */
-  get room(): number {
+  get freeBytes(): number {
     const size = this.files.segments.get(this.place.segment)?.size ?? 0;
     return Math.max(0, size - this.place.offset);
   }
@@ -117,12 +122,12 @@ export class LogWriter {
     return {
       files: this.files,
       index: this.index,
-      cut: this.meta.record.cut,
+      truncation: this.meta.record.cut,
       limit: { place: this.place, previous: this.end, syncedPosition: Number.POSITIVE_INFINITY },
-      needless: this.holes.needless,
+      obsoleteUpTo: this.corruptRanges.obsoleteUpTo,
       readBytesMax: this.options.readBytesMax,
-      damaged: (hole) => {
-        if (this.holes.add(hole)) this.found(hole);
+      onCorruption: (range) => {
+        if (this.corruptRanges.add(range)) this.found(range);
       },
     };
   }
@@ -158,7 +163,7 @@ export class LogWriter {
 
   /** Whether a batch fits into the segment. A segment's first batch may make it grow. */
   private fits(payloadBytes: number): boolean {
-    return this.place.offset === segmentHeaderBytes || this.holds(payloadBytes + endBytes);
+    return this.place.offset === segmentHeaderBytes || this.frameFits(payloadBytes + trailingZeroBytes);
   }
 
   private nextBatch(entries: readonly Entry[]): readonly Entry[] {
@@ -166,7 +171,8 @@ export class LogWriter {
     let bytes = 0;
     for (const entry of entries) {
       const larger = bytes + entry.size;
-      if (count > 0 && (larger > this.options.batchBytesMax || !this.holds(larger + endBytes))) break;
+      if (count > 0 && (larger > this.options.batchBytesMax || !this.frameFits(larger + trailingZeroBytes)))
+        break;
       bytes = larger;
       count += 1;
     }
@@ -174,22 +180,22 @@ export class LogWriter {
   }
 
   /** Whether a frame fits into the segment. */
-  private holds(payloadBytes: number): boolean {
+  private frameFits(payloadBytes: number): boolean {
     return this.place.offset + frameBytes(payloadBytes) <= this.active.size;
   }
 
   /** Switches to the preallocated segment, waiting for it if necessary. */
   private *roll(): Task<void> {
-    const segment = yield* wait<Segment>((done) => this.spare.take(done));
+    const segment = yield* wait<Segment>((done) => this.preallocator.take(done));
     assert(segment.number === this.place.segment + 1, "segments follow each other");
     this.files.segments.set(segment.number, segment);
-    this.files.begins.set(segment.number, this.end);
+    this.files.segmentStarts.set(segment.number, this.end);
     this.syncedBefore = this.position;
     this.place = { segment: segment.number, offset: segmentHeaderBytes };
-    this.files.hold(segment.number);
+    this.files.pin(segment.number);
     this.headerWritten = false;
-    this.spare.keepAheadOf(segmentHeaderBytes, segment.size);
-    this.spare.make();
+    this.preallocator.keepAheadOf(segmentHeaderBytes, segment.size);
+    this.preallocator.ensureNext();
   }
 
   /** One synced write: the segment header if needed, the batch header, the records, and zero padding. */
@@ -199,7 +205,7 @@ export class LogWriter {
     const generation = this.meta.record.cut.generation;
     const fresh = offset === segmentHeaderBytes && !this.headerWritten;
     const next = offset + frameBytes(payloadBytes);
-    const tailBytes = next + endBytes > segment.size ? endBytes : 0;
+    const tailBytes = next + trailingZeroBytes > segment.size ? trailingZeroBytes : 0;
     const grows = next + tailBytes > segment.size;
     if (grows) yield* this.grow(segment, next + tailBytes);
     const syncedPosition = fresh ? this.syncedBefore : this.position;
@@ -212,11 +218,11 @@ export class LogWriter {
     const parts = [header, ...recordParts(entries)];
     if (paddingBytes + tailBytes > 0) parts.push(new Uint8Array(paddingBytes + tailBytes));
     // A segment that grew needs a header with its new length.
-    const headed = fresh || grows;
-    if (headed) parts.unshift(this.files.header(segment, generation, this.end, syncedPosition));
-    yield* wait<void>((done) => segment.file.writeSynced(headed ? 0 : offset, parts, done));
+    const needsSegmentHeader = fresh || grows;
+    if (needsSegmentHeader) parts.unshift(this.files.header(segment, generation, this.end, syncedPosition));
+    yield* wait<void>((done) => segment.file.writeSynced(needsSegmentHeader ? 0 : offset, parts, done));
     this.place = { segment: number, offset: next };
-    this.spare.keepAheadOf(next, segment.size);
+    this.preallocator.keepAheadOf(next, segment.size);
     this.headerWritten = true;
   }
 
@@ -233,7 +239,7 @@ export class LogWriter {
       } catch (error) {
         if (!isFull(error)) throw error;
       }
-      yield* wait<void>((done) => this.spare.awaitRoom(done));
+      yield* wait<void>((done) => this.preallocator.awaitSpace(done));
     }
   }
 
@@ -244,14 +250,14 @@ export class LogWriter {
    */
   *mark(): Task<void> {
     if (!this.unmarked) return;
-    yield* wait<void>((done) => this.meta.saveMark(this.syncedEnd, done));
+    yield* wait<void>((done) => this.meta.saveSyncMarker(this.syncedEnd, done));
     this.unmarked = false;
   }
 
   /** Resets the writer to an empty log that continues after `end`. */
   restart(end: LogEnd): void {
-    this.index.cut(0);
-    this.holes.clear();
+    this.index.truncate(0);
+    this.corruptRanges.clear();
     this.end = end;
     this.unmarked = false;
   }
@@ -262,69 +268,69 @@ export class LogWriter {
    * Truncates the log from `from` on. `before` is the log end at that point, needed if it cannot be read from
    * disk.
    */
-  *truncate(cutting: Cutting): Task<void> {
-    if (cutting.from > this.end.index) return;
-    const point = yield* this.cutPoint(cutting);
+  *truncate(request: TruncateRequest): Task<void> {
+    if (request.from > this.end.index) return;
+    const point = yield* this.truncationPoint(request);
     const { segment } = point.place;
     const later = [...this.files.segments.values()].filter((known) => known.number > segment);
     if (later.length > 0) {
-      yield* wait<void>((done) => this.spare.whenIdle(done, "abandoned"));
-      const unfit = this.spare.want(segment + 1);
-      if (unfit !== undefined) later.push(unfit);
+      yield* wait<void>((done) => this.preallocator.whenIdle(done, "abandoned"));
+      const unusable = this.preallocator.retarget(segment + 1);
+      if (unusable !== undefined) later.push(unusable);
     }
-    this.index.cut(positionOf(segment, point.place.offset));
-    this.holes.cut(cutting.from, point.end, point.place);
-    this.place = yield* cutLog(this.files, this.meta, point, later);
-    this.files.hold(this.place.segment);
+    this.index.truncate(positionOf(segment, point.place.offset));
+    this.corruptRanges.truncate(request.from, point.end, point.place);
+    this.place = yield* truncateLog(this.files, this.meta, point, later);
+    this.files.pin(this.place.segment);
     this.headerWritten = true;
     this.end = point.end;
     this.unmarked = false;
-    this.spare.keepAheadOf(this.place.offset, this.active.size);
-    this.spare.release();
-    const { mending } = this.meta.record;
+    this.preallocator.keepAheadOf(this.place.offset, this.active.size);
+    this.preallocator.release();
+    const { mending: repair } = this.meta.record;
     // Other records will be written over the repaired range, and recovery must not rewrite those before
     // checking them.
-    const isGone = mending !== undefined && positionOf(mending.segment, mending.from) >= this.position;
-    yield* this.forgetMending(isGone ? Number.POSITIVE_INFINITY : 0);
+    const isTruncated = repair !== undefined && positionOf(repair.segment, repair.from) >= this.position;
+    yield* this.clearRepairRecord(isTruncated ? Number.POSITIVE_INFINITY : 0);
   }
 
-  private *cutPoint({ from, before, unread }: Cutting): Task<CutPoint> {
-    const found = yield* readPatiently(() => locate(this.view(), from), unread);
-    if (found === undefined) return yield* this.cutPointInside(from, before);
+  private *truncationPoint({ from, before, onReadError }: TruncateRequest): Task<TruncationPoint> {
+    const found = yield* readWithRetries(() => locate(this.view(), from), onReadError);
+    if (found === undefined) return yield* this.truncationPointInCorruption(from, before);
     const dirtyTo = this.dirtyTo("batch" in found ? found.batch.place : found);
     // The disk now returns records that were unreadable during recovery, and they are stale: the caller
     // continues from others.
     if ("batch" in found && before !== undefined && !continues(found.before, before))
-      return yield* this.cutPointInside(from, before);
-    if ("batch" in found) return cutWithin(found.batch, found.offset, found.before, dirtyTo);
+      return yield* this.truncationPointInCorruption(from, before);
+    if ("batch" in found) return truncationWithin(found.batch, found.offset, found.before, dirtyTo);
     // A corrupt range starts here. Truncate all of it.
-    const hole = this.holes.at(from);
-    assert(hole !== undefined, "corruption found by a read is recorded");
+    const range = this.corruptRanges.at(from);
+    assert(range !== undefined, "corruption found by a read is recorded");
     // The known range starts earlier: the disk returned more of it this time.
-    if (hole.before.index + 1 !== from) return yield* this.cutPointInside(from, before);
-    if (hole.batch !== undefined) return cutWithin(hole.batch, found.offset, hole.before, dirtyTo);
+    if (range.before.index + 1 !== from) return yield* this.truncationPointInCorruption(from, before);
+    if (range.batch !== undefined) return truncationWithin(range.batch, found.offset, range.before, dirtyTo);
     // Remove the header too: if it became readable again, it would count as valid.
-    const place = frontOf(hole);
-    return { place, batch: undefined, end: hole.before, dirtyTo: this.dirtyTo(place) };
+    const place = startOf(range);
+    return { place, batch: undefined, end: range.before, dirtyTo: this.dirtyTo(place) };
   }
 
   /** The offset up to which the truncated segment may contain data. */
-  private dirtyTo({ segment }: Place): number {
+  private dirtyTo({ segment }: FilePosition): number {
     return segment === this.place.segment ? this.place.offset : this.files.get(segment).size;
   }
 
-  private *cutPointInside(from: number, before: LogEnd | undefined): Task<CutPoint> {
-    const hole = this.holes.at(from);
-    if (hole === undefined || before?.index !== from - 1) {
+  private *truncationPointInCorruption(from: number, before: LogEnd | undefined): Task<TruncationPoint> {
+    const range = this.corruptRanges.at(from);
+    if (range === undefined || before?.index !== from - 1) {
       throw new LogError("damaged", `the log cannot be cut at ${from}: the record before is damaged`);
     }
-    const { left, place, batch } = cutHole(hole, before);
+    const { remaining, place, batch } = truncateRange(range, before);
     // Read errors can be transient. Zero the range, or truncated records could reappear before the truncation
     // point.
-    for (const { segment, from, to } of left.extents)
+    for (const { segment, from, to } of remaining.extents)
       yield* this.files.zeroSynced(this.files.get(segment).file, from, to);
-    this.holes.remove(hole);
-    this.holes.add(left);
+    this.corruptRanges.remove(range);
+    this.corruptRanges.add(remaining);
     return { place, batch, end: before, dirtyTo: this.dirtyTo(place) };
   }
 
@@ -334,18 +340,18 @@ export class LogWriter {
    * truncation record shows where such a range ends, so it moves too.
    */
   private *reserveRestOfSegment(): Task<void> {
-    if (this.tightHoleAtEnd() === undefined) return;
+    if (this.undersizedRangeAtEnd() === undefined) return;
     yield* this.roll();
-    const hole = this.tightHoleAtEnd();
-    if (hole !== undefined) this.holes.replace(hole, withRest(this.files, hole));
-    yield* saveCut(this.meta, this.place, this.end);
+    const range = this.undersizedRangeAtEnd();
+    if (range !== undefined) this.corruptRanges.replace(range, extendToSegmentEnd(this.files, range));
+    yield* saveTruncation(this.meta, this.place, this.end);
   }
 
   /** The corrupt range at the very end of the log, if the repaired records may not fit in it. */
-  private tightHoleAtEnd(): Hole | undefined {
-    const hole = this.holes.all[this.holes.all.length - 1];
-    if (hole === undefined || !continues(hole.after, this.end) || !isTight(hole)) return undefined;
-    return continues(this.meta.record.cut.previous, this.end) ? hole : undefined;
+  private undersizedRangeAtEnd(): CorruptRange | undefined {
+    const range = this.corruptRanges.all[this.corruptRanges.all.length - 1];
+    if (range === undefined || !continues(range.after, this.end) || !mayNotFit(range)) return undefined;
+    return continues(this.meta.record.cut.previous, this.end) ? range : undefined;
   }
 
   // ---- Repair
@@ -355,33 +361,33 @@ export class LogWriter {
    * ends at `upTo`.
    * @returns false if they do not chain with the surrounding records, or are stale.
    */
-  *mend(mending: Mending): Task<boolean> {
+  *repair(repair: RepairRequest): Task<boolean> {
     yield* this.reserveRestOfSegment();
-    const begin = mending.stale ? undefined : beginMending(this.holes, this.filling, mending);
+    const begin = repair.stale ? undefined : beginRepair(this.corruptRanges, this.repairProgress, repair);
     if (begin === undefined) return false;
     // Copies may end up at other positions than the original records.
     yield* this.checkpoint.remove();
-    let { hole } = begin.filling;
-    const relaid = (old: Hole, fresh: Hole): void => {
-      this.holes.replace(old, fresh);
-      hole = fresh;
+    let { range } = begin.progress;
+    const onRelocated = (old: CorruptRange, fresh: CorruptRange): void => {
+      this.corruptRanges.replace(old, fresh);
+      range = fresh;
     };
-    const log = { files: this.files, meta: this.meta, relaid };
-    let filled: Filling | undefined;
+    const log = { files: this.files, meta: this.meta, onRelocated };
+    let filled: RepairProgress | undefined;
     try {
-      filled = yield* fillHole(log, begin.filling, begin.copies);
+      filled = yield* repairRange(log, begin.progress, begin.copies);
     } catch (error) {
       // A segment could not grow. The range stays corrupt, and the next repair starts from its beginning.
       if (!isFull(error)) throw error;
     }
-    const left = filled?.hole;
-    if (left !== undefined && left.before.index === left.after.index) yield* this.forgetMending(1);
+    const left = filled?.range;
+    if (left !== undefined && left.before.index === left.after.index) yield* this.clearRepairRecord(1);
     // If a truncation was requested in the meantime, the range stays corrupt, and the truncation removes its
     // content.
-    this.filling = mending.stale ? undefined : filled;
-    if (this.filling === undefined) return false;
-    this.holes.replace(hole, this.filling.hole);
-    this.forgetBegins(hole);
+    this.repairProgress = repair.stale ? undefined : filled;
+    if (this.repairProgress === undefined) return false;
+    this.corruptRanges.replace(range, this.repairProgress.range);
+    this.forgetSegmentStarts(range);
     return true;
   }
 
@@ -389,17 +395,17 @@ export class LogWriter {
    * Copies are packed more densely than the originals, so segments inside the range now start with other
    * records.
    */
-  private forgetBegins({ extents }: Hole): void {
+  private forgetSegmentStarts({ extents }: CorruptRange): void {
     for (const { segment } of extents.slice(1))
-      if (segment !== extents[0]?.segment) this.files.begins.delete(segment);
+      if (segment !== extents[0]?.segment) this.files.segmentStarts.delete(segment);
   }
 
   /**
    * Clears the repair record if no corrupt ranges remain apart from `filled` repaired ones: recovery has
    * nothing to rewrite.
    */
-  private *forgetMending(filled: number): Task<void> {
-    if (this.holes.all.length > filled || this.meta.record.mending === undefined) return;
-    yield* wait<void>((done) => this.meta.saveMending(undefined, done));
+  private *clearRepairRecord(filled: number): Task<void> {
+    if (this.corruptRanges.all.length > filled || this.meta.record.mending === undefined) return;
+    yield* wait<void>((done) => this.meta.saveRepair(undefined, done));
   }
 }

@@ -2,10 +2,10 @@ import { LogError } from "../base/errors.ts";
 import type { Done, Task } from "../base/task.ts";
 import { runTask, wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
-import { placeOf } from "./format.ts";
-import { replaceFile } from "./identity.ts";
-import type { Cut, Mark, Mending, Meta, MetaRecord } from "./meta.ts";
-import { decodeSlot, emptyMeta, encodeSlot, noCut, slotBytes } from "./meta.ts";
+import { toFilePosition } from "./format/format.ts";
+import { replaceFile } from "./format/identity.ts";
+import type { Meta, MetaRecord, RepairWrite, SyncMarker, Truncation } from "./format/meta.ts";
+import { decodeSlot, emptyMeta, encodeSlot, noTruncation, slotBytes } from "./format/meta.ts";
 
 export const metaName = "meta";
 const temporaryName = "meta.tmp";
@@ -17,18 +17,18 @@ const temporaryName = "meta.tmp";
  */
 export class MetaFile {
   private readonly file: DiskFile;
-  private readonly directory: number;
+  private readonly directorySeed: number;
   private readonly failed: (error: Error, operation: string) => void;
   /** Durable; in slot `newestSlot` at least. */
   private newest: MetaRecord;
   private newestSlot: number;
   private mirrored = true;
   private meta: Meta;
-  private cut: Cut;
-  private mark: Mark | undefined;
-  private mending: Mending | undefined;
-  private committed: Mark | undefined;
-  private start: Mark | undefined;
+  private cut: Truncation;
+  private mark: SyncMarker | undefined;
+  private mending: RepairWrite | undefined;
+  private committed: SyncMarker | undefined;
+  private start: SyncMarker | undefined;
   private waiting: Done<void>[] = [];
   private writing = false;
   /** After a failed write or sync nothing is written again. */
@@ -37,13 +37,13 @@ export class MetaFile {
 
   constructor(
     file: DiskFile,
-    directory: number,
+    directorySeed: number,
     newest: MetaRecord,
     newestSlot: number,
     failed: (error: Error, operation: string) => void,
   ) {
     this.file = file;
-    this.directory = directory;
+    this.directorySeed = directorySeed;
     this.newest = newest;
     this.newestSlot = newestSlot;
     this.meta = newest.meta;
@@ -70,7 +70,7 @@ export class MetaFile {
     this.next();
   }
 
-  saveCut(cut: Cut, done: Done<void>): void {
+  saveTruncation(cut: Truncation, done: Done<void>): void {
     this.cut = cut;
     this.mark = undefined;
     this.waiting.push(done);
@@ -78,35 +78,35 @@ export class MetaFile {
   }
 
   /** Records the committed and synced end. It is saved with the next record, and does not trigger a write. */
-  noteCommitted(end: Mark): void {
+  noteCommitted(end: SyncMarker): void {
     this.committed = end;
   }
 
   /** Records that everything before the marker is synced. */
-  saveMark(mark: Mark, done: Done<void>): void {
+  saveSyncMarker(mark: SyncMarker, done: Done<void>): void {
     this.mark = mark;
     this.waiting.push(done);
     this.next();
   }
 
   /** Records the range that a repair is about to write, or, with undefined, that all repairs are durable. */
-  saveMending(mending: Mending | undefined, done: Done<void>): void {
+  saveRepair(mending: RepairWrite | undefined, done: Done<void>): void {
     this.mending = mending;
     this.waiting.push(done);
     this.next();
   }
 
   /** Records a new start of the log. Once it is durable, earlier segments are never read. */
-  saveStart(start: Mark, done: Done<void>): void {
+  saveStart(start: SyncMarker, done: Done<void>): void {
     this.start = start;
     this.waiting.push(done);
     this.next();
   }
 
   /** Records that the log was replaced by an empty one at `start`. Everything before that is committed. */
-  saveOther(start: Mark, generation: number, done: Done<void>): void {
+  saveReplacement(start: SyncMarker, generation: number, done: Done<void>): void {
     this.start = start;
-    this.cut = { place: placeOf(start.position), generation, previous: start.previous };
+    this.cut = { place: toFilePosition(start.position), generation, previous: start.previous };
     this.mark = undefined;
     this.committed = start;
     this.mending = undefined;
@@ -136,13 +136,13 @@ export class MetaFile {
       return;
     }
     this.writing = true;
-    const told = this.waiting.length;
+    const batchedCount = this.waiting.length;
     runTask(save ? this.writeNext() : this.mirror(), (error) => {
       this.writing = false;
       if (error !== undefined) {
         this.fault = error;
         this.failed(error, "write meta");
-      } else for (const done of this.waiting.splice(0, told)) done(undefined, undefined);
+      } else for (const done of this.waiting.splice(0, batchedCount)) done(undefined, undefined);
       this.next();
     });
   }
@@ -169,17 +169,17 @@ export class MetaFile {
   }
 
   private *write(slot: number, record: MetaRecord): Task<void> {
-    const bytes = encodeSlot(record, this.directory, slot);
+    const bytes = encodeSlot(record, this.directorySeed, slot);
     yield* wait<void>((done) => this.file.writeSynced(slot * slotBytes, [bytes], done));
   }
 }
 
 /** Creates the file with two identical slots. */
-export function* createMeta(disk: Disk, path: string, directory: number): Task<void> {
-  const record: MetaRecord = { sequence: 1, meta: emptyMeta, cut: noCut };
+export function* createMeta(disk: Disk, path: string, directorySeed: number): Task<void> {
+  const record: MetaRecord = { sequence: 1, meta: emptyMeta, cut: noTruncation };
   const bytes = new Uint8Array(2 * slotBytes);
-  bytes.set(encodeSlot(record, directory, 0));
-  bytes.set(encodeSlot(record, directory, 1), slotBytes);
+  bytes.set(encodeSlot(record, directorySeed, 0));
+  bytes.set(encodeSlot(record, directorySeed, 1), slotBytes);
   yield* replaceFile(disk, path, metaName, temporaryName, bytes);
 }
 
@@ -191,13 +191,13 @@ export function* createMeta(disk: Disk, path: string, directory: number): Task<v
 export function* openMeta(
   disk: Disk,
   path: string,
-  directory: number,
+  directorySeed: number,
   failed: (error: Error, operation: string) => void,
 ): Task<MetaFile> {
   const file = yield* wait<DiskFile>((done) => disk.open(`${path}/${metaName}`, "existing", done));
   const bytes = yield* wait<Uint8Array>((done) => file.read(0, 2 * slotBytes, done));
   const slots = [0, 1].map((slot) => {
-    return decodeSlot(bytes.subarray(slot * slotBytes, (slot + 1) * slotBytes), directory, slot);
+    return decodeSlot(bytes.subarray(slot * slotBytes, (slot + 1) * slotBytes), directorySeed, slot);
   });
   const [first, second] = slots;
   const slot = second !== undefined && second.sequence > (first?.sequence ?? -1) ? 1 : 0;
@@ -212,8 +212,8 @@ export function* openMeta(
   // failure leaves just the other one. Rewrite the other even if it is identical, because it may not be
   // durable either.
   for (const place of [slot, 1 - slot]) {
-    const bytes = encodeSlot(newest, directory, place);
+    const bytes = encodeSlot(newest, directorySeed, place);
     yield* wait<void>((done) => file.writeSynced(place * slotBytes, [bytes], done));
   }
-  return new MetaFile(file, directory, newest, slot, failed);
+  return new MetaFile(file, directorySeed, newest, slot, failed);
 }

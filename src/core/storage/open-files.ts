@@ -13,7 +13,7 @@ export class OpenFiles {
   readonly disk: Disk;
   private readonly openMax: number;
   /** Files that are open or being opened, least recently used first. */
-  private readonly open = new Set<KeptFile>();
+  private readonly open = new Set<CachedFile>();
   /** Pinned files: the active segment and the next one. */
   private written: DiskFile | undefined;
   private next: DiskFile | undefined;
@@ -24,54 +24,54 @@ export class OpenFiles {
   }
 
   /** Takes over an open file that can be reopened at `path`. */
-  keep(path: string, file: DiskFile): DiskFile {
-    const kept = new KeptFile(this, path, file);
-    this.used(kept);
+  adopt(path: string, file: DiskFile): DiskFile {
+    const cached = new CachedFile(this, path, file);
+    this.touch(cached);
     this.closeIdle();
-    return kept;
+    return cached;
   }
 
   /** Pins the active segment, so that appends never depend on opening a file. */
-  hold(file: DiskFile): void {
+  pin(file: DiskFile): void {
     this.written = file;
   }
 
   /** Pins the next segment. */
-  holdNext(file: DiskFile): void {
+  pinNext(file: DiskFile): void {
     this.next = file;
   }
 
   isOpen(file: DiskFile): boolean {
-    return file instanceof KeptFile && this.open.has(file);
+    return file instanceof CachedFile && this.open.has(file);
   }
 
-  used(file: KeptFile): void {
+  touch(file: CachedFile): void {
     this.open.delete(file);
     this.open.add(file);
   }
 
-  closed(file: KeptFile): void {
+  closed(file: CachedFile): void {
     this.open.delete(file);
   }
 
   closeIdle(): void {
-    let over = this.open.size - this.openMax;
-    if (over <= 0) return;
+    let excess = this.open.size - this.openMax;
+    if (excess <= 0) return;
     for (const file of this.open) {
-      if (file !== this.written && file !== this.next && file.closeIdle()) over -= 1;
-      if (over === 0) return;
+      if (file !== this.written && file !== this.next && file.closeIdle()) excess -= 1;
+      if (excess === 0) return;
     }
   }
 }
 
 /** A file that is opened on demand. */
-class KeptFile implements DiskFile {
+class CachedFile implements DiskFile {
   private readonly files: OpenFiles;
   private readonly path: string;
   private file: DiskFile | undefined;
   /** Operations waiting for the file to be reopened. */
   private readonly waiting: Done<DiskFile>[] = [];
-  private underWay = 0;
+  private inFlight = 0;
   /** Counts of modifications that need a sync: started, completed and synced. */
   private changes = 0;
   private completed = 0;
@@ -90,8 +90,8 @@ class KeptFile implements DiskFile {
   /** @returns false if the file must stay open: it is in use or has unsynced writes. */
   closeIdle(): boolean {
     const { file } = this;
-    if (file === undefined || this.underWay > 0 || this.broken || this.synced < this.changes) return false;
-    this.letGo();
+    if (file === undefined || this.inFlight > 0 || this.broken || this.synced < this.changes) return false;
+    this.detach();
     // All writes are durable, so a failed close loses nothing.
     file.close(() => undefined);
     return true;
@@ -106,13 +106,13 @@ class KeptFile implements DiskFile {
   }
 
   writeSynced(offset: number, parts: readonly Uint8Array[], done: Done<void>): void {
-    this.use(this.watching(done), (file, end) => file.writeSynced(offset, parts, end));
+    this.use(this.trackingErrors(done), (file, end) => file.writeSynced(offset, parts, end));
   }
 
   sync(done: Done<void>): void {
     // Modifications still in flight may not be covered by this sync.
     const covered = this.completed === this.changes ? this.changes : this.synced;
-    const watched = this.watching((error) => {
+    const watched = this.trackingErrors((error) => {
       if (error === undefined) this.synced = Math.max(this.synced, covered);
       done(error, undefined);
     });
@@ -131,26 +131,26 @@ class KeptFile implements DiskFile {
   close(done: Done<void>): void {
     if (!this.files.isOpen(this)) return done(undefined, undefined);
     this.use(done, (file, end) => {
-      this.letGo();
+      this.detach();
       file.close(end);
     });
   }
 
-  private letGo(): void {
+  private detach(): void {
     this.file = undefined;
     this.files.closed(this);
   }
 
   private change(done: Done<void>, begin: (file: DiskFile, end: Done<void>) => void): void {
     this.changes += 1;
-    const watched = this.watching((error) => {
+    const watched = this.trackingErrors((error) => {
       this.completed += 1;
       done(error, undefined);
     });
     this.use(watched, begin);
   }
 
-  private watching(done: Done<void>): Done<void> {
+  private trackingErrors(done: Done<void>): Done<void> {
     return (error) => {
       if (error !== undefined && !isFull(error)) this.broken = true;
       done(error, undefined);
@@ -158,9 +158,9 @@ class KeptFile implements DiskFile {
   }
 
   private use<T>(done: Done<T>, begin: (file: DiskFile, end: Done<T>) => void): void {
-    this.underWay += 1;
+    this.inFlight += 1;
     const end: Done<T> = (error, value) => {
-      this.underWay -= 1;
+      this.inFlight -= 1;
       done(error, value);
       this.files.closeIdle();
     };
@@ -168,7 +168,7 @@ class KeptFile implements DiskFile {
   }
 
   private whenOpen(then: Done<DiskFile>): void {
-    this.files.used(this);
+    this.files.touch(this);
     if (this.file !== undefined) return then(undefined, this.file);
     this.waiting.push(then);
     if (this.waiting.length > 1) return;

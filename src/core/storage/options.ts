@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { GroupId, NodeId } from "../base/brand.ts";
 import { kibibyte, mebibyte } from "../base/units.ts";
-import { segmentHeaderBytes } from "./format.ts";
+import { segmentHeaderBytes } from "./format/format.ts";
 
 /** The sizes that determine a log's disk layout and I/O. */
 export interface StoreLimits {

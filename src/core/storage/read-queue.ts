@@ -11,7 +11,7 @@ export interface Expected {
   /** The last entry that is written or queued. */
   readonly last: number;
   /** Entries on disk from here on are about to be truncated; Infinity if no truncation is queued. */
-  readonly cutFrom: number;
+  readonly truncatedFrom: number;
 }
 
 interface WaitingRead {
@@ -34,8 +34,8 @@ export class ReadQueue {
   private readonly expected: () => Expected;
   private waiting: WaitingRead[] = [];
   private running = 0;
-  private alone: (() => void) | undefined;
-  private aloneRuns = false;
+  private exclusive: (() => void) | undefined;
+  private exclusiveRunning = false;
 
   constructor(writer: LogWriter, expected: () => Expected) {
     this.writer = writer;
@@ -49,10 +49,10 @@ export class ReadQueue {
 
   /** Starts the reads that can run now. Called after every operation of the writer. */
   resume(): void {
-    if (this.alone !== undefined || this.aloneRuns || this.running >= runningMax) return;
+    if (this.exclusive !== undefined || this.exclusiveRunning || this.running >= runningMax) return;
     for (const read of this.waiting.splice(0)) {
-      const { cutFrom, last } = this.expected();
-      const written = Math.min(this.writer.end.index, cutFrom - 1);
+      const { truncatedFrom, last } = this.expected();
+      const written = Math.min(this.writer.end.index, truncatedFrom - 1);
       const unwritten = read.first > written && read.first <= last;
       if (unwritten || this.running >= runningMax) this.waiting.push(read);
       else this.begin(read, written);
@@ -64,12 +64,12 @@ export class ReadQueue {
     const { writer } = this;
     const limit = { ...read.limit, last: Math.min(read.limit.last, last) };
     let task: Task<ReadResult>;
-    if (read.first <= writer.files.start.end.index) task = this.gone(read.first);
-    else task = read.first > last ? this.nothing() : readEntries(writer.view(), read.first, limit);
+    if (read.first <= writer.files.start.end.index) task = this.failAsRemoved(read.first);
+    else task = read.first > last ? this.emptyResult() : readEntries(writer.view(), read.first, limit);
     this.running += 1;
     runTask(task, (error, result) => {
       this.running -= 1;
-      this.startAlone();
+      this.startExclusive();
       read.done(error, result as ReadResult);
       this.resume();
     });
@@ -79,41 +79,44 @@ export class ReadQueue {
    * The result of a read beyond the end. It makes a dummy disk call, because completions must never be
    * synchronous.
    */
-  private *nothing(): Task<ReadResult> {
+  private *emptyResult(): Task<ReadResult> {
     const { files } = this.writer;
     yield* wait<number>((done) => files.get(files.lastNumber).file.size(done));
     return { before: this.writer.end, entries: [] };
   }
 
   /** Like `emptyResult`, but fails because the entry was removed. */
-  private *gone(index: number): Task<ReadResult> {
-    yield* this.nothing();
+  private *failAsRemoved(index: number): Task<ReadResult> {
+    yield* this.emptyResult();
     const first = this.writer.files.start.end.index + 1;
     const text = `entry ${index} was removed: the log begins at ${first}`;
     throw new LogError("index-below-start", text, { firstIndex: first });
   }
 
   /** Calls `begin` once no read is in flight. No read starts until `exclusiveDone`. */
-  whenAlone(begin: () => void): void {
-    assert(this.alone === undefined && !this.aloneRuns, "only one exclusive operation runs at a time");
-    this.alone = begin;
-    this.startAlone();
+  runExclusive(begin: () => void): void {
+    assert(
+      this.exclusive === undefined && !this.exclusiveRunning,
+      "only one exclusive operation runs at a time",
+    );
+    this.exclusive = begin;
+    this.startExclusive();
   }
 
-  private startAlone(): void {
-    const { alone } = this;
-    if (this.running > 0 || alone === undefined) return;
-    this.alone = undefined;
-    this.aloneRuns = true;
-    alone();
+  private startExclusive(): void {
+    const { exclusive } = this;
+    if (this.running > 0 || exclusive === undefined) return;
+    this.exclusive = undefined;
+    this.exclusiveRunning = true;
+    exclusive();
   }
 
-  aloneDone(): void {
-    this.aloneRuns = false;
+  exclusiveDone(): void {
+    this.exclusiveRunning = false;
   }
 
   /** Fails all waiting reads, because the log is closed. */
-  giveUp(): void {
+  rejectWaiting(): void {
     const error = new LogError("stopping", "the log is closed");
     for (const { done } of this.waiting.splice(0)) done(error, undefined as never);
   }

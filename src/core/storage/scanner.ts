@@ -1,31 +1,37 @@
 import { getU32, getU64, viewOf } from "../base/bytes.ts";
-import type { Entry, LogEnd, RecordFlaw } from "../base/entry.ts";
+import type { Entry, LogEnd, RecordError } from "../base/entry.ts";
 import { decodeEntry, endOf, recordBytesMax, recordHeaderBytes } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
-import type { BatchHeader } from "./batch.ts";
-import { batchMagic, decodeBatchHeader } from "./batch.ts";
-import type { Place } from "./format.ts";
-import { alignUp, batchHeaderBytes, frameAlignmentBytes, positionOf, segmentHeaderBytes } from "./format.ts";
+import type { BatchHeader } from "./format/batch.ts";
+import { batchMagic, decodeBatchHeader } from "./format/batch.ts";
+import type { FilePosition } from "./format/format.ts";
+import {
+  alignUp,
+  batchHeaderBytes,
+  frameAlignmentBytes,
+  positionOf,
+  segmentHeaderBytes,
+} from "./format/format.ts";
+import type { Truncation } from "./format/meta.ts";
+import type { Segment, SegmentStart } from "./format/segment.ts";
+import { decodeSegmentHeader } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { Cut } from "./meta.ts";
-import type { Segment, SegmentStart } from "./segment.ts";
-import { decodeSegmentHeader } from "./segment.ts";
 import { Window } from "./window.ts";
 
 /** A position at which reading can resume: a batch header, or the start of a segment that has a header. */
 export interface Anchor {
-  readonly place: Place;
+  readonly place: FilePosition;
   readonly previous: LogEnd;
   readonly syncedPosition: number;
 }
 
 /** The result of walking through a batch's records. */
-export interface Walked {
+export interface WalkResult {
   /** The file offset after the last valid record. */
   readonly offset: number;
   readonly end: LogEnd;
   /** Why the next record is invalid; undefined if the walk finished. */
-  readonly flaw: RecordFlaw | undefined;
+  readonly error: RecordError | undefined;
   /** If only the body is bad, the offset of the next record and the log end that it chains from. */
   readonly next: { readonly offset: number; readonly end: LogEnd } | undefined;
 }
@@ -75,7 +81,7 @@ export function endOfData(bytes: Uint8Array, from: number, to: number): number {
 const noWords = new Int32Array(0);
 
 /** The position after the record at `at`, whose header is valid. */
-function behindBody(
+function afterRecord(
   bytes: Uint8Array,
   at: number,
   { offset, end }: { readonly offset: number; readonly end: LogEnd },
@@ -90,26 +96,32 @@ function behindBody(
 export class Scanner {
   private readonly files: LogFiles;
   private readonly window: Window;
-  private readonly cut: Cut;
-  private readonly cutPosition: number;
+  private readonly truncation: Truncation;
+  private readonly truncationPosition: number;
   /** The last segment to search. */
   private readonly lastNumber: number;
 
-  constructor(files: LogFiles, cut: Cut, readBytesMax: number, lastNumber: number, readsAhead = false) {
+  constructor(
+    files: LogFiles,
+    truncation: Truncation,
+    readBytesMax: number,
+    lastNumber: number,
+    readsAhead = false,
+  ) {
     this.files = files;
-    this.cut = cut;
-    this.cutPosition = positionOf(cut.place.segment, cut.place.offset);
+    this.truncation = truncation;
+    this.truncationPosition = positionOf(truncation.place.segment, truncation.place.offset);
     this.window = new Window(readBytesMax, readsAhead);
     this.lastNumber = lastNumber;
   }
 
   /** Data at or after the last truncation point is invalid if it predates the truncation. */
   private stale(position: number, generation: number): boolean {
-    return generation < this.cut.generation && position >= this.cutPosition;
+    return generation < this.truncation.generation && position >= this.truncationPosition;
   }
 
   /** @returns the batch header at a place, unless there is none or it is stale. */
-  *batchAt(place: Place): Task<BatchHeader | undefined> {
+  *batchAt(place: FilePosition): Task<BatchHeader | undefined> {
     const segment = this.files.segments.get(place.segment);
     if (segment === undefined) return undefined;
     const available = yield* this.window.cover(segment, place.offset, batchHeaderBytes);
@@ -133,7 +145,7 @@ export class Scanner {
    * Where a log that ended in `segment` continues in the next one; undefined if the next segment does not
    * continue it. A corrupt segment header is tolerated if the first batch is intact.
    */
-  *nextSegment(segment: number, end: LogEnd): Task<Place | undefined> {
+  *nextSegment(segment: number, end: LogEnd): Task<FilePosition | undefined> {
     const number = segment + 1;
     if (number > this.lastNumber) return undefined;
     const place = { segment: number, offset: segmentHeaderBytes };
@@ -147,7 +159,10 @@ export class Scanner {
    * Where the log continues after a frame or a skipped sync marker; undefined if nothing directly continues
    * `end`.
    */
-  *next(place: Place, end: LogEnd): Task<{ place: Place; header: BatchHeader | undefined } | undefined> {
+  *next(
+    place: FilePosition,
+    end: LogEnd,
+  ): Task<{ place: FilePosition; header: BatchHeader | undefined } | undefined> {
     const here = yield* this.batchAt(place);
     if (here !== undefined && continues(end, here.previous)) return { place, header: here };
     const rolled = yield* this.nextSegment(place.segment, end);
@@ -169,7 +184,7 @@ export class Scanner {
     stop: number,
     end: LogEnd,
     take: (entry: Entry, offset: number) => boolean,
-  ): Task<Walked> {
+  ): Task<WalkResult> {
     let offset = from;
     let need = recordHeaderBytes;
     while (offset < stop) {
@@ -177,29 +192,29 @@ export class Scanner {
       const { bytes, start } = this.window;
       const view = viewOf(bytes);
       const limit = Math.min(start + bytes.length, stop) - start;
-      let flaw: RecordFlaw | undefined;
+      let error: RecordError | undefined;
       while (offset < stop) {
         const entry = decodeEntry(bytes, offset - start, limit, end, view);
         if (typeof entry === "string") {
-          flaw = entry;
+          error = entry;
           break;
         }
         offset += entry.size;
         end = endOf(entry);
         need = recordHeaderBytes;
-        if (!take(entry, offset - entry.size)) return { offset, end, flaw: undefined, next: undefined };
+        if (!take(entry, offset - entry.size)) return { offset, end, error: undefined, next: undefined };
       }
-      if (flaw === undefined) break;
+      if (error === undefined) break;
       // A record that crosses the window's end is read again from its start. Only then is "short" an error.
       const left = limit - (offset - start);
       const size = left >= recordHeaderBytes ? getU32(bytes, offset - start + 4) : recordHeaderBytes;
       const fits = size <= stop - offset && size <= recordBytesMax;
       // Use the bytes that were just checked: another read may return different ones.
-      const next = flaw === "body" ? behindBody(bytes, offset - start, { offset, end }) : undefined;
-      if (flaw !== "short" || !fits || fileEnded) return { offset, end, flaw, next };
+      const next = error === "body" ? afterRecord(bytes, offset - start, { offset, end }) : undefined;
+      if (error !== "short" || !fits || fileEnded) return { offset, end, error, next };
       need = size;
     }
-    return { offset, end, flaw: undefined, next: undefined };
+    return { offset, end, error: undefined, next: undefined };
   }
 
   /**
@@ -208,7 +223,7 @@ export class Scanner {
    * @param leftovers collects other data seen on the way. It is complete only if nothing was found.
    */
   *search(
-    from: Place,
+    from: FilePosition,
     here: number,
     accept: (anchor: Anchor) => boolean,
     leftovers: Leftovers,
@@ -233,17 +248,17 @@ export class Scanner {
         if (found !== undefined) return found;
         if (available <= 0) break;
         // Never split an aligned block between two windows.
-        const whole = available - (available % frameAlignmentBytes);
-        offset += whole > 0 ? whole : available;
+        const alignedBytes = available - (available % frameAlignmentBytes);
+        offset += alignedBytes > 0 ? alignedBytes : available;
       }
     }
-    return this.cutAnchor(here, accept);
+    return this.truncationAnchor(here, accept);
   }
 
   /** The last truncation is an anchor too: everything before it was synced at that time. */
-  private cutAnchor(here: number, accept: (anchor: Anchor) => boolean): Anchor | undefined {
-    const { place, previous } = this.cut;
-    const position = this.cutPosition;
+  private truncationAnchor(here: number, accept: (anchor: Anchor) => boolean): Anchor | undefined {
+    const { place, previous } = this.truncation;
+    const position = this.truncationPosition;
     if (position <= here) return undefined;
     const { segment, offset } = place;
     const anchor = { place: { segment, offset: alignUp(offset) }, previous, syncedPosition: position };

@@ -2,9 +2,9 @@ import type { LogEnd } from "../base/entry.ts";
 import type { Call, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
-import { ArrivingSnapshot } from "./arriving-snapshot.ts";
+import { IncomingSnapshot } from "./incoming-snapshot.ts";
 import type { StateHeader } from "./state-file.ts";
-import { makeEmpty, readState, readStateHeader, writeState } from "./state-file.ts";
+import { createEmpty, readState, readStateHeader, writeState } from "./state-file.ts";
 
 /** A complete snapshot on disk, under its final name. */
 export interface SnapshotFile extends StateHeader {
@@ -14,7 +14,7 @@ export interface SnapshotFile extends StateHeader {
 const namePattern = /^snapshot-(\d{16})$/;
 /** Temporary names for a snapshot being written, and for one being received from a peer. */
 const unfinishedName = "snapshot.new";
-const arrivingName = "snapshot.part";
+const incomingName = "snapshot.part";
 
 export function isSnapshotName(name: string): boolean {
   return namePattern.test(name);
@@ -46,7 +46,7 @@ export class SnapshotFiles {
 
   /** Lists the snapshots, and removes partial ones left by a crash. */
   *open(names: readonly string[]): Task<void> {
-    for (const name of names.filter((one) => one === unfinishedName || one === arrivingName))
+    for (const name of names.filter((one) => one === unfinishedName || one === incomingName))
       yield* wait<void>((done) => this.disk.remove(`${this.directory}/${name}`, done));
     for (const name of names.filter((one) => namePattern.test(one))) {
       const known = yield* readStateHeader(this.disk, `${this.directory}/${name}`);
@@ -65,12 +65,12 @@ export class SnapshotFiles {
     header: StateHeader,
     chunks: Iterator<Uint8Array>,
     ready: Call<void>,
-    room: Call<boolean> = (done) => done(undefined, false),
+    releaseSpace: Call<boolean> = (done) => done(undefined, false),
   ): Task<SnapshotFile> {
     let bytes = 0;
     try {
       const { disk, directory } = this;
-      bytes = yield* writeState({ disk, directory, name: unfinishedName }, header, chunks, room);
+      bytes = yield* writeState({ disk, directory, name: unfinishedName }, header, chunks, releaseSpace);
     } finally {
       // Close the iterator: until then, the program keeps old versions of its state for this reader.
       chunks.return?.();
@@ -80,11 +80,11 @@ export class SnapshotFiles {
   }
 
   /** Starts receiving a snapshot that a peer offered. One at a time. */
-  arriving(offer: SnapshotFile): ArrivingSnapshot {
-    return new ArrivingSnapshot(offer, {
-      open: () => makeEmpty(this.disk, this.directory, arrivingName),
-      read: (whole) => readState(this.disk, `${this.directory}/${arrivingName}`, whole),
-      name: (whole) => this.name(arrivingName, whole),
+  receive(offer: SnapshotFile): IncomingSnapshot {
+    return new IncomingSnapshot(offer, {
+      open: () => createEmpty(this.disk, this.directory, incomingName),
+      read: (snapshot) => readState(this.disk, `${this.directory}/${incomingName}`, snapshot),
+      publish: (snapshot) => this.name(incomingName, snapshot),
     });
   }
 
@@ -98,7 +98,7 @@ export class SnapshotFiles {
   }
 
   /** Reads part of the file, to send it to a peer. */
-  *readPiece(snapshot: SnapshotFile, offset: number, bytesMax: number): Task<Uint8Array> {
+  *readChunk(snapshot: SnapshotFile, offset: number, bytesMax: number): Task<Uint8Array> {
     const file = yield* wait<DiskFile>((done) => this.disk.open(this.path(snapshot), "existing", done));
     try {
       return yield* wait<Uint8Array>((done) => file.read(offset, bytesMax, done));

@@ -1,14 +1,14 @@
-import type { Place } from "./format.ts";
-import { placeOf } from "./format.ts";
+import type { FilePosition } from "./format/format.ts";
+import { toFilePosition } from "./format/format.ts";
 
 /**
  * The maximum number of indexed batches. Beyond it every other one is dropped, so memory does not grow with
  * the log.
  */
-const rememberedMax = 65_536;
+const indexedBatchesMax = 65_536;
 
 /** A batch's position and first index. */
-export interface RememberedBatch {
+export interface IndexedBatch {
   readonly firstIndex: number;
   readonly position: number;
 }
@@ -20,13 +20,13 @@ export interface RememberedBatch {
 export class SparseIndex {
   private intervalBytes: number;
   private readonly max: number;
-  private firsts: number[] = [];
+  private firstIndexes: number[] = [];
   private positions: number[] = [];
   /** Positions that are never thinned out. */
   private readonly pinned = new Set<number>();
 
   /** @param intervalBytes the initial minimum distance between two indexed batches. */
-  constructor(intervalBytes: number, max: number = rememberedMax) {
+  constructor(intervalBytes: number, max: number = indexedBatchesMax) {
     this.intervalBytes = intervalBytes;
     this.max = max;
   }
@@ -43,7 +43,7 @@ export class SparseIndex {
     const last = this.positions[this.positions.length - 1];
     if (!always && last !== undefined && position - last < this.intervalBytes) return;
     if (always) this.pinned.add(position);
-    this.firsts.push(firstIndex);
+    this.firstIndexes.push(firstIndex);
     this.positions.push(position);
     while (this.positions.length - this.pinned.size > this.max) this.thin();
   }
@@ -51,13 +51,13 @@ export class SparseIndex {
   /** Doubles the interval, so a read may start up to twice as far before its target. */
   private thin(): void {
     this.intervalBytes *= 2;
-    const { firsts, positions } = this;
-    this.firsts = [];
+    const { firstIndexes, positions } = this;
+    this.firstIndexes = [];
     this.positions = [];
     let last = Number.NEGATIVE_INFINITY;
     for (const [i, position] of positions.entries()) {
       if (position - last < this.intervalBytes && !this.pinned.has(position)) continue;
-      this.firsts.push(firsts[i] as number);
+      this.firstIndexes.push(firstIndexes[i] as number);
       this.positions.push(position);
       last = position;
     }
@@ -67,37 +67,40 @@ export class SparseIndex {
    * The last indexed batch that starts at or before `index`, or the one `back` steps earlier; undefined if
    * there is none.
    */
-  find(index: number, back = 0): Place | undefined {
+  find(index: number, back = 0): FilePosition | undefined {
     let low = 0;
-    let high = this.firsts.length;
+    let high = this.firstIndexes.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.firsts[middle] as number) <= index) low = middle + 1;
+      if ((this.firstIndexes[middle] as number) <= index) low = middle + 1;
       else high = middle;
     }
     const position = this.positions[low - 1 - back];
-    return position === undefined ? undefined : placeOf(position);
+    return position === undefined ? undefined : toFilePosition(position);
   }
 
   /** The indexed batches before `position`, in order. */
-  before(position: number): RememberedBatch[] {
-    const batches = this.positions.map((one, i) => ({ firstIndex: this.firsts[i] as number, position: one }));
+  before(position: number): IndexedBatch[] {
+    const batches = this.positions.map((one, i) => ({
+      firstIndex: this.firstIndexes[i] as number,
+      position: one,
+    }));
     return batches.filter((batch) => batch.position < position);
   }
 
   /** Removes all batches before `position`. */
-  drop(position: number): void {
+  dropBefore(position: number): void {
     const first = this.positions.findIndex((one) => one >= position);
     const count = first === -1 ? this.positions.length : first;
-    this.firsts.splice(0, count);
-    for (const gone of this.positions.splice(0, count)) this.pinned.delete(gone);
+    this.firstIndexes.splice(0, count);
+    for (const removed of this.positions.splice(0, count)) this.pinned.delete(removed);
   }
 
   /** Removes all batches at or after `position`. */
-  cut(position: number): void {
+  truncate(position: number): void {
     while ((this.positions[this.positions.length - 1] ?? -1) >= position) {
       this.pinned.delete(this.positions.pop() as number);
-      this.firsts.pop();
+      this.firstIndexes.pop();
     }
   }
 }

@@ -8,8 +8,8 @@ import type { Micros } from "../base/units.ts";
 import { mebibyte } from "../base/units.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { isFull } from "../io/disk.ts";
+import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
 import { continues } from "./scanner.ts";
-import { wholeOr } from "./whole.ts";
 
 /** The header of a snapshot or checkpoint file. */
 export interface StateHeader {
@@ -31,18 +31,18 @@ export const chunkBytesMax: number = mebibyte;
 const readBytes = mebibyte;
 
 /** Retries a call on a full disk for as long as more space can be released. */
-function* withRoom(call: Call<void>, room: Call<boolean>): Task<void> {
+function* retryWhenFull(call: Call<void>, releaseSpace: Call<boolean>): Task<void> {
   for (;;) {
     try {
       return yield* wait<void>(call);
     } catch (error) {
-      if (!isFull(error) || !(yield* wait<boolean>(room))) throw error;
+      if (!isFull(error) || !(yield* wait<boolean>(releaseSpace))) throw error;
     }
   }
 }
 
 /** Creates an empty file, replacing any leftover with that name. */
-export function* makeEmpty(disk: Disk, directory: string, name: string): Task<DiskFile> {
+export function* createEmpty(disk: Disk, directory: string, name: string): Task<DiskFile> {
   const path = `${directory}/${name}`;
   const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
   if (names.includes(name)) yield* wait<void>((done) => disk.remove(path, done));
@@ -56,25 +56,25 @@ export function* makeEmpty(disk: Disk, directory: string, name: string): Task<Di
  * @returns the file size.
  */
 export function* writeState(
-  place: { readonly disk: Disk; readonly directory: string; readonly name: string },
+  target: { readonly disk: Disk; readonly directory: string; readonly name: string },
   header: StateHeader,
   chunks: Iterator<Uint8Array>,
-  room: Call<boolean>,
+  releaseSpace: Call<boolean>,
 ): Task<number> {
-  const { disk, directory, name } = place;
-  const file = yield* makeEmpty(disk, directory, name);
+  const { disk, directory, name } = target;
+  const file = yield* createEmpty(disk, directory, name);
   let bytes = stateHeaderBytes;
   try {
-    yield* withRoom((done) => file.write(0, [encodeHeader(header)], done), room);
+    yield* retryWhenFull((done) => file.write(0, [encodeHeader(header)], done), releaseSpace);
     for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
       const chunk = next.value;
       const length = new Uint8Array(4);
       putU32(length, 0, chunk.length);
       const offset = bytes;
-      yield* withRoom((done) => file.write(offset, [length, chunk], done), room);
+      yield* retryWhenFull((done) => file.write(offset, [length, chunk], done), releaseSpace);
       bytes += 4 + chunk.length;
     }
-    yield* withRoom((done) => file.sync(done), room);
+    yield* retryWhenFull((done) => file.sync(done), releaseSpace);
     return bytes;
   } catch (error) {
     if (isFull(error)) yield* wait<void>((done) => disk.remove(`${directory}/${name}`, done));
@@ -114,8 +114,8 @@ export function* readState(
       throw new LogError("damaged", `${path} is not the expected snapshot`);
     for (let at = stateHeaderBytes; at < state.bytes; ) {
       const offset = at;
-      const piece = yield* wait<Uint8Array>((done) => file.read(offset, readBytes + 4, done));
-      const taken = takeChunks(piece, chunks);
+      const buffer = yield* wait<Uint8Array>((done) => file.read(offset, readBytes + 4, done));
+      const taken = takeChunks(buffer, chunks);
       if (taken === 0) throw new LogError("damaged", `${path} has no valid chunk at offset ${at}`);
       at += taken;
     }
@@ -126,12 +126,12 @@ export function* readState(
 }
 
 /** Appends the buffer's complete chunks to `chunks`. @returns the bytes consumed. */
-function takeChunks(piece: Uint8Array, chunks: Uint8Array[]): number {
+function takeChunks(buffer: Uint8Array, chunks: Uint8Array[]): number {
   let at = 0;
-  while (piece.length - at > 4) {
-    const length = getU32(piece, at);
-    if (length === 0 || length > chunkBytesMax || length > piece.length - at - 4) break;
-    chunks.push(piece.subarray(at + 4, at + 4 + length));
+  while (buffer.length - at > 4) {
+    const length = getU32(buffer, at);
+    if (length === 0 || length > chunkBytesMax || length > buffer.length - at - 4) break;
+    chunks.push(buffer.subarray(at + 4, at + 4 + length));
     at += 4 + length;
   }
   return at;
@@ -153,7 +153,7 @@ function decodeHeader(header: Uint8Array): StateHeader | undefined {
   const r = new ByteReader(header, 8);
   const version = r.u16();
   if (version !== fileVersion) throw new LogError("wrong-version", `a snapshot file of version ${version}`);
-  return wholeOr("a snapshot", () => ({
+  return decodeOrCorrupt("a snapshot", () => ({
     end: readEnd(r),
     at: r.u64(),
   }));

@@ -1,4 +1,4 @@
-import type { Mark } from "./meta.ts";
+import type { SyncMarker } from "./format/meta.ts";
 
 /** How many batch ends are kept. The oldest are dropped first. */
 const endsMax = 1_024;
@@ -8,17 +8,17 @@ const endsMax = 1_024;
  * show that the log on disk is the one that was committed; the end, with its chained checksum, does.
  */
 export class SyncedEnds {
-  private readonly told: (end: Mark) => void;
+  private readonly onCommittedEnd: (end: SyncMarker) => void;
   /** In order. */
-  private ends: Mark[] = [];
+  private ends: SyncMarker[] = [];
   private commitIndex = -1;
 
   /** @param onCommittedEnd receives the latest end that is both synced and committed. */
-  constructor(told: (end: Mark) => void) {
-    this.told = told;
+  constructor(onCommittedEnd: (end: SyncMarker) => void) {
+    this.onCommittedEnd = onCommittedEnd;
   }
 
-  synced(end: Mark): void {
+  synced(end: SyncMarker): void {
     this.ends.push(end);
     if (this.ends.length > endsMax) this.ends.shift();
     // Entries can commit before the leader's own disk has synced them.
@@ -32,10 +32,10 @@ export class SyncedEnds {
     const last = this.ends[count - 1];
     if (last === undefined) return;
     this.ends = this.ends.slice(count);
-    this.told(last);
+    this.onCommittedEnd(last);
   }
 
-  cut(from: number): void {
+  truncate(from: number): void {
     this.ends = this.ends.filter(({ previous }) => previous.index < from);
   }
 }

@@ -1,14 +1,14 @@
 import type { LogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
-import { positionOf, segmentHeaderBytes } from "./format.ts";
+import { positionOf, segmentHeaderBytes } from "./format/format.ts";
+import type { SyncMarker } from "./format/meta.ts";
 import type { LogFiles, LogStart } from "./log-files.ts";
 import type { LogWriter } from "./log-writer.ts";
-import type { Mark } from "./meta.ts";
 import type { MetaFile } from "./meta-file.ts";
 
 /** The components that a trim modifies. No read may be in flight. */
-export interface Trimmed {
+export interface TrimTarget {
   readonly writer: LogWriter;
   readonly meta: MetaFile;
 }
@@ -18,13 +18,13 @@ export interface Trimmed {
  * entries before it.
  * @returns undefined if no segment can be removed.
  */
-export function startWithout(writer: LogWriter, index: number): LogStart | undefined {
-  const { files, holes } = writer;
+export function startAfterTrim(writer: LogWriter, index: number): LogStart | undefined {
+  const { files, corruptRanges } = writer;
   for (let segment = files.lastNumber; segment > files.start.place.segment; segment--) {
-    const end = files.begins.get(segment);
+    const end = files.segmentStarts.get(segment);
     if (end === undefined || end.index > index) continue;
     // A corrupt range spans the segment boundary, so we do not know which records lie on which side.
-    if ((holes.at(end.index)?.after.index ?? end.index) > end.index) continue;
+    if ((corruptRanges.at(end.index)?.after.index ?? end.index) > end.index) continue;
     return { place: { segment, offset: segmentHeaderBytes }, end };
   }
   return undefined;
@@ -34,13 +34,13 @@ export function startWithout(writer: LogWriter, index: number): LogStart | undef
  * Removes whole segments that contain no entry after `index`. The new start is made durable first, so after a
  * crash recovery removes the rest, and does not consider earlier segments lost. Needs no disk space.
  */
-export function* trimLog({ writer, meta }: Trimmed, index: number): Task<void> {
-  const start = startWithout(writer, index);
+export function* trimLog({ writer, meta }: TrimTarget, index: number): Task<void> {
+  const start = startAfterTrim(writer, index);
   if (start === undefined) return;
-  yield* wait<void>((done) => meta.saveStart(markOf(start), done));
+  yield* wait<void>((done) => meta.saveStart(syncMarkerOf(start), done));
   writer.files.start = start;
-  writer.index.drop(positionOf(start.place.segment, start.place.offset));
-  writer.holes.forget(start.end);
+  writer.index.dropBefore(positionOf(start.place.segment, start.place.offset));
+  writer.corruptRanges.forget(start.end);
   yield* writer.files.removeTrimmed();
 }
 
@@ -49,7 +49,7 @@ export function* trimLog({ writer, meta }: Trimmed, index: number): Task<void> {
  * logs, and only then are the old segments removed. The new log starts right after the old one, so it needs
  * no disk space.
  */
-export function* replaceLog({ writer, meta }: Trimmed, end: LogEnd): Task<void> {
+export function* replaceLog({ writer, meta }: TrimTarget, end: LogEnd): Task<void> {
   yield* beginLog(writer.files, meta, { place: writer.place, end });
   writer.restart(end);
   yield* writer.files.removeTrimmed();
@@ -57,10 +57,12 @@ export function* replaceLog({ writer, meta }: Trimmed, end: LogEnd): Task<void> 
 
 /** Starts a new log at a position after the old one. The caller removes the obsolete segments. */
 export function* beginLog(files: LogFiles, meta: MetaFile, start: LogStart): Task<void> {
-  yield* wait<void>((done) => meta.saveOther(markOf(start), meta.record.cut.generation + 1, done));
+  yield* wait<void>((done) =>
+    meta.saveReplacement(syncMarkerOf(start), meta.record.cut.generation + 1, done),
+  );
   files.start = start;
 }
 
-function markOf({ place, end }: LogStart): Mark {
+function syncMarkerOf({ place, end }: LogStart): SyncMarker {
   return { position: positionOf(place.segment, place.offset), previous: end };
 }

@@ -1,9 +1,9 @@
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
-import type { Segment } from "./segment.ts";
+import type { Segment } from "./format/segment.ts";
 
 /** A speculative read. */
-interface Ahead {
+interface ReadAhead {
   readonly segment: Segment;
   readonly start: number;
   readonly length: number;
@@ -17,7 +17,7 @@ interface Ahead {
  * A read-ahead overlaps the current window by 1/16, so that a record that crosses the window's end is
  * complete in the next.
  */
-const overlapPart = 16;
+const overlapDivisor = 16;
 
 /**
  * A sliding in-memory window over a segment. A reader needs memory only for this, the read-ahead, and one
@@ -27,7 +27,7 @@ export class Window {
   private readonly readBytesMax: number;
   /** For sequential scans: read the next window while this one is being checked. */
   private readonly readsAhead: boolean;
-  private ahead: Ahead | undefined;
+  private ahead: ReadAhead | undefined;
   private segment: Segment | undefined;
   /** The bytes in memory, starting at file offset `start`. */
   bytes: Uint8Array = new Uint8Array(0);
@@ -47,7 +47,7 @@ export class Window {
     const end = this.start + this.bytes.length;
     if (this.segment !== segment || offset < this.start || offset + wanted > end) {
       this.segment = segment;
-      if (!(yield* this.takeAhead(segment, offset, wanted))) {
+      if (!(yield* this.useReadAhead(segment, offset, wanted))) {
         const bytes = Math.min(segment.size - offset, Math.max(this.readBytesMax, wanted));
         this.start = offset;
         this.bytes =
@@ -64,7 +64,7 @@ export class Window {
    * @returns whether the read-ahead covers the request. A failed one is repeated, so that the error reaches a
    * waiting caller.
    */
-  private *takeAhead(segment: Segment, offset: number, wanted: number): Task<boolean> {
+  private *useReadAhead(segment: Segment, offset: number, wanted: number): Task<boolean> {
     const { ahead } = this;
     if (ahead === undefined || ahead.segment !== segment) return false;
     if (offset < ahead.start || offset + Math.max(1, wanted) > ahead.start + ahead.length) return false;
@@ -81,11 +81,11 @@ export class Window {
 
   private readAhead(segment: Segment): void {
     const end = this.start + this.bytes.length;
-    const start = Math.max(this.start, end - Math.floor(this.readBytesMax / overlapPart));
+    const start = Math.max(this.start, end - Math.floor(this.readBytesMax / overlapDivisor));
     const length = Math.min(segment.size - start, this.readBytesMax);
     this.ahead = undefined;
     if (end >= segment.size || start + length <= end) return;
-    const ahead: Ahead = { segment, start, length, bytes: undefined, failed: false, waiting: undefined };
+    const ahead: ReadAhead = { segment, start, length, bytes: undefined, failed: false, waiting: undefined };
     this.ahead = ahead;
     segment.file.read(start, length, (error, bytes) => {
       ahead.failed = error !== undefined;

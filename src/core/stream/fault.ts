@@ -60,27 +60,27 @@ export class StreamFault extends Error {
 /** Converts an error from bookies or metadata servers to a stream fault. */
 export function streamFaultOf(stream: string, error: unknown): StreamFault {
   if (error instanceof StreamFault) return error;
-  const told = (code: StreamFaultCode): StreamFault =>
+  const faultWith = (code: StreamFaultCode): StreamFault =>
     new StreamFault(code, `stream ${stream}: ${(error as Error).message}`, error);
   if (error instanceof LedgerFault) {
     if (["ledger-fenced", "ledger-closed", "no-such-ledger"].includes(error.code))
-      return told("stream-taken");
-    if (error.code === "damaged" || error.code === "no-such-entry") return told("damaged");
-    return told(error.code === "client-closed" ? "closed" : "unavailable");
+      return faultWith("stream-taken");
+    if (error.code === "damaged" || error.code === "no-such-entry") return faultWith("damaged");
+    return faultWith(error.code === "client-closed" ? "closed" : "unavailable");
   }
   if (error instanceof MetadataFault) {
-    if (["bad-version", "node-exists"].includes(error.code)) return told("stream-taken");
-    if (error.code === "bad-arguments") return told("bad-arguments");
+    if (["bad-version", "node-exists"].includes(error.code)) return faultWith("stream-taken");
+    if (error.code === "bad-arguments") return faultWith("bad-arguments");
     if (error.code === "no-node")
       return new StreamFault("no-such-stream", `stream ${stream} does not exist`, error);
     // Omit the znode's path, which is of no use here.
     if (error.code === "connection-lost" || error.code === "session-expired")
       return new StreamFault("unavailable", `stream ${stream}: no metadata server is reachable`, error);
-    return told(error.code === "closed" ? "closed" : "unavailable");
+    return faultWith(error.code === "closed" ? "closed" : "unavailable");
   }
   // Stored records or metadata that cannot be decoded.
   if (error instanceof LogError && ["malformed-frame", "wrong-version", "damaged"].includes(error.code))
-    return told("damaged");
+    return faultWith("damaged");
   // Anything else is a bug, so rethrow it.
   throw error;
 }

@@ -1,10 +1,10 @@
 import { LogError } from "../base/errors.ts";
 
 /** Far more than DistributedLog's writers put into one entry. */
-const unpackedBytesMax = 8 * 1_048_576;
+const decompressedBytesMax = 8 * 1_048_576;
 const shortestMatch = 4;
 /** A four-bit length with this value continues in the following bytes. */
-const goesOn = 15;
+const lengthContinues = 15;
 
 /**
  * Decompresses an LZ4 block: sequences of literals, each followed by a match in the earlier output.
@@ -18,33 +18,33 @@ const goesOn = 15;
  *
  * @param length the decompressed size. @throws LogError malformed-frame.
  */
-export function unpackLz4(packed: Uint8Array, length: number): Uint8Array {
+export function decompressLz4(compressed: Uint8Array, length: number): Uint8Array {
   const broken = new LogError("malformed-frame", `not an LZ4 block that decompresses to ${length} bytes`);
-  if (length > unpackedBytesMax) throw broken;
+  if (length > decompressedBytesMax) throw broken;
   const out = new Uint8Array(length);
   let [from, to] = [0, 0];
   const lengthOf = (bits: number): number => {
     let total = bits;
-    for (let more = bits === goesOn ? 255 : 0; more === 255; total += more) {
-      more = packed[from++] ?? -1;
+    for (let more = bits === lengthContinues ? 255 : 0; more === 255; total += more) {
+      more = compressed[from++] ?? -1;
       if (more < 0) throw broken;
     }
     return total;
   };
-  while (from < packed.length) {
-    const token = packed[from++] ?? 0;
-    const fresh = lengthOf(token >>> 4);
-    if (fresh > packed.length - from || fresh > length - to) throw broken;
-    out.set(packed.subarray(from, from + fresh), to);
-    from += fresh;
-    to += fresh;
-    if (from === packed.length) break;
-    const distance = (packed[from] ?? 0) | ((packed[from + 1] ?? 0) << 8);
+  while (from < compressed.length) {
+    const token = compressed[from++] ?? 0;
+    const literalBytes = lengthOf(token >>> 4);
+    if (literalBytes > compressed.length - from || literalBytes > length - to) throw broken;
+    out.set(compressed.subarray(from, from + literalBytes), to);
+    from += literalBytes;
+    to += literalBytes;
+    if (from === compressed.length) break;
+    const distance = (compressed[from] ?? 0) | ((compressed[from + 1] ?? 0) << 8);
     from += 2;
-    const repeated = lengthOf(token & 15) + shortestMatch;
-    if (distance === 0 || distance > to || repeated > length - to) throw broken;
+    const matchBytes = lengthOf(token & 15) + shortestMatch;
+    if (distance === 0 || distance > to || matchBytes > length - to) throw broken;
     // Copy byte by byte, because a match may overlap its own output.
-    for (let at = 0; at < repeated; at++, to++) out[to] = out[to - distance] ?? 0;
+    for (let at = 0; at < matchBytes; at++, to++) out[to] = out[to - distance] ?? 0;
   }
   if (to !== length) throw broken;
   return out;

@@ -6,7 +6,7 @@ import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { createLedger } from "./stream-ports.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
-type Numbers = StreamCounters["segments"];
+type SegmentCounter = StreamCounters["segments"];
 
 /** The key in a ledger's custom metadata that records the stream it was created for. */
 const ownerKey = "stream";
@@ -15,11 +15,11 @@ const ownerKey = "stream";
  * Creates the ledger for a stream's next segment. The id is recorded before the ledger exists, so that if the
  * writer crashes before the segment starts, the next writer finds it.
  */
-export function* makeNextLedger(
+export function* createNextLedger(
   ports: StreamPorts,
   { stream, config }: { readonly stream: string; readonly config: StreamConfig },
   counters: StreamCounters,
-): Task<{ readonly ledger: LedgerWriter; readonly segments: Numbers }> {
+): Task<{ readonly ledger: LedgerWriter; readonly segments: SegmentCounter }> {
   const customMetadata = new Map([[ownerKey, new TextEncoder().encode(ports.store.pathOf(stream))]]);
   for (let { segments } = counters; ; ) {
     const ledgerId = yield* wait<bigint>((done) => ports.ledgers.newId(done));
@@ -34,15 +34,20 @@ export function* makeNextLedger(
 }
 
 /** Deletes the ledger of a segment that never started. */
-export function* removeLeftLedger(ports: StreamPorts, stream: string, found: StreamSegments): Task<Numbers> {
+export function* removeOrphanedLedger(
+  ports: StreamPorts,
+  stream: string,
+  found: StreamSegments,
+): Task<SegmentCounter> {
   const { store, ledgers } = ports;
-  const left = yield* store.reserved(stream);
-  if (left === undefined || found.all.some(({ ledgerId }) => ledgerId === left)) return found.segments;
-  if (!(yield* isOurs(ports, stream, left))) return found.segments;
+  const reservedId = yield* store.reserved(stream);
+  if (reservedId === undefined || found.all.some(({ ledgerId }) => ledgerId === reservedId))
+    return found.segments;
+  if (!(yield* isOurs(ports, stream, reservedId))) return found.segments;
   // Its writer may still be alive. Bump the version so that it can no longer start a segment with this
   // ledger.
-  const segments = yield* store.reserve(stream, left, found);
-  yield* wait<boolean>((done) => ledgers.remove(left, done));
+  const segments = yield* store.reserve(stream, reservedId, found);
+  yield* wait<boolean>((done) => ledgers.remove(reservedId, done));
   return segments;
 }
 

@@ -6,16 +6,16 @@ import { MetadataFault } from "../io/metadata.ts";
 /**
  * Creates the missing ancestors of a znode. A namespace that inherits its binding may not have a znode yet.
  */
-export function* makeParents(metadata: Metadata, path: string): Task<void> {
+export function* createParents(metadata: Metadata, path: string): Task<void> {
   const parent = path.slice(0, path.lastIndexOf("/"));
   if (parent === "") return;
-  if (yield* make(metadata, parent)) return;
-  yield* makeParents(metadata, parent);
-  yield* make(metadata, parent);
+  if (yield* tryCreate(metadata, parent)) return;
+  yield* createParents(metadata, parent);
+  yield* tryCreate(metadata, parent);
 }
 
 /** @returns false if the parent is missing. */
-function* make(metadata: Metadata, path: string): Task<boolean> {
+function* tryCreate(metadata: Metadata, path: string): Task<boolean> {
   try {
     yield* wait<string>((done) => metadata.create(path, new Uint8Array(0), "persistent", done));
     return true;

@@ -6,13 +6,13 @@ import type { Clock } from "../io/clock.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import type { ProxyLink, ProxyNetwork, ProxyOutcome } from "./proxy-protocol.ts";
-import { isTurnedAway, writeFault } from "./proxy-protocol.ts";
+import { isRejected, writeFault } from "./proxy-protocol.ts";
 
 interface Write {
   readonly id: number;
   readonly payload: Uint8Array;
   readonly txid: bigint | undefined;
-  readonly begunAt: Micros;
+  readonly startedAt: Micros;
   sentAt: Micros;
   readonly done: Done<Dlsn>;
 }
@@ -24,10 +24,10 @@ interface Route {
   /** Writes in flight, by id. */
   readonly sent: Map<number, Write>;
   /** Writes that a proxy rejected. They are resent in order once nothing else is in flight. */
-  turnedAway: Write[];
+  rejected: Write[];
   attempt: number;
   /** The number of consecutive times that the stream's records were rejected. */
-  turns: number;
+  redirects: number;
   notBefore: Micros;
   /** The error from the last proxy that rejected records without naming the owner. */
   reason: string;
@@ -38,10 +38,10 @@ interface Route {
 
 interface Link {
   readonly address: string;
-  readonly begunAt: Micros;
+  readonly startedAt: Micros;
   readonly link: ProxyLink;
   /** The route of each write in flight, by write id. */
-  readonly owing: Map<number, Route>;
+  readonly inFlight: Map<number, Route>;
   isOpen: boolean;
 }
 
@@ -94,7 +94,7 @@ export class ProxyClient {
   }
 
   /** Sets the current list of proxies, each as `host:port`. */
-  know(proxies: readonly string[]): void {
+  setProxies(proxies: readonly string[]): void {
     this.proxies = proxies;
     for (const route of this.routes.values()) this.pump(route);
   }
@@ -116,7 +116,7 @@ export class ProxyClient {
     this.pending += 1;
     this.pendingBytes += payload.length;
     const route = this.routeOf(stream);
-    route.waiting.push({ id: this.ids, payload, txid, begunAt: this.clock.monotonic(), sentAt: 0, done });
+    route.waiting.push({ id: this.ids, payload, txid, startedAt: this.clock.monotonic(), sentAt: 0, done });
     this.sweepSoon();
     this.pump(route);
   }
@@ -128,9 +128,9 @@ export class ProxyClient {
       stream,
       waiting: [],
       sent: new Map(),
-      turnedAway: [],
+      rejected: [],
       attempt: 0,
-      turns: 0,
+      redirects: 0,
       notBefore: 0,
       reason: "",
       owner: undefined,
@@ -141,10 +141,10 @@ export class ProxyClient {
   }
 
   private pump(route: Route): void {
-    if (route.turnedAway.length > 0) {
+    if (route.rejected.length > 0) {
       if (route.sent.size > 0) return;
-      route.waiting = [...route.turnedAway.sort((a, b) => a.id - b.id), ...route.waiting];
-      route.turnedAway = [];
+      route.waiting = [...route.rejected.sort((a, b) => a.id - b.id), ...route.waiting];
+      route.rejected = [];
       route.attempt += 1;
     }
     if (route.waiting.length === 0 || this.clock.monotonic() < route.notBefore) return;
@@ -155,7 +155,7 @@ export class ProxyClient {
     for (const write of route.waiting.splice(0)) {
       write.sentAt = this.clock.monotonic();
       route.sent.set(write.id, write);
-      link.owing.set(write.id, route);
+      link.inFlight.set(write.id, route);
       link.link.send({ id: write.id, attempt, stream, txid: write.txid, payload: write.payload });
     }
   }
@@ -178,15 +178,15 @@ export class ProxyClient {
     if (known !== undefined) return known;
     const link: Link = {
       address,
-      begunAt: this.clock.monotonic(),
-      owing: new Map(),
+      startedAt: this.clock.monotonic(),
+      inFlight: new Map(),
       isOpen: false,
       link: this.network.dial(address, {
         opened: () => {
           link.isOpen = true;
           for (const route of this.routes.values()) if (route.link === link) this.pump(route);
         },
-        answered: (id, outcome) => this.answered(link, id, outcome),
+        answered: (id, outcome) => this.handleResponse(link, id, outcome),
         lost: (reason) => this.lost(link, reason),
       }),
     };
@@ -194,35 +194,35 @@ export class ProxyClient {
     return link;
   }
 
-  private answered(link: Link, id: number, outcome: ProxyOutcome): void {
-    const route = link.owing.get(id);
+  private handleResponse(link: Link, id: number, outcome: ProxyOutcome): void {
+    const route = link.inFlight.get(id);
     const write = route?.sent.get(id);
     if (route === undefined || write === undefined) return;
-    link.owing.delete(id);
+    link.inFlight.delete(id);
     route.sent.delete(id);
-    if (isTurnedAway(outcome)) {
+    if (isRejected(outcome)) {
       if ("fault" in outcome) route.reason = `: ${outcome.fault.message}`;
-      if (route.turnedAway.length === 0)
-        this.turn(route, link, "owner" in outcome ? outcome.owner : undefined);
-      route.turnedAway.push(write);
+      if (route.rejected.length === 0)
+        this.redirect(route, link, "owner" in outcome ? outcome.owner : undefined);
+      route.rejected.push(write);
     } else if ("fault" in outcome) this.end(write, outcome.fault);
     else if ("dlsn" in outcome) {
-      route.turns = 0;
+      route.redirects = 0;
       route.reason = "";
       this.end(write, undefined, outcome.dlsn);
     }
-    if (route.turnedAway.length === 0 || route.sent.size > 0) return;
+    if (route.rejected.length === 0 || route.sent.size > 0) return;
     route.link = undefined;
     this.pump(route);
   }
 
   /** Sends the stream's records to another proxy, with exponential backoff while none accepts them. */
-  private turn(route: Route, from: Link, owner: string | undefined): void {
+  private redirect(route: Route, from: Link, owner: string | undefined): void {
     route.owner = owner;
     if (owner === undefined) this.avoid(from.address);
-    route.turns += 1;
-    if (route.turns === 1 && owner !== undefined) return;
-    route.notBefore = this.clock.monotonic() + Math.min(pauseMax, pauseMin << Math.min(route.turns, 10));
+    route.redirects += 1;
+    if (route.redirects === 1 && owner !== undefined) return;
+    route.notBefore = this.clock.monotonic() + Math.min(pauseMax, pauseMin << Math.min(route.redirects, 10));
     this.clock.at(route.notBefore, () => this.pump(route));
   }
 
@@ -270,13 +270,13 @@ export class ProxyClient {
     const { dialTime, answerTime, takeTime } = this.limits;
     for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
     for (const link of [...this.links.values()])
-      if (!link.isOpen && now - link.begunAt >= dialTime) this.lost(link, "it is unreachable");
+      if (!link.isOpen && now - link.startedAt >= dialTime) this.lost(link, "it is unreachable");
     for (const route of this.routes.values()) {
       const [oldest] = route.sent.values();
       if (route.link !== undefined && oldest !== undefined && now - oldest.sentAt >= answerTime)
         this.lost(route.link, "it does not respond");
-      const late = route.waiting.findLastIndex(({ begunAt }) => now - begunAt >= takeTime);
-      const fault = new StreamFault("unavailable", this.whyNotTaken(route));
+      const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= takeTime);
+      const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
       for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
       this.pump(route);
     }
@@ -285,13 +285,13 @@ export class ProxyClient {
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
   whyWaiting(stream: string): string | undefined {
     const route = this.routes.get(stream);
-    if (route === undefined || route.waiting.length + route.sent.size + route.turnedAway.length === 0)
+    if (route === undefined || route.waiting.length + route.sent.size + route.rejected.length === 0)
       return undefined;
     if (this.proxies.length === 0) return "no proxy is available";
     return route.reason === "" ? "no proxy has responded" : route.reason.slice(": ".length);
   }
 
-  private whyNotTaken({ reason }: Route): string {
+  private whyNotAccepted({ reason }: Route): string {
     return this.proxies.length === 0
       ? "no proxy is available"
       : `no proxy accepted the record in time${reason}`;
@@ -303,10 +303,13 @@ export class ProxyClient {
     for (const { link } of this.links.values()) link.close();
     this.links.clear();
     const fault = new StreamFault("closed", "the client was closed");
-    const unsure = new StreamFault("outcome-unknown", "the client was closed before a proxy responded");
-    for (const { sent, turnedAway, waiting } of this.routes.values()) {
-      for (const write of sent.values()) this.end(write, unsure);
-      for (const write of [...turnedAway, ...waiting]) this.end(write, fault);
+    const unknownOutcome = new StreamFault(
+      "outcome-unknown",
+      "the client was closed before a proxy responded",
+    );
+    for (const { sent, rejected, waiting } of this.routes.values()) {
+      for (const write of sent.values()) this.end(write, unknownOutcome);
+      for (const write of [...rejected, ...waiting]) this.end(write, fault);
     }
     this.routes.clear();
   }

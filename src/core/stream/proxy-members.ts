@@ -5,7 +5,7 @@ import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Metadata, Znode } from "../io/metadata.ts";
 import { isMetadataFault } from "../io/metadata.ts";
-import { makeParents } from "./parents.ts";
+import { createParents } from "./parents.ts";
 
 interface Endpoint {
   readonly host: string;
@@ -51,7 +51,7 @@ export function memberAddress(data: Uint8Array): string | undefined {
  */
 export function* announce(metadata: Metadata, namespace: string, member: Uint8Array): Task<string> {
   const path = `${namespace}/${proxiesNode}/member_`;
-  yield* makeParents(metadata, path);
+  yield* createParents(metadata, path);
   return yield* wait<string>((done) => metadata.create(path, member, "ephemeral-sequential", done));
 }
 
@@ -76,10 +76,10 @@ export class ProxyMembers {
     this.metadata = metadata;
     this.path = path;
     this.changed = changed;
-    this.look();
+    this.refresh();
   }
 
-  private look(): void {
+  private refresh(): void {
     if (this.isClosed) return;
     this.isStale = true;
     if (this.isReading) return;
@@ -90,16 +90,16 @@ export class ProxyMembers {
       this.isReading = false;
       if (this.isClosed) return;
       if (addresses !== undefined) this.changed(addresses);
-      if (this.isStale) this.look();
+      if (this.isStale) this.refresh();
       // If the znode is missing or no server is reachable, no watch was set, so poll.
       else if (error !== undefined)
-        this.retry = this.clock.at(this.clock.monotonic() + retryTime, () => this.look());
+        this.retry = this.clock.at(this.clock.monotonic() + retryTime, () => this.refresh());
     });
   }
 
   private *read(): Task<readonly string[]> {
     const names = yield* wait<readonly string[]>((done) =>
-      this.metadata.children(this.path, done, () => this.look()),
+      this.metadata.children(this.path, done, () => this.refresh()),
     );
     const addresses: string[] = [];
     for (const name of names) {

@@ -34,7 +34,7 @@ export type ProxyOutcome =
   | { readonly fault: StreamFault };
 
 /** Whether the record can be sent to another proxy, because this one has certainly not written it. */
-export function isTurnedAway(outcome: ProxyOutcome): boolean {
+export function isRejected(outcome: ProxyOutcome): boolean {
   return "owner" in outcome || ("fault" in outcome && ["closed", "unavailable"].includes(outcome.fault.code));
 }
 

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
-import { unpackLz4 } from "./lz4-block.ts";
+import { decompressLz4 } from "./lz4-block.ts";
 
 /**
  * The records of a stream, and the ledger entries that carry them:
@@ -46,8 +46,6 @@ const entryRecordsMax = 2 * 1_048_576;
 
 /** Maximum payload size of one record. */
 export const recordBytesMax: number = 1_040_384 - recordHeadBytes;
-/** The payload of a control record. */
-export const controlPayload: Uint8Array = Uint8Array.from("control", (letter) => letter.charCodeAt(0));
 
 export function recordSize(record: Pick<StreamRecord, "payload">): number {
   return recordHeadBytes + record.payload.length;
@@ -73,7 +71,7 @@ export function decodeRecords(entry: Uint8Array): StreamRecord[] {
   const isEnvelope = entry.length >= envelopeBytes && entry[0] === envelopeVersion;
   if (!isEnvelope) throw new LogError("malformed-frame", "a stream entry has no envelope");
   const r = new ByteReader(entry, 1);
-  const inside = new ByteReader(unpacked(r, r.u32()));
+  const inside = new ByteReader(decompressed(r, r.u32()));
   const records: StreamRecord[] = [];
   let setBytes = 0;
   while (inside.remaining > 0) {
@@ -88,7 +86,7 @@ export function decodeRecords(entry: Uint8Array): StreamRecord[] {
 }
 
 /** Reads the rest of an entry or a set: its two lengths, and its bytes, which may be compressed. */
-function unpacked(r: ByteReader, flagsHere: number): Uint8Array {
+function decompressed(r: ByteReader, flagsHere: number): Uint8Array {
   const length = r.u32();
   const bytes = r.u32();
   if (bytes !== r.remaining)
@@ -100,7 +98,7 @@ function unpacked(r: ByteReader, flagsHere: number): Uint8Array {
   const records = r.buffer.subarray(at, at + bytes);
   const codec = flagsHere & codecMask;
   if (codec === codecs.none) return records;
-  if (codec === codecs.lz4) return unpackLz4(records, length);
+  if (codec === codecs.lz4) return decompressLz4(records, length);
   throw new LogError("wrong-version", `the records are compressed with unsupported codec ${codec}`);
 }
 
@@ -122,7 +120,7 @@ function readRecord(r: ByteReader, records: StreamRecord[]): number {
   const count = set.u32();
   if (records.length + count > entryRecordsMax)
     throw new LogError("malformed-frame", `an entry has more than ${entryRecordsMax} records`);
-  const inside = new ByteReader(unpacked(set, setFlags));
+  const inside = new ByteReader(decompressed(set, setFlags));
   for (let at = 0; at < count; at++)
     records.push({ txid, payload: readPayload(inside), position: position + at, control, endOfStream });
   return inside.buffer.length;

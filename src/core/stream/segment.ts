@@ -86,7 +86,7 @@ export function decodeSegment(text: string): Segment {
   const isCompleted = fields.length === counts[1];
   if (!isCompleted && fields.length !== counts[0]) throw malformed;
   const number = (at: number, fallback = 0): number => Number(fields[at] ?? fallback);
-  const behind = isCompleted ? 8 : 4;
+  const tailAt = isCompleted ? 8 : 4;
   return {
     ledgerId: BigInt(fields[1] ?? 0),
     firstTxid: BigInt(fields[2] ?? 0),
@@ -101,8 +101,8 @@ export function decodeSegment(text: string): Segment {
         }
       : undefined,
     truncation: truncations[Number((word >> 8n) & 0xfn)] ?? "active",
-    minActive: { entryId: number(behind), slot: number(behind + 1) },
-    startRecords: number(behind + 2, -1),
+    minActive: { entryId: number(tailAt), slot: number(tailAt + 1) },
+    startRecords: number(tailAt + 2, -1),
     region: Number((word >> 28n) & 0xfn),
   };
 }

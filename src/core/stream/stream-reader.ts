@@ -84,10 +84,10 @@ export class StreamReader {
     if (ledger === undefined) return;
     const { reader, entries, segment } = ledger;
     const entry = yield* wait<Entry | undefined>((done) => entries.next(done));
-    if (entry !== undefined) return this.take(segment, entry.entryId, entry.payload);
+    if (entry !== undefined) return this.decodeEntry(segment, entry.entryId, entry.payload);
     if (!reader.isClosed) return;
     // The segment is finished.
-    this.leave(segment, reader.lastConfirmed < 0);
+    this.finishSegment(segment, reader.lastAddConfirmed < 0);
   }
 
   /**
@@ -100,21 +100,21 @@ export class StreamReader {
     if ((!hasNoLedger && code !== "no-such-entry") || current === undefined || this.closed) return false;
     const { all } = yield* this.ports.store.read(this.stream);
     const known = all.find(({ ledgerId }) => ledgerId === current.ledgerId);
-    const isLeft = known !== undefined && known.truncation !== "truncated";
-    if (isLeft && (known.completed !== undefined || !hasNoLedger)) return false;
-    this.leave(current, true);
+    const isRetained = known !== undefined && known.truncation !== "truncated";
+    if (isRetained && (known.completed !== undefined || !hasNoLedger)) return false;
+    this.finishSegment(current, true);
     return true;
   }
 
   /** An in-progress segment that stays empty is deleted, and the next one reuses its sequence number. */
-  private leave({ sequence, ledgerId, completed }: Segment, isEmpty: boolean): void {
+  private finishSegment({ sequence, ledgerId, completed }: Segment, isEmpty: boolean): void {
     this.ledger?.reader.close();
     this.ledger = undefined;
     if (isEmpty && completed === undefined) this.emptyLedger = ledgerId;
     else this.from = { segment: sequence + 1, entryId: 0, slot: 0 };
   }
 
-  private take(segment: Segment, entryId: number, payload: Uint8Array): void {
+  private decodeEntry(segment: Segment, entryId: number, payload: Uint8Array): void {
     for (const [slot, record] of decodeRecords(payload).entries()) {
       const dlsn = { segment: segment.sequence, entryId, slot };
       if (record.endOfStream) throw new StreamFault("end-of-stream", `stream ${this.stream} has ended`);
@@ -127,7 +127,7 @@ export class StreamReader {
   /** Opens the next segment, or waits if there is none yet. */
   private *nextLedger(): Task<OpenSegment | undefined> {
     const all = yield* this.readSegments();
-    if (this.begin !== undefined) yield* this.place(this.begin, all);
+    if (this.begin !== undefined) yield* this.seek(this.begin, all);
     this.begin = undefined;
     const segment = all.find(
       ({ sequence, truncation, completed, ledgerId }) =>
@@ -174,7 +174,7 @@ export class StreamReader {
     };
   }
 
-  private *place(from: ReadFrom, all: readonly Segment[]): Task<void> {
+  private *seek(from: ReadFrom, all: readonly Segment[]): Task<void> {
     if (from === "last" || from === "end") {
       const last = yield* this.lastRecord(all);
       if (last === undefined) return;
@@ -195,7 +195,7 @@ export class StreamReader {
         return { segment: sequence, entryId: completed.lastEntryId, slot: completed.lastSlot };
       const reader = yield* openLedger(this.ports, ledgerId, false);
       try {
-        let entryId = yield* reader.readLastConfirmed();
+        let entryId = yield* reader.readLastAddConfirmed();
         for (; entryId >= 0; entryId--) {
           const entry = yield* wait<Entry>((done) => reader.read(entryId, done));
           const slot = decodeRecords(entry.payload).findLastIndex(({ control }) => !control);

@@ -51,7 +51,7 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
     for (const segment of all) {
       const isOpen = segment.completed === undefined;
       if (isOpen && (yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
-        yield* shutOut(ports, segment);
+        yield* fenceSegment(ports, segment);
       yield* removeSegment(ports, stream, segment);
     }
   }
@@ -62,7 +62,7 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
 }
 
 /** Fences the segment's ledger, so that its writer fails immediately. */
-function* shutOut(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
+function* fenceSegment(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
   try {
     (yield* openLedger(ports, ledgerId, true)).close();
   } catch (fault) {

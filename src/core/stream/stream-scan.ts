@@ -70,7 +70,7 @@ function* scanSegment(
   const start = "dlsn" in from && compareDlsn(from.dlsn, first) > 0 ? from.dlsn : first;
   const reader = yield* openLedger(ports, segment.ledgerId, false);
   try {
-    const options = { from: start.entryId, to: reader.lastConfirmed, follow: false };
+    const options = { from: start.entryId, to: reader.lastAddConfirmed, follow: false };
     const entries = new EntryStream(reader, ports.ledgers.limits, options);
     for (;;) {
       const entry = yield* wait<Entry | undefined>((done) => entries.next(done));
@@ -96,7 +96,7 @@ export function* lastRecordOf(ports: StreamPorts, all: readonly Segment[]): Task
   for (const { segment, first } of [...activeSegments(all)].reverse()) {
     const reader = yield* openLedger(ports, segment.ledgerId, false);
     try {
-      for (let entryId = reader.lastConfirmed; entryId >= first.entryId; entryId--) {
+      for (let entryId = reader.lastAddConfirmed; entryId >= first.entryId; entryId--) {
         const records = yield* recordsAt(reader, entryId);
         const slot = records.findLastIndex(({ control, endOfStream }) => !control && !endOfStream);
         const dlsn = { segment: segment.sequence, entryId, slot };
@@ -125,8 +125,8 @@ export function* countRecords(
   let count = 0;
   for (const { segment, first } of activeSegments(all)) {
     const start = compareDlsn(first, from) > 0 ? first : from;
-    const behind = { segment: segment.sequence + 1, entryId: 0, slot: 0 };
-    const end = compareDlsn(behind, before) < 0 ? behind : before;
+    const nextSegment = { segment: segment.sequence + 1, entryId: 0, slot: 0 };
+    const end = compareDlsn(nextSegment, before) < 0 ? nextSegment : before;
     if (start.segment !== segment.sequence || compareDlsn(start, end) >= 0) continue;
     count += (yield* recordsBefore(ports, segment, end)) - (yield* recordsBefore(ports, segment, start));
   }
@@ -134,20 +134,24 @@ export function* countRecords(
 }
 
 /** The number of a segment's records before a position. Each record stores its position in the segment. */
-function* recordsBefore(ports: StreamPorts, segment: Segment, place: Dlsn): Task<number> {
-  const isBehind = place.segment > segment.sequence;
-  if (isBehind && segment.completed !== undefined) return segment.completed.records;
-  if (!isBehind && place.entryId === 0 && place.slot === 0) return 0;
+function* recordsBefore(ports: StreamPorts, segment: Segment, position: Dlsn): Task<number> {
+  const isPastSegment = position.segment > segment.sequence;
+  if (isPastSegment && segment.completed !== undefined) return segment.completed.records;
+  if (!isPastSegment && position.entryId === 0 && position.slot === 0) return 0;
   const reader = yield* openLedger(ports, segment.ledgerId, false);
   try {
-    const { lastConfirmed } = reader;
-    for (let entryId = isBehind ? lastConfirmed + 1 : place.entryId; entryId <= lastConfirmed; entryId++) {
+    const { lastAddConfirmed } = reader;
+    for (
+      let entryId = isPastSegment ? lastAddConfirmed + 1 : position.entryId;
+      entryId <= lastAddConfirmed;
+      entryId++
+    ) {
       const records = yield* recordsAt(reader, entryId);
-      const next = records[entryId === place.entryId ? place.slot : 0];
+      const next = records[entryId === position.entryId ? position.slot : 0];
       if (next !== undefined) return next.position - (next.control || next.endOfStream ? 0 : 1);
     }
-    if (lastConfirmed < 0) return 0;
-    return (yield* recordsAt(reader, lastConfirmed)).at(-1)?.position ?? 0;
+    if (lastAddConfirmed < 0) return 0;
+    return (yield* recordsAt(reader, lastAddConfirmed)).at(-1)?.position ?? 0;
   } finally {
     reader.close();
   }

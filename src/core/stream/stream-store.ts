@@ -3,7 +3,7 @@ import { wait } from "../base/task.ts";
 import type { Metadata, MetadataOperation, MetadataResult, Watch, Znode, ZnodeStat } from "../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "./fault.ts";
-import { makeParents } from "./parents.ts";
+import { createParents } from "./parents.ts";
 import type { Segment } from "./segment.ts";
 import { decodeSegment, encodeSegment, isCompletedName, isSegmentName, segmentName } from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";
@@ -86,7 +86,7 @@ export class StreamStore {
         yield* this.multi(operations);
       } catch (fault) {
         if (!isMetadataFault(fault, "no-node")) throw fault;
-        yield* makeParents(this.metadata, root);
+        yield* createParents(this.metadata, root);
         yield* this.multi(operations);
       }
       return true;
@@ -165,14 +165,14 @@ export class StreamStore {
     const base = this.pathOf(stream);
     const { last, version } = segments;
     const count = { type: "set" as const, path: `${base}/ledgers`, data: text(last), version };
-    const note = { path: `${base}/allocation`, data: text(ledgerId) };
+    const allocation = { path: `${base}/allocation`, data: text(ledgerId) };
     let set: MetadataResult | undefined;
     try {
-      [set] = yield* this.multi([count, { ...note, type: "set", version: anyVersion }]);
+      [set] = yield* this.multi([count, { ...allocation, type: "set", version: anyVersion }]);
     } catch (fault) {
       // DistributedLog creates this znode only for some streams.
-      if (!isMetadataFault(fault, "no-node") || fault.path !== note.path) throw fault;
-      [set] = yield* this.multi([count, { ...note, type: "create", kind: "persistent" }]);
+      if (!isMetadataFault(fault, "no-node") || fault.path !== allocation.path) throw fault;
+      [set] = yield* this.multi([count, { ...allocation, type: "create", kind: "persistent" }]);
     }
     return { last, version: versionOf(set) };
   }
@@ -182,8 +182,8 @@ export class StreamStore {
     const path = `${this.pathOf(stream)}/allocation`;
     try {
       const { data } = yield* retried<Znode>((done) => this.metadata.get(path, done));
-      const noted = decoder.decode(data);
-      return /^\d{1,19}$/.test(noted) ? BigInt(noted) : undefined;
+      const recorded = decoder.decode(data);
+      return /^\d{1,19}$/.test(recorded) ? BigInt(recorded) : undefined;
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return undefined;
       throw fault;
@@ -259,8 +259,8 @@ export class StreamStore {
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     const below = yield* this.treeOf(base);
-    const besides = yield* wait<readonly string[]>((done) => this.metadata.children(root, done));
-    const paths = besides.length > 1 ? below : [...below, root];
+    const siblings = yield* wait<readonly string[]>((done) => this.metadata.children(root, done));
+    const paths = siblings.length > 1 ? below : [...below, root];
     try {
       yield* this.multi(paths.map((path) => ({ type: "remove", path, version: anyVersion })));
       return true;

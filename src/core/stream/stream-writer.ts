@@ -5,7 +5,7 @@ import { kibibyte, millisecond } from "../base/units.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
-import { makeNextLedger } from "./next-ledger.ts";
+import { createNextLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { encodeRecords, recordBytesMax, recordSize } from "./record.ts";
 import type { Segment } from "./segment.ts";
@@ -16,19 +16,19 @@ import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
 /** An entry holds records up to this size, or a single larger record. */
-const entryFill = 64 * kibibyte;
+const entryBytesTarget = 64 * kibibyte;
 
-interface Waiting {
+interface QueuedRecord {
   readonly payload: Uint8Array;
   readonly txid: bigint;
   readonly done: Done<Dlsn>;
 }
 
 /** The segment that is currently being written. */
-interface Open {
+interface OpenSegment {
   readonly segment: Segment;
   readonly ledger: LedgerWriter;
-  readonly begunAt: Micros;
+  readonly startedAt: Micros;
   bytes: number;
   position: number;
   last: { readonly record: StreamRecord; readonly entryId: number; readonly slot: number } | undefined;
@@ -48,8 +48,8 @@ export class StreamWriter {
   /** The number of records in all completed segments. */
   private records: number;
   private lastTxid: bigint;
-  private open: Open | undefined;
-  private waiting: Waiting[] = [];
+  private open: OpenSegment | undefined;
+  private waiting: QueuedRecord[] = [];
   private waitingBytes = 0;
   /** Total size of all unacknowledged records. */
   private pendingBytes = 0;
@@ -59,7 +59,7 @@ export class StreamWriter {
   private flushing = false;
   private failure: StreamFault | undefined;
   private closing = false;
-  private readonly idle: (() => void)[] = [];
+  private readonly onIdle: (() => void)[] = [];
 
   private constructor(ports: StreamPorts, stream: string, config: StreamConfig, end: StreamEnd) {
     this.ports = ports;
@@ -84,17 +84,12 @@ export class StreamWriter {
     });
   }
 
-  /** The highest transaction id so far. */
-  get highestTxid(): bigint {
-    return this.lastTxid;
-  }
-
   /** @param txid must not be lower than the previous one. Defaults to the current time in milliseconds. */
   append(payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
     const refuse = (fault: StreamFault): void => this.ports.clock.soon(() => done(fault, undefined as never));
     const { lastTxid, stream } = this;
     const now = BigInt(Math.floor(this.ports.clock.wall() / millisecond));
-    const own = txid ?? (now > lastTxid ? now : lastTxid);
+    const assignedTxid = txid ?? (now > lastTxid ? now : lastTxid);
     if (this.failure !== undefined) return refuse(this.failure);
     if (this.closing) return refuse(new StreamFault("closed", `the writer of stream ${stream} is closed`));
     if (payload.length > recordBytesMax)
@@ -104,16 +99,19 @@ export class StreamWriter {
           `the record has ${payload.length} bytes; the limit is ${recordBytesMax}`,
         ),
       );
-    if (own < lastTxid)
+    if (assignedTxid < lastTxid)
       return refuse(
-        new StreamFault("txid-too-low", `transaction id ${own} is lower than the previous one, ${lastTxid}`),
+        new StreamFault(
+          "txid-too-low",
+          `transaction id ${assignedTxid} is lower than the previous one, ${lastTxid}`,
+        ),
       );
     if (this.pendingBytes + payload.length > this.config.pendingBytesMax)
       return refuse(
         new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for bookies`),
       );
-    this.lastTxid = own;
-    this.waiting.push({ payload, txid: own, done });
+    this.lastTxid = assignedTxid;
+    this.waiting.push({ payload, txid: assignedTxid, done });
     this.waitingBytes += payload.length;
     this.pendingBytes += payload.length;
     this.flushSoon();
@@ -140,23 +138,23 @@ export class StreamWriter {
     while (this.waiting.length > 0 && !this.isFull(open)) {
       // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
       // growing.
-      if (this.inFlight > 0 && this.waitingBytes < entryFill) return;
-      this.send(open, this.take());
+      if (this.inFlight > 0 && this.waitingBytes < entryBytesTarget) return;
+      this.send(open, this.takeBatch());
     }
   }
 
-  private isFull({ bytes, begunAt }: Open): boolean {
-    const age = this.ports.clock.monotonic() - begunAt;
+  private isFull({ bytes, startedAt }: OpenSegment): boolean {
+    const age = this.ports.clock.monotonic() - startedAt;
     return bytes >= this.config.segmentBytesMax || (bytes > 0 && age >= this.config.segmentSpan);
   }
 
   /** The records of the next entry. */
-  private take(): Waiting[] {
+  private takeBatch(): QueuedRecord[] {
     let bytes = 0;
     let count = 0;
     for (const one of this.waiting) {
       bytes += recordSize(one);
-      if (count > 0 && bytes > entryFill) break;
+      if (count > 0 && bytes > entryBytesTarget) break;
       count += 1;
     }
     const taken = this.waiting.splice(0, count);
@@ -164,7 +162,7 @@ export class StreamWriter {
     return taken;
   }
 
-  private send(open: Open, batch: readonly Waiting[]): void {
+  private send(open: OpenSegment, batch: readonly QueuedRecord[]): void {
     const records = batch.map(({ payload, txid }) => {
       open.position += 1;
       return { txid, payload, position: open.position, control: false, endOfStream: false };
@@ -172,9 +170,9 @@ export class StreamWriter {
     const entry = encodeRecords(records);
     open.bytes += entry.length;
     this.inFlight += 1;
-    const answered: Done<number> = (error, entryId) => {
+    const onStored: Done<number> = (error, entryId) => {
       this.inFlight -= 1;
-      if (error !== undefined) this.fail(unsure(streamFaultOf(this.stream, error)));
+      if (error !== undefined) this.fail(withUnknownOutcome(streamFaultOf(this.stream, error)));
       const slot = records.length - 1;
       if (error === undefined) open.last = { record: records[slot] as StreamRecord, entryId, slot };
       for (const [at, one] of batch.entries()) {
@@ -185,9 +183,9 @@ export class StreamWriter {
       this.settled();
     };
     try {
-      open.ledger.append(entry, answered);
+      open.ledger.append(entry, onStored);
     } catch (error) {
-      answered(error as Error, -1);
+      onStored(error as Error, -1);
     }
   }
 
@@ -195,7 +193,7 @@ export class StreamWriter {
     if (this.inFlight > 0) return;
     this.flush();
     if (this.inFlight === 0 && this.waiting.length === 0 && !this.working)
-      for (const tell of this.idle.splice(0)) tell();
+      for (const notify of this.onIdle.splice(0)) notify();
   }
 
   private work(task: Task<void>): void {
@@ -210,7 +208,7 @@ export class StreamWriter {
   /** Completes the current segment, and starts the next one. */
   private *roll(): Task<void> {
     yield* this.complete();
-    const { ledger, segments: reserved } = yield* makeNextLedger(this.ports, this, this.counters);
+    const { ledger, segments: reserved } = yield* createNextLedger(this.ports, this, this.counters);
     this.counters = { ...this.counters, segments: reserved };
     const segment: Segment = {
       ledgerId: ledger.ledgerId,
@@ -225,8 +223,8 @@ export class StreamWriter {
     const segments = yield* this.ports.store.begin(this.stream, segment, this.counters);
     this.counters = { ...this.counters, segments };
     this.nextSequence += 1;
-    const begunAt = this.ports.clock.monotonic();
-    this.open = { segment, ledger, begunAt, bytes: 0, position: 0, last: undefined };
+    const startedAt = this.ports.clock.monotonic();
+    this.open = { segment, ledger, startedAt, bytes: 0, position: 0, last: undefined };
     this.expire();
   }
 
@@ -256,12 +254,12 @@ export class StreamWriter {
   private fail(fault: StreamFault): void {
     this.failure ??= fault;
     const why = `this writer lost the stream: ${this.failure.message}`;
-    const told = this.closing ? this.failure : new StreamFault("closed", why, this.failure);
+    const reported = this.closing ? this.failure : new StreamFault("closed", why, this.failure);
     const waiting = this.waiting.splice(0);
     this.waitingBytes = 0;
     for (const { payload, done } of waiting) {
       this.pendingBytes -= payload.length;
-      done(told, undefined as never);
+      done(reported, undefined as never);
     }
   }
 
@@ -275,12 +273,12 @@ export class StreamWriter {
       );
     };
     if (this.inFlight === 0 && this.waiting.length === 0 && !this.working) this.ports.clock.soon(end);
-    else this.idle.push(end);
+    else this.onIdle.push(end);
   }
 }
 
 /** For a record that was sent to bookies: without their responses, it may or may not be on an ack quorum. */
-function unsure(fault: StreamFault): StreamFault {
+function withUnknownOutcome(fault: StreamFault): StreamFault {
   return fault.code === "stream-taken" ? fault : new StreamFault("outcome-unknown", fault.message, fault);
 }
 

@@ -5,7 +5,7 @@ import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { StreamFault } from "./fault.ts";
-import { otherOwnerOf, removeLeftLedger } from "./next-ledger.ts";
+import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
@@ -60,7 +60,7 @@ function* checkOwner(ports: StreamPorts, stream: string, { ledgerId, sequence }:
 }
 
 function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
-  const entryId = reader.lastConfirmed;
+  const entryId = reader.lastAddConfirmed;
   if (entryId < 0) return undefined;
   const { payload } = yield* wait<Entry>((done) => reader.read(entryId, done));
   const records = decodeRecords(payload);
@@ -74,7 +74,7 @@ function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
  * it left open, which contains every record that was acknowledged.
  */
 export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegments): Task<StreamEnd> {
-  const segments = yield* removeLeftLedger(ports, stream, found);
+  const segments = yield* removeOrphanedLedger(ports, stream, found);
   let counters: StreamCounters = { segments, txid: found.txid };
   let records = 0;
   let sequence = 0;

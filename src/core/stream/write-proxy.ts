@@ -43,7 +43,7 @@ export interface WriteProxyOptions {
 /** After losing a stream, the proxy defers to the new owner for this long. */
 const yieldTime: Micros = second;
 /** The faults with which a writer reports that it has lost its stream. */
-const lostBy: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
+const ownershipLostCodes: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
 /** Maximum number of records queued while the proxy acquires a stream. */
 const waitingMax = 10_000;
 
@@ -57,13 +57,13 @@ export class WriteProxy {
   private readonly owned = new Map<string, Owned>();
   private readonly yieldedAt = new Map<string, Micros>();
   private closed = false;
-  private readonly forgetSession: () => void;
+  private readonly unsubscribe: () => void;
 
   constructor(options: WriteProxyOptions) {
     this.options = options;
     // The locks expired with the session. The next proxy to take a stream will fence this one.
-    this.forgetSession = options.metadata.onSession((state) => {
-      if (state === "expired") for (const stream of [...this.owned.keys()]) this.leave(stream);
+    this.unsubscribe = options.metadata.onSession((state) => {
+      if (state === "expired") for (const stream of [...this.owned.keys()]) this.release(stream);
     });
   }
 
@@ -97,9 +97,9 @@ export class WriteProxy {
   private append(stream: string, writer: StreamWriter, { payload, txid, done }: Write): void {
     writer.append(payload, txid, (error, dlsn) => {
       if (error === undefined) return done(undefined, { dlsn });
-      if (error instanceof StreamFault && lostBy.includes(error.code)) {
+      if (error instanceof StreamFault && ownershipLostCodes.includes(error.code)) {
         this.yieldedAt.set(stream, this.options.ports.clock.monotonic());
-        if (this.owned.get(stream)?.writer === writer) this.leave(stream);
+        if (this.owned.get(stream)?.writer === writer) this.release(stream);
       }
       done(error, undefined as never);
     });
@@ -187,7 +187,7 @@ export class WriteProxy {
   }
 
   /** Stops writing a stream, and releases its lock. */
-  private leave(stream: string): void {
+  private release(stream: string): void {
     const owned = this.owned.get(stream);
     if (owned?.writer === undefined) return;
     this.owned.delete(stream);
@@ -198,18 +198,18 @@ export class WriteProxy {
   /** Completes the segments of its streams, and releases their locks. */
   close(done: () => void): void {
     this.closed = true;
-    this.forgetSession();
+    this.unsubscribe();
     const writers = [...this.owned.values()];
     this.owned.clear();
     let left = writers.length;
     if (left === 0) return this.options.ports.clock.soon(done);
-    const one = (): void => {
+    const onClosed = (): void => {
       left -= 1;
       if (left === 0) done();
     };
     for (const owned of writers) {
-      if (owned.writer === undefined) one();
-      else owned.writer.close(() => runTask(this.unlock(owned), one));
+      if (owned.writer === undefined) onClosed();
+      else owned.writer.close(() => runTask(this.unlock(owned), onClosed));
     }
   }
 }

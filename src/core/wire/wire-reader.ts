@@ -18,7 +18,7 @@ export function sentBytesMax({ frameBytesMax, answerBytesMax }: WireProtocol, by
 export interface ReadBudget {
   /** @returns whether the budget had that many bytes. */
   take(bytes: number): boolean;
-  give(bytes: number): void;
+  release(bytes: number): void;
 }
 
 /**
@@ -36,7 +36,7 @@ export class WireReader {
   private readonly frameBytesMax: number;
   private bytesMax: number;
   private words: readonly string[];
-  private bare = false;
+  private unframed = false;
   private started = false;
   private chunks: Uint8Array[] = [];
   /** The read offset in the first chunk. */
@@ -67,8 +67,8 @@ export class WireReader {
   }
 
   /** Switches to unframed input: each chunk is returned as is. */
-  readBare(): void {
-    this.bare = true;
+  readUnframed(): void {
+    this.unframed = true;
   }
 
   /**
@@ -97,12 +97,12 @@ export class WireReader {
   release(): void {
     this.chunks = [];
     this.at = 0;
-    if (this.frame !== undefined) this.budget?.give(this.frame.length);
+    if (this.frame !== undefined) this.budget?.release(this.frame.length);
     this.frame = undefined;
   }
 
   private read(chunk: Uint8Array): Uint8Array | undefined {
-    if (this.bare) {
+    if (this.unframed) {
       this.at = chunk.length;
       return chunk;
     }
@@ -116,7 +116,7 @@ export class WireReader {
     this.lengthFilled = 0;
     const bytes = getU32(this.length, 0);
     if (bytes > this.bytesMax) {
-      this.refuse(bytes);
+      this.handleInvalidLength(bytes);
       return undefined;
     }
     this.words = [];
@@ -124,16 +124,16 @@ export class WireReader {
       // A plain Uint8Array: a Buffer's `slice` does not copy.
       const frame = new Uint8Array(chunk.buffer, chunk.byteOffset + this.at, bytes);
       this.at += bytes;
-      return this.whole(frame);
+      return this.completeFrame(frame);
     }
     this.frameBytes = bytes;
-    this.frame = nothing;
+    this.frame = emptyBuffer;
     this.filled = 0;
     return undefined;
   }
 
   /** Handles an oversized length prefix, which may in fact be a four-letter command. */
-  private refuse(bytes: number): void {
+  private handleInvalidLength(bytes: number): void {
     const letters = String.fromCharCode(...this.length);
     this.word = this.words.find((word) => word === letters);
     if (this.word !== undefined) return;
@@ -144,18 +144,18 @@ export class WireReader {
 
   private fill(incoming: Uint8Array, chunk: Uint8Array): Uint8Array | undefined {
     const end = Math.min(chunk.length, this.at + this.frameBytes - this.filled);
-    const frame = this.withRoom(incoming, this.filled + end - this.at);
+    const frame = this.ensureCapacity(incoming, this.filled + end - this.at);
     if (frame === undefined) return undefined;
     frame.set(chunk.subarray(this.at, end), this.filled);
     this.filled += end - this.at;
     this.at = end;
     if (this.filled < this.frameBytes) return undefined;
-    this.budget?.give(frame.length);
+    this.budget?.release(frame.length);
     this.frame = undefined;
-    return this.whole(frame);
+    return this.completeFrame(frame);
   }
 
-  private withRoom(frame: Uint8Array, bytes: number): Uint8Array | undefined {
+  private ensureCapacity(frame: Uint8Array, bytes: number): Uint8Array | undefined {
     if (bytes <= frame.length) return frame;
     const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));
     if (this.budget?.take(larger - frame.length) === false) {
@@ -167,11 +167,11 @@ export class WireReader {
     return this.frame;
   }
 
-  private whole(frame: Uint8Array): Uint8Array {
+  private completeFrame(frame: Uint8Array): Uint8Array {
     this.started = true;
     this.bytesMax = this.frameBytesMax;
     return frame;
   }
 }
 
-const nothing: Uint8Array = new Uint8Array(0);
+const emptyBuffer: Uint8Array = new Uint8Array(0);

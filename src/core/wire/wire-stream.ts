@@ -3,8 +3,8 @@ import { putU32 } from "../base/bytes.ts";
 import type { CloseReason } from "../io/network.ts";
 import type {
   AcceptedEvents,
-  DialledEvents,
-  DialledWire,
+  OutboundEvents,
+  OutboundWire,
   Permission,
   RemoteEnd,
   WireProtocol,
@@ -75,7 +75,7 @@ export interface WireStreamOptions {
 }
 
 /** Length-prefixed framing over a byte pipe. Shared by production and the simulator. */
-export class WireStream implements DialledWire, PipeEvents {
+export class WireStream implements OutboundWire, PipeEvents {
   readonly remote: RemoteEnd;
   private readonly protocol: WireProtocol;
   private readonly limits: SendLimits;
@@ -85,28 +85,28 @@ export class WireStream implements DialledWire, PipeEvents {
   private readonly contained: WireStreamOptions["contained"];
   private readonly refusalOf: WireStreamOptions["refusal"];
   private accepted: AcceptedEvents | undefined;
-  private dialled: DialledEvents | undefined;
+  private outbound: OutboundEvents | undefined;
   private queue: Outgoing[] = [];
   private queued = 0;
-  private slab = nothing;
+  private slab = emptyBuffer;
   private slabFilled = 0;
   private isUp: boolean;
   /** False while the pipe signals backpressure. */
-  private hasRoom = true;
+  private pipeWritable = true;
   /** `send` returned false, so a `drained` event is due. */
-  private refused = false;
+  private sendRejected = false;
   /** Output has no length prefixes. */
-  private bare = false;
+  private unframed = false;
   private paused = false;
   private delivering = false;
   /** Whether this side has half-closed, and whether the FIN was passed to the pipe. */
-  private endedHere = false;
+  private localEnded = false;
   private endSent = false;
   /** Whether the other end has half-closed, and whether the owner was notified. */
-  private endedThere = false;
-  private endTold = false;
+  private remoteEnded = false;
+  private endNotified = false;
   /** No further events are delivered. */
-  private over = false;
+  private finished = false;
 
   /** @param accepting true for an accepted connection, which is already established. */
   constructor(pipe: BytePipe, accepting: boolean, options: WireStreamOptions) {
@@ -123,7 +123,7 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   accept(events: AcceptedEvents): void {
-    const failed = (): void => this.violated("the server failed to handle a request");
+    const failed = (): void => this.closeWithProtocolError("the server failed to handle a request");
     const guard = (event: () => void): void => contain(this, event, failed);
     this.accepted = {
       frame: (frame) => guard(() => events.frame(frame)),
@@ -143,37 +143,37 @@ export class WireStream implements DialledWire, PipeEvents {
     this.contained(error);
   }
 
-  dial(events: DialledEvents): void {
-    this.dialled = events;
+  dial(events: OutboundEvents): void {
+    this.outbound = events;
   }
 
-  get isOver(): boolean {
-    return this.over;
+  get isFinished(): boolean {
+    return this.finished;
   }
 
   /** Whether we are waiting for the peer's first frame, or for the rest of a frame. */
   get isWaiting(): boolean {
-    return !this.over && !this.paused && !this.endedThere && this.reader.isWaiting;
+    return !this.finished && !this.paused && !this.remoteEnded && this.reader.isWaiting;
   }
 
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
     // Frames sent on a closed connection are lost, just as if it had closed a moment later.
-    if (this.over || this.endedHere) return true;
+    if (this.finished || this.localEnded) return true;
     let bytes = first.length;
     for (const piece of rest) bytes += piece.length;
-    if (bytes > this.sentBytesMax && !this.bare) {
+    if (bytes > this.sentBytesMax && !this.unframed) {
       const why = `this side sends a frame of ${bytes} bytes, and ${this.protocol.name} allows ${this.sentBytesMax}`;
-      this.pipe.soon(() => this.violated(why));
+      this.pipe.soon(() => this.closeWithProtocolError(why));
       return true;
     }
     const full =
       this.queued + bytes > this.limits.bufferBytesMax || this.queue.length >= this.limits.bufferFramesMax;
     // Accept a frame larger than the whole buffer if the queue is empty; otherwise it could never be sent.
     if (full && this.queue.length > 0) {
-      this.refused = true;
+      this.sendRejected = true;
       return false;
     }
-    this.put(this.bare ? [first, ...rest] : this.withLength(bytes, first, rest), bytes);
+    this.enqueue(this.unframed ? [first, ...rest] : this.withLength(bytes, first, rest), bytes);
     return true;
   }
 
@@ -182,9 +182,9 @@ export class WireStream implements DialledWire, PipeEvents {
       this.protocol.words?.includes(word) === true,
       "a four-letter command is one that the protocol defines",
     );
-    this.bare = true;
-    this.reader.readBare();
-    this.put([Uint8Array.from(word, (letter) => letter.charCodeAt(0))], word.length);
+    this.unframed = true;
+    this.reader.readUnframed();
+    this.enqueue([Uint8Array.from(word, (letter) => letter.charCodeAt(0))], word.length);
   }
 
   queuedBytes(): number {
@@ -192,27 +192,27 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   pause(): void {
-    if (this.paused || this.over) return;
+    if (this.paused || this.finished) return;
     this.paused = true;
     this.pipe.pause();
   }
 
   resume(): void {
-    if (!this.paused || this.over) return;
+    if (!this.paused || this.finished) return;
     this.paused = false;
     this.pipe.resume();
     if (!this.delivering) this.pipe.soon(() => this.deliver());
   }
 
   end(): void {
-    if (this.over || this.endedHere) return;
-    this.endedHere = true;
+    if (this.finished || this.localEnded) return;
+    this.localEnded = true;
     this.flush();
   }
 
   close(): void {
-    if (this.over) return;
-    this.over = true;
+    if (this.finished) return;
+    this.finished = true;
     this.reader.release();
     if (!this.isUp) return this.pipe.reset();
     if (this.paused) this.pipe.resume();
@@ -223,25 +223,25 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   opened(): void {
-    if (this.over) return;
+    if (this.finished) return;
     this.isUp = true;
     this.pipe.turn();
-    this.dialled?.opened();
+    this.outbound?.opened();
     this.flush();
   }
 
   receive(chunk: Uint8Array): void {
-    if (this.over) return;
+    if (this.finished) return;
     this.reader.feed(chunk);
     this.deliver();
   }
 
   writable(): void {
-    this.hasRoom = true;
-    if (this.over) return;
+    this.pipeWritable = true;
+    if (this.finished) return;
     this.flush();
-    if (!this.refused || this.queued * 2 > this.limits.bufferBytesMax) return;
-    this.refused = false;
+    if (!this.sendRejected || this.queued * 2 > this.limits.bufferBytesMax) return;
+    this.sendRejected = false;
     this.pipe.turn();
     this.events?.drained();
   }
@@ -252,24 +252,24 @@ export class WireStream implements DialledWire, PipeEvents {
       this.pipe.reset();
       return this.lost("protocol", "the other end hung up before the connection was up: does it speak TLS?");
     }
-    this.endedThere = true;
+    this.remoteEnded = true;
     this.deliver();
   }
 
   lost(reason: CloseReason, why?: string): void {
-    if (this.over) return;
-    this.over = true;
+    if (this.finished) return;
+    this.finished = true;
     this.reader.release();
     this.drop();
     this.pipe.turn();
     this.events?.closed(reason, why);
   }
 
-  private get events(): AcceptedEvents | DialledEvents | undefined {
-    return this.accepted ?? this.dialled;
+  private get events(): AcceptedEvents | OutboundEvents | undefined {
+    return this.accepted ?? this.outbound;
   }
 
-  private put(pieces: readonly Uint8Array[], bytes: number): void {
+  private enqueue(pieces: readonly Uint8Array[], bytes: number): void {
     this.queue.push({ pieces, bytes });
     this.queued += bytes;
     this.flush();
@@ -293,16 +293,16 @@ export class WireStream implements DialledWire, PipeEvents {
   }
 
   private flush(): void {
-    if (!this.isUp || this.over) return;
+    if (!this.isUp || this.finished) return;
     let sent = 0;
     for (const { pieces, bytes } of this.queue) {
-      if (!this.hasRoom) break;
+      if (!this.pipeWritable) break;
       this.queued -= bytes;
-      this.hasRoom = this.pipe.write(pieces);
+      this.pipeWritable = this.pipe.write(pieces);
       sent += 1;
     }
     if (sent > 0) this.queue = this.queue.slice(sent);
-    if (this.queue.length > 0 || !this.endedHere || this.endSent) return;
+    if (this.queue.length > 0 || !this.localEnded || this.endSent) return;
     this.endSent = true;
     this.pipe.end();
   }
@@ -316,41 +316,41 @@ export class WireStream implements DialledWire, PipeEvents {
   private deliver(): void {
     if (this.delivering) return;
     this.delivering = true;
-    while (!this.paused && !this.over) {
+    while (!this.paused && !this.finished) {
       const frame = this.reader.next();
       if (frame === undefined) break;
       this.pipe.turn();
       this.events?.frame(frame);
     }
     this.delivering = false;
-    if (this.paused || this.over) return;
+    if (this.paused || this.finished) return;
     const { fault, word } = this.reader;
-    if (fault !== undefined) return this.violated(fault);
-    if (word !== undefined && !this.bare) {
-      this.bare = true;
+    if (fault !== undefined) return this.closeWithProtocolError(fault);
+    if (word !== undefined && !this.unframed) {
+      this.unframed = true;
       this.pipe.turn();
       if (this.accepted?.word === undefined) this.close();
       else this.accepted.word(word);
     }
-    if (this.endedThere && !this.endTold && !this.paused && !this.over) this.tellEnd();
+    if (this.remoteEnded && !this.endNotified && !this.paused && !this.finished) this.notifyEnd();
   }
 
-  private tellEnd(): void {
-    this.endTold = true;
+  private notifyEnd(): void {
+    this.endNotified = true;
     this.pipe.turn();
-    if (this.accepted !== undefined && !this.endedHere) return this.accepted.ended();
+    if (this.accepted !== undefined && !this.localEnded) return this.accepted.ended();
     const { events } = this;
     this.close();
     events?.closed("closed");
   }
 
   /** Closes the connection after a protocol violation by either side. Queued frames are still flushed. */
-  private violated(why: string): void {
-    if (this.over) return;
+  private closeWithProtocolError(why: string): void {
+    if (this.finished) return;
     this.close();
     this.pipe.turn();
     this.events?.closed("protocol", why);
   }
 }
 
-const nothing: Uint8Array = new Uint8Array(0);
+const emptyBuffer: Uint8Array = new Uint8Array(0);

@@ -4,7 +4,7 @@ import * as os from "node:os";
  * Whether a system call failed because the disk is full or a quota is exhausted. Node.js has no name for
  * EDQUOT, so we also compare the error number.
  */
-export function isNoRoom({ code, errno }: NodeJS.ErrnoException): boolean {
+export function isOutOfSpace({ code, errno }: NodeJS.ErrnoException): boolean {
   return code === "ENOSPC" || code === "EDQUOT" || errno === -os.constants.errno.EDQUOT;
 }
 

@@ -45,9 +45,9 @@ function nodeOf(text: string): ClientPeer | undefined {
   const match = /^(\[[^\]]+\]|[^\s:;,[\]]+):(\d{1,5})$/.exec(text);
   const [, host = "", port] = match ?? [];
   const isAddress = Number(port) >= 1 && Number(port) <= 65_535 && isHost(host.replace(/^\[(.*)\]$/, "$1"));
-  const alone = isAddress ? ({ node: "", address: `${host}:${Number(port)}` } as const) : undefined;
+  const hostOnly = isAddress ? ({ node: "", address: `${host}:${Number(port)}` } as const) : undefined;
   const [peer] = parsePeers(text) ?? [];
-  return peer === undefined || alone === undefined ? (peer ?? alone) : { ...peer, otherwise: alone };
+  return peer === undefined || hostOnly === undefined ? (peer ?? hostOnly) : { ...peer, otherwise: hostOnly };
 }
 
 /** @throws LogError bad-configuration. */

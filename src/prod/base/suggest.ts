@@ -41,7 +41,7 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
 }
 
 /** ` Did you mean x?`, followed by the valid choices if there are few. */
-export function meant(word: string, candidates: readonly string[]): string {
+export function suggestion(word: string, candidates: readonly string[]): string {
   const near = nearest(word, candidates);
   const all = candidates.length <= 12 ? ` Available: ${candidates.join(", ")}.` : "";
   return near === undefined ? all : ` Did you mean ${near}?${all}`;

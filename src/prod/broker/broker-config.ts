@@ -1,13 +1,13 @@
 import type { PeerAddress } from "../../core/node/config.ts";
 import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
-import type { ServerTls } from "../config/config.ts";
+import { ApacheConfig } from "../config/apache-config.ts";
+import { anyDirectory, hostName, oneDirectory, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
+import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
 import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
-import { OriginalConfig } from "../config/original-config.ts";
-import { anyDirectory, hostName, oneDirectory, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
-import { readServerTls, tlsRules } from "../config/original-tls.ts";
+import type { ServerTls } from "../log/config.ts";
 import { nameServersOf, nameServersRule } from "./port-config.ts";
 import { storeDirectory } from "./store-directory.ts";
 
@@ -18,7 +18,7 @@ export interface BrokerSettings {
   readonly port: number;
   /** The address that clients connect to. */
   readonly host: string;
-  readonly nameServices: readonly string[];
+  readonly nameServers: readonly string[];
   readonly directory: string;
   /** The directory of a legacy broker's commit log, if there is one. */
   readonly commitLog: string;
@@ -27,7 +27,7 @@ export interface BrokerSettings {
   /** Applies to all of the broker's ports. */
   readonly tls: ServerTls | undefined;
   /** How long messages are retained. */
-  readonly keptHours: number;
+  readonly retentionHours: number;
   readonly warnings: readonly string[];
 }
 
@@ -83,14 +83,14 @@ const rules = {
   ...tlsRules,
 };
 
-type Config = OriginalConfig<keyof typeof rules>;
+type Config = ApacheConfig<keyof typeof rules>;
 
 /** The keys that a broker honours. */
 export const brokerSettingKeys: readonly string[] = Object.keys(rules);
 
 /** @throws LogError bad-configuration, with one line per problem. */
 export function loadBrokerSettings(file: string, machine: Machine = thisMachine()): BrokerSettings {
-  const config: Config = new OriginalConfig(file, rules, rocketmqBrokerKeys, machine.environment);
+  const config: Config = new ApacheConfig(file, rules, rocketmqBrokerKeys, machine.environment);
   const peers = parsePeers(config.value("dLegerPeers")) ?? [];
   const self = config.value("dLegerSelfId");
   const name = config.value("brokerName");
@@ -115,12 +115,12 @@ export function loadBrokerSettings(file: string, machine: Machine = thisMachine(
     name,
     port: Number(config.value("listenPort")),
     host,
-    nameServices: nameServersOf(config, machine.environment),
+    nameServers: nameServersOf(config, machine.environment),
     ...storeDirectory(config, { name, self }, machine),
     self,
     peers,
     tls,
-    keptHours: Number(config.value("fileReservedTime")),
+    retentionHours: Number(config.value("fileReservedTime")),
     warnings: config.warnings,
   };
   config.check();
@@ -137,9 +137,10 @@ function checkReplication(config: Config, members: number): void {
       "enableDLegerCommitLog is false and is ignored: this broker always uses a replicated log",
     );
   // With several members, the election assigns the role and id, as in RocketMQ.
-  const alone = `This broker would run as the only member of its group. ${raftOnly}`;
-  if (config.value("brokerRole") !== "ASYNC_MASTER" && members === 1) config.refuse("brokerRole", alone);
-  if (config.number("brokerId") > 0 && members === 1) config.refuse("brokerId", alone);
+  const singleMemberReason = `This broker would run as the only member of its group. ${raftOnly}`;
+  if (config.value("brokerRole") !== "ASYNC_MASTER" && members === 1)
+    config.refuse("brokerRole", singleMemberReason);
+  if (config.number("brokerId") > 0 && members === 1) config.refuse("brokerId", singleMemberReason);
   const majority = Math.floor(members / 2) + 1;
   const given = { totalReplicas: members, inSyncReplicas: majority, minInSyncReplicas: majority };
   for (const key of ["totalReplicas", "inSyncReplicas", "minInSyncReplicas"] as const)

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
@@ -14,7 +14,7 @@ export interface TopicRoute {
   readonly queues: number;
 }
 
-interface RouteAnswer {
+interface RouteResponse {
   readonly brokerDatas: readonly {
     readonly brokerName: string;
     readonly brokerAddrs: { readonly [id: string]: string };
@@ -23,7 +23,7 @@ interface RouteAnswer {
 }
 
 /** Selects the group with this name, or any group if no name is given. */
-export const called =
+export const routeNamed =
   (name: string | undefined) =>
   (routes: readonly TopicRoute[]): TopicRoute | undefined =>
     routes.find((one) => !name || one.name === name);
@@ -33,9 +33,9 @@ export const called =
  * redelivered anyway.
  */
 const isFinal = (request: number, answer: number): boolean =>
-  answer === answers.success || request === requests.popMessage;
+  answer === responseCodes.success || request === requests.popMessage;
 
-const keptMs = 5_000;
+const cacheTtlMs = 5_000;
 const retryMs = 50;
 const connectMs = 1_000;
 
@@ -44,7 +44,10 @@ export class BrokerRoutes {
   private readonly client: RemotingClient;
   private readonly services: readonly string[];
   private isClosed = false;
-  private readonly kept = new Map<string, { readonly routes: readonly TopicRoute[]; readonly at: number }>();
+  private readonly cached = new Map<
+    string,
+    { readonly routes: readonly TopicRoute[]; readonly at: number }
+  >();
 
   /** @param tls for servers that use TLS. */
   constructor(services: readonly string[], tls?: WireTls) {
@@ -58,22 +61,22 @@ export class BrokerRoutes {
    * @throws LogError unavailable if no name server responds and nothing is cached.
    */
   async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
-    const kept = this.kept.get(topic);
-    if (!isFresh && kept !== undefined && performance.now() - kept.at < keptMs) return kept.routes;
+    const cached = this.cached.get(topic);
+    if (!isFresh && cached !== undefined && performance.now() - cached.at < cacheTtlMs) return cached.routes;
     let fault: unknown;
     for (const service of this.services) {
       try {
-        const { code, body, remark } = await this.client.ask(
+        const { code, body, remark } = await this.client.send(
           service,
           requests.getRouteOfTopic,
           { topic },
           undefined,
           connectMs,
         );
-        if (code === answers.noTopic) return [];
-        if (code !== answers.success)
+        if (code === responseCodes.noTopic) return [];
+        if (code !== responseCodes.success)
           throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
-        const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteAnswer;
+        const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteResponse;
         const routes = queueDatas.map(({ brokerName: name, readQueueNums: queues }) => ({
           name,
           queues,
@@ -81,15 +84,15 @@ export class BrokerRoutes {
         }));
         // Message groups are assigned by index into this list, so its order must be stable.
         routes.sort((a, b) => (a.name < b.name ? -1 : 1));
-        this.kept.set(topic, { routes, at: performance.now() });
+        this.cached.set(topic, { routes, at: performance.now() });
         return routes;
       } catch (error) {
         fault = error;
       }
     }
-    if (kept !== undefined) {
-      this.kept.set(topic, { routes: kept.routes, at: performance.now() });
-      return kept.routes;
+    if (cached !== undefined) {
+      this.cached.set(topic, { routes: cached.routes, at: performance.now() });
+      return cached.routes;
     }
     throw new LogError("unavailable", `no name server responds at ${this.services.join(" or ")}`, {
       cause: fault,
@@ -101,11 +104,11 @@ export class BrokerRoutes {
    * @param choose selects one of the groups that host the topic; called for each attempt.
    * @throws LogError unavailable if the request had no effect, outcome-unknown if it may have taken effect.
    */
-  async askLeader(
+  async sendToLeader(
     topic: string,
     choose: (routes: readonly TopicRoute[]) => TopicRoute | undefined,
     request: { readonly code: number; readonly fields: Fields; readonly body?: Uint8Array },
-    { msMax, answerMsMax }: { readonly msMax: number; readonly answerMsMax: number },
+    { msMax, responseMsMax }: { readonly msMax: number; readonly responseMsMax: number },
   ): Promise<RemotingCommand> {
     const until = performance.now() + msMax;
     let why = `no broker group has the topic ${topic}`;
@@ -117,10 +120,10 @@ export class BrokerRoutes {
       if (leader !== undefined) {
         try {
           const { code, fields, body } = request;
-          const answer = await this.client.ask(leader, code, fields, body, answerMsMax);
+          const answer = await this.client.send(leader, code, fields, body, responseMsMax);
           why = answer.remark ?? why;
           if (isOutcomeUnknown(answer)) uncertain = `${leader} could not confirm it`;
-          else if (answer.code !== answers.notServing) {
+          else if (answer.code !== responseCodes.notServing) {
             if (uncertain === undefined || isFinal(request.code, answer.code)) return answer;
             break;
           }

@@ -13,17 +13,17 @@ import { Turns } from "../base/turn.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
-import { TraceLog } from "../server/logging.ts";
-import { TcpNetwork } from "../server/network.ts";
-import { tellOpening } from "../server/opening.ts";
-import { nodesOf, PeerReach } from "../server/peer-reach.ts";
-import { startFault } from "../server/start-fault.ts";
-import { peersOnly } from "../tls/peers-only.ts";
+import { TraceLog } from "../service/logging.ts";
+import { TcpNetwork } from "../service/network.ts";
+import { nodesOf, PeerReachability } from "../service/peer-reachability.ts";
+import { peersOnly } from "../service/peers-only.ts";
+import { startFault } from "../service/start-fault.ts";
+import { withStartupProgress } from "../service/startup-progress.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BrokerSettings } from "./broker-config.ts";
-import { CopyWatch } from "./copy-watch.ts";
-import { OldStore } from "./old-store.ts";
+import { LegacyCommitLog } from "./legacy-commit-log.ts";
+import { LegacyMismatchLog } from "./legacy-mismatch-log.ts";
 
 const connectionsMax = 10_000;
 const hourMs = 3_600_000;
@@ -35,7 +35,7 @@ const whyClientsCannotWrite =
   "this log belongs to a broker group, so log clients cannot append to it or trim it. " +
   "Send messages with a RocketMQ client, and set fileReservedTime to delete them sooner";
 /** RocketMQ's tools expect these fields. */
-const withoutMeaning = {
+const placeholderStats = {
   sendThreadPoolQueueSize: "0",
   sendThreadPoolQueueHeadWaitTimeMills: "0",
   pullThreadPoolQueueSize: "0",
@@ -56,56 +56,63 @@ export class BrokerServer {
   private readonly disk: FileDisk;
   private readonly logger: Logger;
   private readonly service: BrokerService;
-  private readonly old: OldStore | undefined;
+  private readonly legacy: LegacyCommitLog | undefined;
   private readonly startedAt = Date.now();
 
   /** First imports a legacy commit log, if there is one. @throws LogError if that log cannot be used. */
   static async open(settings: BrokerSettings, logger: Logger): Promise<BrokerServer> {
     const turns = new Turns();
     const own = path.join(settings.directory, directory);
-    const old = await OldStore.open({
+    const legacy = await LegacyCommitLog.open({
       root: settings.directory,
       commitLog: settings.commitLog,
       directory: path.join(own, "old"),
-      hasBegun: fs.existsSync(path.join(own, groupDirectory)),
-      keptMs: settings.keptHours * hourMs,
+      hasGroupLog: fs.existsSync(path.join(own, groupDirectory)),
+      retentionMs: settings.retentionHours * hourMs,
       turns,
-      say: (level, text) => logger[level](text),
+      log: (level, text) => logger[level](text),
     });
-    const server = new BrokerServer(settings, logger, turns, old);
-    await old?.restore(server.service.state);
+    const server = new BrokerServer(settings, logger, turns, legacy);
+    await legacy?.restore(server.service.state);
     return server;
   }
 
-  private constructor(settings: BrokerSettings, logger: Logger, turns: Turns, old: OldStore | undefined) {
+  private constructor(
+    settings: BrokerSettings,
+    logger: Logger,
+    turns: Turns,
+    legacy: LegacyCommitLog | undefined,
+  ) {
     this.settings = settings;
     this.logger = logger;
-    this.old = old;
+    this.legacy = legacy;
     const clock = new SystemClock(turns);
     // Nodes form a group only if they have the same legacy commit log.
-    const group = groupId(old === undefined ? settings.name : `${settings.name}.${old.digest.slice(0, 12)}`);
+    const group = groupId(
+      legacy === undefined ? settings.name : `${settings.name}.${legacy.digest.slice(0, 12)}`,
+    );
     const self = nodeId(settings.self);
     const { peers, host, port, tls } = settings;
-    const keptMs = settings.keptHours * hourMs;
+    const retentionMs = settings.retentionHours * hourMs;
     this.service = new BrokerService({
       self,
       cluster: settings.cluster,
       name: settings.name,
       address: joinAddress(host, port),
-      nameServices: settings.nameServices,
+      nameServices: settings.nameServers,
       group: () => this.node.groups.get(group),
-      old,
+      old: legacy,
       clock,
       wires: new WireTcp({ turns, tls, contained: logContained(logger) }),
-      delayMsMax: Math.min(delayMsMax, keptMs),
+      delayMsMax: Math.min(delayMsMax, retentionMs),
       connectionsMax,
       warn: (text) => logger.warn(text),
       about: () => this.runtimeInfo(),
     });
-    if (old !== undefined) this.service.state.forgotten = (place) => old.forget(place);
+    if (legacy !== undefined) this.service.state.forgotten = (place) => legacy.forget(place);
     this.disk = new FileDisk(path.join(settings.directory, directory), turns);
     // A message delayed for the full retention period must survive long enough to be consumed.
-    const keeping = { ageMax: (keptMs + hourMs) * millisecond };
+    const keeping = { ageMax: (retentionMs + hourMs) * millisecond };
     const application = this.service.state;
     const groups = [
       {
@@ -126,9 +133,9 @@ export class BrokerServer {
       {
         clock,
         disk: this.disk,
-        network: new PeerReach(others, logger).watch(tcp),
+        network: new PeerReachability(others, logger).watch(tcp),
         random: new HostRandom(),
-        trace: new CopyWatch(new TraceLog(logger), logger, old !== undefined),
+        trace: new LegacyMismatchLog(new TraceLog(logger), logger, legacy !== undefined),
         contained: logContained(logger),
       },
     );
@@ -138,14 +145,14 @@ export class BrokerServer {
   private runtimeInfo(): { readonly [name: string]: string } {
     const { broker, state } = this.service;
     return {
-      ...withoutMeaning,
+      ...placeholderStats,
       bootTimestamp: String(this.startedAt),
       brokerVersionDesc: "V5_3_3",
       brokerVersion: "479",
-      brokerActive: String(broker.serves),
+      brokerActive: String(broker.isLeaderReady),
       earliestMessageTimeStamp: String(state.oldestAt ?? -1),
       putTps: broker.rates.taken,
-      getTransferredTps: broker.rates.given,
+      getTransferredTps: broker.rates.deliveryRate,
       putMessageTimesTotal: String(broker.messages),
       topics: String(state.topics.size),
       delayedMessages: String(state.delayed.size),
@@ -160,13 +167,13 @@ export class BrokerServer {
         call((error) => (error === undefined ? resolve() : reject(startFault(place, error))));
       });
     await settled((done) => this.disk.makeDirectory("", done));
-    await tellOpening(this.node, this.logger, () => settled((done) => this.node.start(done)));
+    await withStartupProgress(this.node, this.logger, () => settled((done) => this.node.start(done)));
     await settled((done) => this.service.start(done));
   }
 
   async stop(): Promise<void> {
     this.service.stop();
     await new Promise<void>((resolve) => this.node.stop(resolve));
-    this.old?.stop();
+    this.legacy?.stop();
   }
 }

@@ -2,8 +2,13 @@ import type { FileHandle } from "node:fs/promises";
 import { open, readdir, stat } from "node:fs/promises";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import type { RecordsEnd } from "../../core/broker/old-records.ts";
-import { dledgerRecords, findRecord, oldMessageBytesMax, oldRecords } from "../../core/broker/old-records.ts";
+import type { RecordsEnd } from "../../core/broker/legacy-records.ts";
+import {
+  dledgerRecords,
+  findRecord,
+  legacyMessageBytesMax,
+  legacyRecords,
+} from "../../core/broker/legacy-records.ts";
 
 /** A file of RocketMQ's commit log. Its name is the log offset at which it begins. */
 export interface CommitLogFile {
@@ -21,10 +26,10 @@ export interface CommitLogPart {
 }
 
 const chunkBytes = 8 * 1_024 * 1_024;
-const damaged = (message: string): LogError => new LogError("damaged", message, { retry: "never" });
+const corrupt = (message: string): LogError => new LogError("damaged", message, { retry: "never" });
 
-const hole = (end: number, next: number): LogError =>
-  damaged(
+const gapError = (end: number, next: number): LogError =>
+  corrupt(
     `the commit log is corrupt at byte ${end} and resumes at byte ${next}: restore the file from another copy, or start the old broker once, which truncates its log there`,
   );
 
@@ -57,7 +62,7 @@ export async function commitLogFiles(root: string, commitLog: string): Promise<r
       const before = files.at(-1);
       const start = Number(name);
       if (before !== undefined && before.start + before.bytes !== start)
-        throw damaged(
+        throw corrupt(
           `${before.file} ends at byte ${before.start + before.bytes}, and the next file is ${file}`,
         );
       files.push({ file, start, bytes, isDledger: directory === dledger });
@@ -92,10 +97,10 @@ export class CommitLogReader {
             if (value !== "filled") stopped ??= { file, end: value, at: this.end };
             break;
           }
-          if (stopped !== undefined) throw hole(stopped.at, file.start);
+          if (stopped !== undefined) throw gapError(stopped.at, file.start);
           yield { file, messages: value };
         }
-        if (stopped?.file === file) await this.lookBehind(file, handle, stopped.end);
+        if (stopped?.file === file) await this.checkTail(file, handle, stopped.end);
       } finally {
         await handle.close();
       }
@@ -110,9 +115,9 @@ export class CommitLogReader {
     for (let at = 0, kept = 0; ; ) {
       const { bytesRead } = await handle.read(buffer, kept, buffer.length - kept, at + kept);
       const filled = kept + bytesRead;
-      if (bytesRead === 0 && at + filled < bytes) throw damaged(`${file} shrank while it was being read`);
+      if (bytesRead === 0 && at + filled < bytes) throw corrupt(`${file} shrank while it was being read`);
       const view = buffer.subarray(0, filled);
-      const records = isDledger ? dledgerRecords : oldRecords;
+      const records = isDledger ? dledgerRecords : legacyRecords;
       const { messages, used, end } = records(view, start + at, at + filled >= bytes);
       if (messages.length > 0) {
         this.end = start + at + used;
@@ -121,7 +126,7 @@ export class CommitLogReader {
       if (end !== undefined) return end;
       // The next message may be larger than the buffer.
       const next =
-        used > 0 ? buffer : new Uint8Array(Math.min(2 * buffer.length, oldMessageBytesMax + chunkBytes));
+        used > 0 ? buffer : new Uint8Array(Math.min(2 * buffer.length, legacyMessageBytesMax + chunkBytes));
       next.set(view.subarray(used));
       buffer = next;
       at += used;
@@ -130,7 +135,7 @@ export class CommitLogReader {
   }
 
   /** A crash can tear the last message. Valid messages after the tear indicate corruption instead. */
-  private async lookBehind(file: CommitLogFile, handle: FileHandle, end: RecordsEnd): Promise<void> {
+  private async checkTail(file: CommitLogFile, handle: FileHandle, end: RecordsEnd): Promise<void> {
     const buffer = Buffer.alloc(chunkBytes);
     const zeros = Buffer.alloc(chunkBytes);
     for (let at = Math.max(0, this.end - file.start); at < file.bytes; ) {
@@ -140,7 +145,7 @@ export class CommitLogReader {
       // be zeros.
       const isEmpty = read.equals(zeros.subarray(0, bytesRead));
       const found = isEmpty ? undefined : findRecord(read, file.start + at);
-      if (found !== undefined) throw hole(this.end, found);
+      if (found !== undefined) throw gapError(this.end, found);
       at += isEmpty ? buffer.length - 4 : buffer.length / 2;
     }
     if (end === "broken")

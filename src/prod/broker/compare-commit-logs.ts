@@ -5,7 +5,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { StoredMessage } from "../../core/broker/message.ts";
 import { decodeMessage } from "../../core/broker/message.ts";
 import { CommitLogReader, commitLogFiles } from "./commit-log-files.ts";
-import { readOldConfig } from "./old-config-files.ts";
+import { readLegacyConfig } from "./legacy-config-files.ts";
 
 /** The common prefix of two copies of a legacy commit log, and their first difference. */
 export interface Comparison {
@@ -96,7 +96,7 @@ async function compareMessages(a: Copy, b: Copy): Promise<Comparison> {
       return { same, to, next };
     }
     same += 1;
-    to = decodeMessage(one).place + one.length;
+    to = decodeMessage(one).commitLogOffset + one.length;
     if (!a.step()) await a.more();
     if (!b.step()) await b.more();
   }
@@ -105,7 +105,7 @@ async function compareMessages(a: Copy, b: Copy): Promise<Comparison> {
 /** Compares the imported content of the tables, ignoring their formatting. */
 function differentTables(a: string, b: string, warn: (text: string) => void): readonly string[] {
   const tablesOf = (directory: string): ReadonlyMap<string, string> => {
-    const { topics, groups, offsets, delayed } = readOldConfig(directory, warn);
+    const { topics, groups, offsets, delayed } = readLegacyConfig(directory, warn);
     const lines = (all: Iterable<unknown>): string =>
       [...all]
         .map((one) => JSON.stringify(one))

@@ -4,12 +4,12 @@ import type { Shape } from "../../core/broker/shapes.ts";
 import { InvalidRequest } from "../../core/broker/shapes.ts";
 import type { Permission } from "../../core/io/wire.ts";
 import { isFatal } from "../../core/wire/containment.ts";
-import type { ServerTls } from "../config/config.ts";
-import { clientRefusal } from "../tls/gatekeeper.ts";
+import type { ServerTls } from "../log/config.ts";
+import { clientRefusal } from "../tls/access-control.ts";
 import { identityOf } from "../tls/tls-identity.ts";
 import type { Contained } from "../wire/contained-log.ts";
-import type { Status } from "./grpc-forms.ts";
-import { codes, faultOf, refusal } from "./grpc-forms.ts";
+import type { Status } from "./grpc-status.ts";
+import { codes, faultOf, refusal } from "./grpc-status.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, object>, "metadata" | "getAuthContext" | "getPath" | "getPeer">;
 export type Handler = (call: never, done: never) => void;

@@ -1,15 +1,15 @@
 import { LogError } from "../../core/base/errors.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { decodeMessages } from "../../core/broker/message.ts";
 import type { RemotingCommand } from "../../core/broker/remoting.ts";
 import { isReceipt } from "../../core/broker/request-rules.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
-import { called } from "./broker-routes.ts";
-import type { Named, Status } from "./grpc-forms.ts";
-import { codes, faultOf, inLanes, ok, patience, refusal, statusOf } from "./grpc-forms.ts";
-import type { BodyLimits, Time } from "./message-form.ts";
-import { bodyLimitsOf, deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-form.ts";
-import { heldMs, Renewals } from "./renewals.ts";
+import { routeNamed } from "./broker-routes.ts";
+import type { Named, Status } from "./grpc-status.ts";
+import { codes, faultOf, leaderTimeouts, ok, refusal, runConcurrently, statusOf } from "./grpc-status.ts";
+import type { BodyLimits, Time } from "./message-format.ts";
+import { bodyLimitsOf, deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-format.ts";
+import { Renewals, renewalPeriodMs } from "./renewals.ts";
 
 export interface ReceiveRequest {
   readonly group: Named;
@@ -60,14 +60,14 @@ export class GrpcMessages {
     const { group, messageQueue, batchSize, longPollingTimeout, filterExpression } = request;
     const { topic, broker } = messageQueue;
     const isRenewed = request.autoRenew === true;
-    const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || heldMs;
+    const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
     const pollMs = Math.min(pollMsMax, msOf(longPollingTimeout));
     const { type = byTag, expression = "*" } = filterExpression ?? {};
     if (type > byTag)
       return [{ status: refusal(codes.unsupported, "messages are filtered by their tags, not by SQL") }];
-    const answer = await this.routes.askLeader(
+    const answer = await this.routes.sendToLeader(
       topic.name,
-      called(broker?.name),
+      routeNamed(broker?.name),
       {
         code: requests.popMessage,
         fields: {
@@ -79,11 +79,11 @@ export class GrpcMessages {
           exp: expression,
         },
       },
-      { ...patience, answerMsMax: pollMs + patience.answerMsMax },
+      { ...leaderTimeouts, responseMsMax: pollMs + leaderTimeouts.responseMsMax },
     );
-    if (answer.code === answers.pullNotFound)
+    if (answer.code === responseCodes.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
-    if (answer.code !== answers.success) return [{ status: statusOf(answer) }];
+    if (answer.code !== responseCodes.success) return [{ status: statusOf(answer) }];
     return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language) });
   }
 
@@ -102,7 +102,7 @@ export class GrpcMessages {
       if (message === undefined) {
         // The message can never be delivered and would block its queue. If dead-lettering fails, the next
         // delivery retries it.
-        this.giveUp(receipt).catch(() => undefined);
+        this.sendToDeadLetter(receipt).catch(() => undefined);
         continue;
       }
       if (autoRenew === true) this.hold(receipt, client);
@@ -114,7 +114,7 @@ export class GrpcMessages {
   private hold(delivery: SettleRequest, client: string): void {
     const hold = async (ms: number): Promise<boolean> => {
       const request = { ...delivery, invisibleDuration: timeOf(ms) };
-      return (await this.tell(requests.changeInvisibleTime, request)).code === codes.ok;
+      return (await this.sendReceipt(requests.changeInvisibleTime, request)).code === codes.ok;
     };
     this.renewals.add({ client, receipt: receiptKey(delivery), hold }, performance.now());
   }
@@ -122,10 +122,10 @@ export class GrpcMessages {
   /** Reports the outcome of a delivery, and stops renewing it. */
   private async settle(code: number, request: SettleRequest): Promise<Status> {
     await this.renewals.end(receiptKey(request));
-    return await this.tell(code, request);
+    return await this.sendReceipt(code, request);
   }
 
-  private async tell(code: number, request: SettleRequest): Promise<Status> {
+  private async sendReceipt(code: number, request: SettleRequest): Promise<Status> {
     const { group, topic, receiptHandle, invisibleDuration } = request;
     const [name, extraInfo = ""] = receiptHandle.split(" ");
     if (!isReceipt(extraInfo))
@@ -136,8 +136,13 @@ export class GrpcMessages {
       extraInfo,
       invisibleTime: String(msOf(invisibleDuration)),
     };
-    const answer = await this.routes.askLeader(topic.name, called(name), { code, fields }, patience);
-    return answer.code === answers.success ? ok : statusOf(answer);
+    const answer = await this.routes.sendToLeader(
+      topic.name,
+      routeNamed(name),
+      { code, fields },
+      leaderTimeouts,
+    );
+    return answer.code === responseCodes.success ? ok : statusOf(answer);
   }
 
   async acknowledge({ group, topic, entries: asked }: AckRequest): Promise<object> {
@@ -150,7 +155,7 @@ export class GrpcMessages {
       receiptHandle,
       status: skipped,
     }));
-    await inLanes(entries, async (entry) => {
+    await runConcurrently(entries, async (entry) => {
       try {
         entry.status = await this.settle(requests.ackMessage, {
           group,
@@ -172,7 +177,7 @@ export class GrpcMessages {
     return { status, receiptHandle: request.receiptHandle };
   }
 
-  async giveUp(request: SettleRequest): Promise<object> {
+  async sendToDeadLetter(request: SettleRequest): Promise<object> {
     return { status: await this.settle(requests.sendMessageBack, request) };
   }
 }

@@ -1,25 +1,25 @@
 import { gunzipSync } from "node:zlib";
 import { LogError } from "../../core/base/errors.ts";
 import { mebibyte } from "../../core/base/units.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../core/broker/limits.ts";
 import { hashOf } from "../../core/broker/message.ts";
 import { bytesOf } from "../../core/broker/shapes.ts";
 import type { BrokerRoutes, TopicRoute } from "./broker-routes.ts";
-import type { Status } from "./grpc-forms.ts";
+import type { Status } from "./grpc-status.ts";
 import {
   codes,
   faultOf,
-  inLanes,
+  leaderTimeouts,
   noTransactions,
   ok,
   overall,
-  patience,
   refusal,
+  runConcurrently,
   statusOf,
-} from "./grpc-forms.ts";
-import type { ClientMessage } from "./message-form.ts";
-import { encodings, messageTypes, msOf, storedProperties } from "./message-form.ts";
+} from "./grpc-status.ts";
+import type { ClientMessage } from "./message-format.ts";
+import { encodings, messageTypes, msOf, storedProperties } from "./message-format.ts";
 
 /** The limit on the total size of a request's bodies, after decompression. */
 const requestBytesMax = 16 * mebibyte;
@@ -65,7 +65,7 @@ export class GrpcSends {
       sequence.push(one);
     }
     const results = new Map<Prepared, Sent>();
-    await inLanes([...sequences.values()], async (sequence) => {
+    await runConcurrently([...sequences.values()], async (sequence) => {
       for (const one of sequence) {
         const sent = await this.sendOne(one);
         results.set(one, sent);
@@ -95,13 +95,13 @@ export class GrpcSends {
     try {
       const routes = await this.routes.routes(topic);
       if (routes.length === 0) return { status: refusal(codes.noTopic, `no broker has the topic ${topic}`) };
-      const answer = await this.routes.askLeader(
+      const answer = await this.routes.sendToLeader(
         topic,
         (some) => this.choose(some, messageGroup),
         { code: requests.sendMessageV2, fields, body },
-        patience,
+        leaderTimeouts,
       );
-      if (answer.code !== answers.success) return { status: statusOf(answer) };
+      if (answer.code !== responseCodes.success) return { status: statusOf(answer) };
       return {
         status: ok,
         messageId,

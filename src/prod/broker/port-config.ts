@@ -1,10 +1,10 @@
-import type { ServerTls } from "../config/config.ts";
+import { ApacheConfig } from "../config/apache-config.ts";
+import type { Rule } from "../config/apache-rules.ts";
+import { hostName, serverList, wholeNumber } from "../config/apache-rules.ts";
+import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
-import { OriginalConfig } from "../config/original-config.ts";
-import type { Rule } from "../config/original-rules.ts";
-import { hostName, serverList, wholeNumber } from "../config/original-rules.ts";
-import { readServerTls, tlsRules } from "../config/original-tls.ts";
+import type { ServerTls } from "../log/config.ts";
 
 /** Where a name server or a gRPC proxy listens. */
 export interface PortSettings {
@@ -14,7 +14,7 @@ export interface PortSettings {
   readonly warnings: readonly string[];
 }
 
-export interface EndpointSettings extends PortSettings {
+export interface GrpcProxySettings extends PortSettings {
   readonly nameServers: readonly string[];
 }
 
@@ -22,7 +22,7 @@ export const nameServersRule: Rule = serverList("127.0.0.1:9876", 9_876, ";");
 
 const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules };
 const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
-const endpointRules = {
+const grpcProxyRules = {
   grpcServerPort: wholeNumber(1, 65_535, 8_081),
   listenPort: wholeNumber(1, 65_535, 8_081),
   namesrvAddr: nameServersRule,
@@ -31,12 +31,9 @@ const endpointRules = {
 
 /** The keys that a name server honours, and those of the gRPC proxy. */
 export const nameServerKeys: readonly string[] = Object.keys(nameServerRules);
-export const endpointKeys: readonly string[] = Object.keys(endpointRules);
+export const grpcProxyKeys: readonly string[] = Object.keys(grpcProxyRules);
 
-type Reader<Key extends string> = Pick<
-  OriginalConfig<Key>,
-  "file" | "has" | "value" | "problems" | "warnings"
->;
+type Reader<Key extends string> = Pick<ApacheConfig<Key>, "file" | "has" | "value" | "problems" | "warnings">;
 
 /** As in RocketMQ, the variable `NAMESRV_ADDR` applies if the file has no `namesrvAddr`. */
 export function nameServersOf(config: Reader<"namesrvAddr">, environment: Environment): readonly string[] {
@@ -60,18 +57,18 @@ export function loadNameServerSettings(
   file: string | undefined,
   environment: Environment = process.env,
 ): PortSettings {
-  const config = new OriginalConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
+  const config = new ApacheConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
   const settings = { ...listening(config), port: config.number("listenPort") };
   config.check();
   return settings;
 }
 
 /** @param file properties, or RocketMQ's `rmq-proxy.json`. @throws LogError bad-configuration. */
-export function loadEndpointSettings(
+export function loadGrpcProxySettings(
   file: string | undefined,
   environment: Environment = process.env,
-): EndpointSettings {
-  const config = new OriginalConfig(file, endpointRules, rocketmqProxyKeys, environment);
+): GrpcProxySettings {
+  const config = new ApacheConfig(file, grpcProxyRules, rocketmqProxyKeys, environment);
   const port = config.number(config.either("listenPort", "grpcServerPort"));
   const settings = { ...listening(config), port, nameServers: nameServersOf(config, environment) };
   config.check();

@@ -2,19 +2,19 @@ import type { FaultCode } from "../../core/base/errors.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../core/broker/remoting.ts";
-import type { DialledWire } from "../../core/io/wire.ts";
+import type { OutboundWire } from "../../core/io/wire.ts";
 import { Turns } from "../base/turn.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 
 interface Link {
-  readonly ready: Promise<DialledWire>;
-  readonly waiting: Map<number, (answer: RemotingCommand | LogError) => void>;
+  readonly ready: Promise<OutboundWire>;
+  readonly waiting: Map<number, (response: RemotingCommand | LogError) => void>;
   /** Requests waiting for buffer space on the connection, in order, keyed by request id. */
   readonly unsent: Map<number, Uint8Array>;
 }
 
-const answerMsMax = 5_000;
+const responseMsMax = 5_000;
 
 /** A client of brokers and name servers, for the command-line tools. */
 export class RemotingClient {
@@ -31,24 +31,24 @@ export class RemotingClient {
    * @throws LogError unavailable if the server does not respond. Its `retry` is `unknown` once the request
    * has been sent.
    */
-  async ask(
+  async send(
     address: string,
     code: number,
     fields: Fields = {},
     body: Uint8Array = noBody,
-    msMax: number = answerMsMax,
+    msMax: number = responseMsMax,
   ): Promise<RemotingCommand> {
     // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
     this.requests = (this.requests % 0x7fff_ffff) + 1;
     const opaque = this.requests;
     // Encode before the first await: the caller may reuse its buffer.
-    const frame = encodeCommand({ code, opaque, isAnswer: false, isOneWay: false, fields, body });
+    const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields, body });
     const link = this.links.get(address) ?? this.dial(address);
     const connection = await link.ready;
     return await new Promise((resolve, reject) => {
       const fail = (fault: FaultCode, why: string): void =>
         reject(new LogError(fault, why, { retry: link.unsent.delete(opaque) ? "later" : "unknown" }));
-      const late = setTimeout(() => {
+      const timer = setTimeout(() => {
         link.waiting.delete(opaque);
         // The server may have died silently, so stop using this connection. Keep it open for requests still
         // in flight.
@@ -56,10 +56,10 @@ export class RemotingClient {
         if (link.waiting.size === 0) connection.close();
         fail("unavailable", `${address} did not respond within ${msMax} ms`);
       }, msMax);
-      link.waiting.set(opaque, (answer) => {
-        clearTimeout(late);
-        if (answer instanceof LogError) fail(answer.code, answer.message);
-        else resolve(answer);
+      link.waiting.set(opaque, (response) => {
+        clearTimeout(timer);
+        if (response instanceof LogError) fail(response.code, response.message);
+        else resolve(response);
       });
       link.unsent.set(opaque, frame);
       flush(link, connection);
@@ -68,24 +68,24 @@ export class RemotingClient {
 
   private dial(address: string): Link {
     const waiting: Link["waiting"] = new Map();
-    const ready = new Promise<DialledWire>((resolve, reject) => {
+    const ready = new Promise<OutboundWire>((resolve, reject) => {
       const lost = (why: string): void => {
         this.forget(address, link);
         const error = new LogError("unavailable", `${address} does not respond: ${why}`);
         reject(error);
-        for (const tell of waiting.values()) tell(error);
+        for (const notify of waiting.values()) notify(error);
       };
       const connection = this.wires.connect(address, remotingProtocol, {
         opened: () => resolve(connection),
         frame: (frame) => {
-          const answer = commandOf(frame);
-          if (answer === undefined) {
+          const response = commandOf(frame);
+          if (response === undefined) {
             connection.close();
             return lost("it does not speak RocketMQ's remoting protocol");
           }
-          const told = waiting.get(answer.opaque);
-          waiting.delete(answer.opaque);
-          told?.(answer);
+          const onResponse = waiting.get(response.opaque);
+          waiting.delete(response.opaque);
+          onResponse?.(response);
           if (waiting.size === 0 && this.links.get(address) !== link) connection.close();
         },
         drained: () => flush(link, connection),
@@ -104,14 +104,14 @@ export class RemotingClient {
   /** Rejects all pending requests. */
   async close(): Promise<void> {
     for (const { ready, waiting } of [...this.links.values()]) {
-      for (const tell of waiting.values()) tell(new LogError("stopping", "this client was closed"));
+      for (const notify of waiting.values()) notify(new LogError("stopping", "this client was closed"));
       waiting.clear();
       (await ready.catch(() => undefined))?.close();
     }
   }
 }
 
-function flush({ unsent }: Link, connection: DialledWire): void {
+function flush({ unsent }: Link, connection: OutboundWire): void {
   for (const [opaque, frame] of unsent) {
     if (!connection.send(frame)) return;
     unsent.delete(opaque);

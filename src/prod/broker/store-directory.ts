@@ -1,13 +1,13 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { Identity } from "../../core/storage/identity.ts";
-import { decodeIdentity } from "../../core/storage/identity.ts";
+import type { Identity } from "../../core/storage/format/identity.ts";
+import { decodeIdentity } from "../../core/storage/format/identity.ts";
 import { readSmallFile } from "../base/read-file.ts";
+import type { ApacheConfig } from "../config/apache-config.ts";
 import type { Machine } from "../config/machine.ts";
-import type { OriginalConfig } from "../config/original-config.ts";
 
 type Config = Pick<
-  OriginalConfig<"storePathRootDir" | "storePathCommitLog" | "storePathDLedgerCommitLog">,
+  ApacheConfig<"storePathRootDir" | "storePathCommitLog" | "storePathDLedgerCommitLog">,
   "file" | "isEmpty" | "value" | "has" | "named" | "refuse" | "foundData" | "problems" | "warnings"
 >;
 
@@ -55,8 +55,8 @@ export function storeDirectory(
     if (directory === "" || named === "" || path.relative(directory, named).split(path.sep)[0] !== "..")
       continue;
     const fact = `New messages are stored in ${directory} (storePathRootDir).`;
-    const isTakenOver = key === "storePathCommitLog" && namesIn(named).some((name) => /^\d{20}$/.test(name));
-    if (hasOwnLog(directory) || isTakenOver) config.warnings.push(`${config.named(key)}. ${fact}`);
+    const isImported = key === "storePathCommitLog" && namesIn(named).some((name) => /^\d{20}$/.test(name));
+    if (hasOwnLog(directory) || isImported) config.warnings.push(`${config.named(key)}. ${fact}`);
     else
       config.refuse(
         key,

@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { AppendResult } from "../../core/client/client.ts";
 import type { Appended, CallOptions } from "./client-options.ts";
-import { endingAtOnce } from "./tail-iterator.ts";
+import { withPromptClose } from "./tail-iterator.ts";
 
 /** The size of one atomic batch, and the limit on read-ahead. */
 export const batchEntriesMax = 1_024;
@@ -16,7 +16,7 @@ class ReadAhead<T> {
   private batch: Uint8Array[] = [];
   private bytes = 0;
   private reading = false;
-  private over = false;
+  private finished = false;
   private failure: { readonly error: unknown } | undefined;
   /**
    * Wakes the appender, which waits for an entry, or the reader, which waits for space. They never both wait.
@@ -32,39 +32,39 @@ class ReadAhead<T> {
 
   private async read(): Promise<void> {
     try {
-      while (!this.over) {
+      while (!this.finished) {
         this.reading = true;
         const { done, value } = await this.iterator.next();
         this.reading = false;
         if (done === true) break;
         const body = this.bodyOf(value);
-        while (!this.over && !this.hasRoom(body)) await this.news();
-        if (this.over) return;
+        while (!this.finished && !this.fitsBatch(body)) await this.changed();
+        if (this.finished) return;
         this.batch.push(body);
         this.bytes += body.length;
-        this.tell();
+        this.notify();
       }
     } catch (error) {
       // An iterator that threw has already ended. One that yielded an invalid entry must be closed.
       if (!this.reading) await this.end();
       this.failure ??= { error };
     }
-    this.over = true;
-    this.tell();
+    this.finished = true;
+    this.notify();
   }
 
-  private hasRoom(body: Uint8Array): boolean {
+  private fitsBatch(body: Uint8Array): boolean {
     const { length } = this.batch;
     return length === 0 || (length < batchEntriesMax && this.bytes + body.length <= batchBytesMax);
   }
 
-  private news(): Promise<void> {
+  private changed(): Promise<void> {
     return new Promise((resolve) => {
       this.wake = resolve;
     });
   }
 
-  private tell(): void {
+  private notify(): void {
     this.wake?.();
     this.wake = undefined;
   }
@@ -74,11 +74,11 @@ class ReadAhead<T> {
    * after the entries that preceded it.
    */
   async take(): Promise<readonly Uint8Array[] | undefined> {
-    while (this.batch.length === 0 && !this.over) await this.news();
+    while (this.batch.length === 0 && !this.finished) await this.changed();
     const { batch } = this;
     this.batch = [];
     this.bytes = 0;
-    this.tell();
+    this.notify();
     if (batch.length > 0) return batch;
     if (this.failure !== undefined) throw this.failure.error;
     return undefined;
@@ -86,11 +86,11 @@ class ReadAhead<T> {
 
   /** Stops reading and discards the buffer. @param error what `take` throws from then on. */
   async stop(error?: LogError): Promise<void> {
-    if (this.over) return;
-    this.over = true;
+    if (this.finished) return;
+    this.finished = true;
     this.batch = [];
     if (error !== undefined) this.failure = { error };
-    this.tell();
+    this.notify();
     await this.end();
   }
 
@@ -117,20 +117,20 @@ export function* appendedOf({ indexes, term, outcomes }: AppendResult): Generato
 }
 
 /** Splits a batch that the nodes reject as too large. A log with an application has a lower limit. */
-async function* inPieces(
+async function* appendSplit(
   batch: readonly Uint8Array[],
   append: (batch: readonly Uint8Array[]) => Promise<AppendResult>,
 ): AsyncGenerator<AppendResult> {
-  let most = batch.length;
+  let entriesMax = batch.length;
   for (let at = 0; at < batch.length; ) {
-    const piece = batch.slice(at, at + most);
+    const piece = batch.slice(at, at + entriesMax);
     try {
       yield await append(piece);
       at += piece.length;
     } catch (error) {
       const tooMany = error instanceof LogError && error.code === "batch-too-large";
       if (!tooMany || piece.length === 1) throw error;
-      most = piece.length >> 1;
+      entriesMax = piece.length >> 1;
     }
   }
 }
@@ -156,12 +156,12 @@ export function appendAll<T>(
     if (signal?.aborted === true) abort();
     try {
       for (let batch = await reader.take(); batch !== undefined; batch = await reader.take()) {
-        for await (const result of inPieces(batch, append)) yield* appendedOf(result);
+        for await (const result of appendSplit(batch, append)) yield* appendedOf(result);
       }
     } finally {
       signal?.removeEventListener("abort", abort);
       await reader.stop();
     }
   }
-  return endingAtOnce(results(), () => void ahead?.stop());
+  return withPromptClose(results(), () => void ahead?.stop());
 }

@@ -4,7 +4,7 @@ import { groupId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { parsePeers } from "../base/peer-list.ts";
-import { meant } from "../base/suggest.ts";
+import { suggestion } from "../base/suggest.ts";
 import type { TlsOptions } from "./client-options.ts";
 
 // Untyped programs also call the library, so arguments are validated and bad ones raise an error with a code.
@@ -62,7 +62,7 @@ export function checkedCluster(text: string): string {
  * Entries are copied into shared slabs of this size. One buffer per entry would dominate garbage collection
  * in a busy client.
  */
-const pieceBytes = 256 * 1_024;
+const slabBytes = 256 * 1_024;
 /** Larger entries get their own buffer. */
 const sharedBytesMax = 16 * 1_024;
 
@@ -72,7 +72,7 @@ const sharedBytesMax = 16 * 1_024;
  */
 export class EntryCopies {
   private readonly encoder = new TextEncoder();
-  private piece = new Uint8Array(0);
+  private slab = new Uint8Array(0);
   private used = 0;
 
   /**
@@ -88,11 +88,11 @@ export class EntryCopies {
         `an entry is ${kindOf(data)}; allowed: a string or a Uint8Array`,
       );
     if (data.length > sharedBytesMax) return new Uint8Array(data);
-    if (this.used + data.length > this.piece.length) {
-      this.piece = new Uint8Array(pieceBytes);
+    if (this.used + data.length > this.slab.length) {
+      this.slab = new Uint8Array(slabBytes);
       this.used = 0;
     }
-    const copy = this.piece.subarray(this.used, this.used + data.length);
+    const copy = this.slab.subarray(this.used, this.used + data.length);
     copy.set(data);
     this.used += data.length;
     return copy;
@@ -148,7 +148,7 @@ export function checkedObject<T extends object>(what: string, value: T): T {
 export function checkKeys(value: object, known: readonly string[]): void {
   const unknown = Object.keys(value).find((key) => !known.includes(key));
   if (unknown === undefined) return;
-  throw new LogError("bad-configuration", `unknown option ${shown(unknown)}.${meant(unknown, known)}`);
+  throw new LogError("bad-configuration", `unknown option ${shown(unknown)}.${suggestion(unknown, known)}`);
 }
 
 /** @throws LogError bad-configuration. */
@@ -201,6 +201,6 @@ function shown(value: unknown): string {
  * A copy for a generator, which reads and validates its options only later, when the caller may have reused
  * the object.
  */
-export function ownOptions<T>(options: T): T {
+export function copyOptions<T>(options: T): T {
   return typeof options === "object" && options !== null ? { ...options } : options;
 }

@@ -19,6 +19,7 @@ import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import type { EntrySource } from "./append-all.ts";
 import { appendAll, appendedOf } from "./append-all.ts";
+import { BackpressureQueue } from "./backpressure-queue.ts";
 import {
   checkedCluster,
   checkedGroup,
@@ -33,8 +34,8 @@ import {
   checkedTimeoutMs,
   checkedTls,
   checkKeys,
+  copyOptions,
   EntryCopies,
-  ownOptions,
 } from "./client-input.ts";
 import type {
   Appended,
@@ -45,9 +46,8 @@ import type {
   TailOptions,
 } from "./client-options.ts";
 import { optionNames } from "./client-options.ts";
-import { Reach } from "./reach.ts";
-import { RoomQueue } from "./room-queue.ts";
-import { endingAtOnce, TailIterator } from "./tail-iterator.ts";
+import { Reachability } from "./reachability.ts";
+import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
 
 /** What an in-process client shares with its node. */
@@ -64,10 +64,10 @@ export class LogClient {
   private readonly client: Client;
   private readonly clock: SystemClock;
   private readonly turns: Turns;
-  private readonly reach: Reach;
+  private readonly reachability: Reachability;
   private readonly timeoutMs: number;
   private readonly copies = new EntryCopies();
-  private readonly room: RoomQueue;
+  private readonly backpressure: BackpressureQueue;
   private closed = false;
 
   /**
@@ -79,7 +79,7 @@ export class LogClient {
     this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? 10_000);
     this.turns = host?.turns ?? new Turns();
     this.clock = new SystemClock(this.turns);
-    this.room = new RoomQueue(this.clock);
+    this.backpressure = new BackpressureQueue(this.clock);
     const sessions = checkedSwitch(options.sessions ?? true, "sessions");
     const config = clientConfig({
       group: checkedGroup(options.group ?? defaultGroup),
@@ -92,18 +92,18 @@ export class LogClient {
       ...(sessions ? {} : { requestTimeout: Math.min(Math.ceil(this.timeoutMs), 3_600_000) * 1_000 }),
     });
     const peers = (): readonly ClientPeer[] => this.client.peers;
-    const proven = new Map<Address, NodeId>();
-    this.reach = new Reach(peers, this.clock);
+    const verifiedNodes = new Map<Address, NodeId>();
+    this.reachability = new Reachability(peers, this.clock);
     const ports = {
       clock: this.clock,
-      network: this.reach.watch(
+      network: this.reachability.watch(
         host?.network ??
-          new DialNetwork({ turns: this.turns, dial: dialOf(checkedTls(options.tls), peers, proven) }),
+          new DialNetwork({ turns: this.turns, dial: dialOf(checkedTls(options.tls), peers, verifiedNodes) }),
       ),
       random: new HostRandom(),
-      provenAt: (address: Address) => proven.get(address),
+      provenAt: (address: Address) => verifiedNodes.get(address),
     };
-    this.client = new Client(config, ports, { drained: () => this.room.admit() });
+    this.client = new Client(config, ports, { drained: () => this.backpressure.admit() });
   }
 
   /**
@@ -138,7 +138,7 @@ export class LogClient {
     entries: EntrySource<Uint8Array | string>,
     given: CallOptions = {},
   ): AsyncGenerator<Appended, void, undefined> {
-    const options = ownOptions(given);
+    const options = copyOptions(given);
     return appendAll(checkedSource(entries), () => ({
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),
@@ -159,13 +159,13 @@ export class LogClient {
     return this.call(options, (done, started) => {
       const bodies = bodiesOf();
       const deadline = this.clock.monotonic() + this.micros(options);
-      const told: Done<AppendResult> = (error, result) =>
+      const onResult: Done<AppendResult> = (error, result) =>
         done(error, error === undefined ? pick(result) : (undefined as T));
       const begin = (): void =>
-        started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, told));
+        started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
       const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
       const refuse = (error: LogError): void => done(error, undefined as T);
-      const waiting = this.room.submit({ bytes, begin, refuse }, deadline);
+      const waiting = this.backpressure.submit({ bytes, begin, refuse }, deadline);
       if (waiting !== undefined) started(waiting);
     });
   }
@@ -277,7 +277,7 @@ export class LogClient {
     } catch (error) {
       const ended = error instanceof LogError && (error.code === "timeout" || error.code === "cancelled");
       // The leader continues the transfer even though the caller has stopped waiting.
-      if (!ended || !begun || !this.reach.anyHeard) throw error;
+      if (!ended || !begun || !this.reachability.anyHeard) throw error;
       const text = `leadership may or may not have moved to ${to}: ${error.message}`;
       throw new LogError("outcome-unknown", text, { cause: error });
     }
@@ -289,7 +289,7 @@ export class LogClient {
    */
   tail(options: TailOptions = {}): AsyncGenerator<LogEntry, void, undefined> {
     const end = new AbortController();
-    return endingAtOnce(this.entriesUntil(end.signal, ownOptions(options)), () => {
+    return withPromptClose(this.entriesUntil(end.signal, copyOptions(options)), () => {
       this.begin();
       end.abort();
     });
@@ -302,7 +302,7 @@ export class LogClient {
     const signal = checkedSignal(options);
     const { from = 0 } = options;
     const follow = checkedSwitch(options.follow ?? true, "follow");
-    const last = follow ? Number.POSITIVE_INFINITY : await this.lastOfClients(from, options);
+    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options);
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
@@ -329,7 +329,7 @@ export class LogClient {
    * The index of the newest committed client entry, or an index before `from`. A tail receives only client
    * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
-  private async lastOfClients(from: number, options: TailOptions): Promise<number> {
+  private async lastClientIndex(from: number, options: TailOptions): Promise<number> {
     let last = await this.readIndex(options);
     while (last >= from) {
       const fault = await this.get(last, { ...options, linearizable: false }).catch(
@@ -348,7 +348,7 @@ export class LogClient {
     if (this.closed) return Promise.resolve();
     this.closed = true;
     this.begin();
-    this.room.refuseAll(new LogError("cancelled", "the client was closed"));
+    this.backpressure.refuseAll(new LogError("cancelled", "the client was closed"));
     return new Promise((resolve) => this.client.close(() => resolve()));
   }
 
@@ -384,7 +384,7 @@ export class LogClient {
       const settled: Done<T> = (error, value) => {
         signal?.removeEventListener("abort", abort);
         if (error === undefined) resolve(value);
-        else reject(error instanceof LogError ? this.reach.explain(error, since, node) : error);
+        else reject(error instanceof LogError ? this.reachability.explain(error, since, node) : error);
       };
       signal?.addEventListener("abort", abort, { once: true });
       try {

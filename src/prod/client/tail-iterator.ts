@@ -21,7 +21,7 @@ export class TailIterator {
   private readonly options: TailIteratorOptions;
   private readonly batches: Batch[] = [];
   private error: Error | undefined;
-  private over = false;
+  private finished = false;
   private paused = false;
   private wake: (() => void) | undefined;
 
@@ -44,7 +44,7 @@ export class TailIterator {
   private take(batch: Batch, next: number): void {
     const wanted = batch.filter((entry) => entry.index <= this.options.last);
     if (wanted.length > 0) this.batches.push(wanted);
-    if (next > this.options.last) this.over = true;
+    if (next > this.options.last) this.finished = true;
     if (this.batches.length >= batchesMax && !this.paused) {
       this.paused = true;
       this.handle.pause();
@@ -54,7 +54,7 @@ export class TailIterator {
 
   private fail(error: Error): void {
     this.error ??= error;
-    this.over = true;
+    this.finished = true;
     this.wakeReader();
   }
 
@@ -67,22 +67,22 @@ export class TailIterator {
    * @returns undefined at the end. @throws the tail's error, after all earlier batches have been delivered.
    */
   async next(): Promise<Batch | undefined> {
-    while (this.batches.length === 0 && !this.over) {
+    while (this.batches.length === 0 && !this.finished) {
       if (this.paused) {
         this.paused = false;
         this.handle.resume();
         if (this.batches.length > 0) break;
       }
-      await this.awaitNews();
+      await this.waitForEntries();
     }
     const batch = this.batches.shift();
     if (batch === undefined && this.error !== undefined) throw this.error;
     return batch;
   }
 
-  private async awaitNews(): Promise<void> {
+  private async waitForEntries(): Promise<void> {
     const { idleMsMax } = this.options;
-    const late =
+    const idleTimer =
       idleMsMax === undefined
         ? undefined
         : setTimeout(
@@ -92,11 +92,11 @@ export class TailIterator {
     await new Promise<void>((resolve) => {
       this.wake = resolve;
     });
-    clearTimeout(late);
+    clearTimeout(idleTimer);
   }
 
   close(): void {
-    this.over = true;
+    this.finished = true;
     this.options.signal?.removeEventListener("abort", this.aborted);
     this.handle.close();
     this.wakeReader();
@@ -109,7 +109,7 @@ export class TailIterator {
  * @param close stops the generator's source.
  * @returns the generator, which now calls `close` before `return` and `throw`.
  */
-export function endingAtOnce<T>(
+export function withPromptClose<T>(
   values: AsyncGenerator<T, void, undefined>,
   close: () => void,
 ): AsyncGenerator<T, void, undefined> {

@@ -19,14 +19,14 @@ import type { TlsOptions } from "./client-options.ts";
 export function dialOf(
   tls: TlsOptions | undefined,
   peers: () => readonly ClientPeer[],
-  proven: Map<Address, NodeId>,
+  verifiedNodes: Map<Address, NodeId>,
 ): TlsDial | undefined {
   const context = contextFor(tls);
   if (context === undefined) return undefined;
   return {
     context,
     nodeAt: (address) => peers().find((peer) => peer.address === address)?.node || undefined,
-    found: (address, node) => proven.set(address, nodeId(node)),
+    found: (address, node) => verifiedNodes.set(address, nodeId(node)),
   };
 }
 

@@ -1,7 +1,7 @@
+import { escapeControls } from "../base/escape-controls.ts";
 import { parsePeers } from "../base/peer-list.ts";
-import { visible } from "../base/visible.ts";
+import type { ConfigRule } from "../log/config-keys.ts";
 import { isPem } from "../tls/tls-files.ts";
-import type { ConfigRule } from "./config-keys.ts";
 
 export type ConfigValue = string | number | boolean;
 
@@ -10,7 +10,7 @@ const pathBytesMax = 4_096;
 const pemBytesMax = 1_024 * 1_024;
 
 function isPath(text: string): boolean {
-  if (text === "" || text.length > pathBytesMax || visible(text) !== text) return false;
+  if (text === "" || text.length > pathBytesMax || escapeControls(text) !== text) return false;
   // Only a shell strips quotes and expands `~`. Here they would become names in the working directory.
   return !/^(["']|~(\/|$))/.test(text);
 }

@@ -1,6 +1,6 @@
 export type Environment = { readonly [name: string]: string | undefined };
 
-const own = /^QUORUMLOG_/;
+const ownPrefix = /^QUORUMLOG_/;
 /**
  * Kubernetes injects variables such as `QUORUMLOG_PORT=tcp://10.0.0.1:40911` for each service in a
  * container's namespace.
@@ -19,7 +19,7 @@ function setsNothing(name: string, value: string): boolean {
 export function variablesOf(environment: Environment): Environment {
   return Object.fromEntries(
     Object.entries(environment).filter(
-      ([name, value]) => own.test(name) && value !== undefined && !setsNothing(name, value),
+      ([name, value]) => ownPrefix.test(name) && value !== undefined && !setsNothing(name, value),
     ),
   );
 }
@@ -27,5 +27,5 @@ export function variablesOf(environment: Environment): Environment {
 /** Removes effectively unset variables from an environment, for this process and its children. */
 export function dropUnset(environment: { [name: string]: string | undefined }): void {
   for (const [name, value] of Object.entries(environment))
-    if (own.test(name) && value !== undefined && setsNothing(name, value)) delete environment[name];
+    if (ownPrefix.test(name) && value !== undefined && setsNothing(name, value)) delete environment[name];
 }

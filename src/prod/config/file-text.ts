@@ -9,9 +9,9 @@ const newline = 0x0a;
  */
 export function textOf(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  const marked = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
+  const hasBom = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
   // In UTF-16 without a BOM, every other byte of ASCII text is zero.
-  if (marked || (bytes.includes(0) && (first === 0) !== (second === 0)))
+  if (hasBom || (bytes.includes(0) && (first === 0) !== (second === 0)))
     throw new Error("it is UTF-16 text; save it as UTF-8");
   if (bytes.includes(0)) throw new Error("it contains zero bytes, so it is not a text file");
   const utf8 = new TextDecoder("utf-8", { fatal: true });

@@ -36,7 +36,7 @@ export interface KeyTable {
 export type KeyClass =
   | { readonly kind: "honoured" | "harmless" | "unknown" }
   | { readonly kind: "restricted"; readonly restriction: Restriction }
-  | { readonly kind: "misspelt"; readonly meant: string };
+  | { readonly kind: "misspelt"; readonly intended: string };
 
 export const words = (text: string): readonly string[] => text.split(/\s+/).filter((word) => word !== "");
 
@@ -68,7 +68,7 @@ const folded = (key: string): string =>
 const keyCharsMax = 96;
 
 /** Classifies the keys of a file. */
-export class KeySorter {
+export class KeyClassifier {
   private readonly honoured: readonly string[];
   private readonly table: KeyTable;
   /** Harmless keys come last, so that a tie in edit distance resolves to the safety key. */
@@ -96,13 +96,13 @@ export class KeySorter {
     if (restriction !== undefined) return { kind: "restricted", restriction };
     if (this.table.harmless.includes(bare)) return { kind: "harmless" };
     // Skip comments in the syntax of other formats.
-    const meant = /^(;|\/\/)/.test(key) || key.length > keyCharsMax ? undefined : this.meant(bare);
-    if (meant !== undefined) return { kind: "misspelt", meant };
+    const intended = /^(;|\/\/)/.test(key) || key.length > keyCharsMax ? undefined : this.intended(bare);
+    if (intended !== undefined) return { kind: "misspelt", intended };
     return { kind: this.table.harmless.some((name) => matches(name, bare)) ? "harmless" : "unknown" };
   }
 
   /** The safety key that is at most one edit away, or two for a long key. */
-  private meant(key: string): string | undefined {
+  private intended(key: string): string | undefined {
     const text = folded(key);
     let best: string | undefined;
     let bestDistance = text.length < 12 ? 2 : 3;

@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
-import { configKeys } from "./config-keys.ts";
-import { KeySorter } from "./key-table.ts";
+import { configKeys } from "../log/config-keys.ts";
+import { KeyClassifier } from "./key-table.ts";
 
 /**
  * Rejects a library option that was clearly meant as a setting but would be ignored: a misspelling of a known
@@ -13,11 +13,11 @@ export function checkOptionNames(
   known: readonly string[],
   elsewhere: (name: string) => string | undefined,
 ): void {
-  const sorter = new KeySorter(known, { product: "", restricted: [], harmless: [] });
+  const classifier = new KeyClassifier(known, { product: "", restricted: [], harmless: [] });
   for (const [name, value] of Object.entries(options)) {
-    const found = sorter.classOf(name);
+    const found = classifier.classOf(name);
     if (found.kind === "honoured" || value === undefined) continue;
-    const advice = found.kind === "misspelt" ? `Did you mean ${found.meant}?` : elsewhere(name);
+    const advice = found.kind === "misspelt" ? `Did you mean ${found.intended}?` : elsewhere(name);
     if (advice !== undefined) throw new LogError("bad-configuration", `unknown option ${name}. ${advice}`);
   }
 }

@@ -2,7 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { copyLog } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
 import type { ReadableLog } from "./open-to-read.ts";
-import { openToRead, readingsMax } from "./open-to-read.ts";
+import { openToRead, readAttemptsMax } from "./open-to-read.ts";
 import { placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** What a backup holds. */
@@ -22,14 +22,14 @@ export interface Backup {
 export async function makeBackup(from: string, to: string): Promise<Backup> {
   if (findLog(to) !== undefined)
     throw new LogError("wrong-directory", `${to} already has a log: use a new directory for each backup`);
-  for (let reading = 1; ; reading++) {
+  for (let attempt = 1; ; attempt++) {
     const log = await openToRead(from, "running");
     try {
       return await copyOf(log, to);
     } catch (error) {
       // The node may have trimmed entries that we had yet to copy. The next attempt starts after them.
-      const isGone = error instanceof LogError && ["damaged", "bad-configuration"].includes(error.code);
-      if (!log.isRunning || !isGone || reading === readingsMax) throw error;
+      const mayBeTrimmed = error instanceof LogError && ["damaged", "bad-configuration"].includes(error.code);
+      if (!log.isRunning || !mayBeTrimmed || attempt === readAttemptsMax) throw error;
     } finally {
       await log.close();
     }
@@ -39,9 +39,9 @@ export async function makeBackup(from: string, to: string): Promise<Backup> {
 async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
   const { group, cluster, node, voters } = log.identity;
   const { start, end, damage } = log.recovered;
-  const [hole] = damage;
-  if (hole !== undefined) {
-    const text = `entries ${hole.first} to ${hole.last} cannot be read: back up another node`;
+  const [corruptRange] = damage;
+  if (corruptRange !== undefined) {
+    const text = `entries ${corruptRange.first} to ${corruptRange.last} cannot be read: back up another node`;
     throw new LogError("damaged", text, { retry: "never" });
   }
   const place = placeFor(to, log.place);

@@ -7,11 +7,11 @@ import type { GroupState } from "../../core/commitlog/log-snapshot.ts";
 import { readSnapshot } from "../../core/commitlog/log-snapshot.ts";
 import type { Member } from "../../core/raft/members.ts";
 import { membersOf } from "../../core/raft/members.ts";
-import type { Identity } from "../../core/storage/identity.ts";
+import type { Identity } from "../../core/storage/format/identity.ts";
 import type { LogStore } from "../../core/storage/log-store.ts";
-import type { Opened } from "../../core/storage/open-store.ts";
-import { openStore } from "../../core/storage/open-store.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
+import type { Opened } from "../../core/storage/recovery/open-store.ts";
+import { openStore } from "../../core/storage/recovery/open-store.ts";
 import type { SnapshotFile } from "../../core/storage/snapshot-files.ts";
 import { Turns } from "../base/turn.ts";
 import { FileDisk } from "../ports/disk.ts";
@@ -103,7 +103,7 @@ class Copy {
     const fresh: Identity = {
       ...identity,
       ...this.target.identity,
-      incarnation: randomBytes(8).toString("hex"),
+      directoryId: randomBytes(8).toString("hex"),
       cluster: "",
       stage: "empty",
     };
@@ -116,7 +116,7 @@ class Copy {
       failed: (error: Error): void => this.fail(error),
       // Fail now, because an append would wait until space is freed.
       spaceChanged: (): void => {
-        if (this.store?.spare.full === true)
+        if (this.store?.preallocator.full === true)
           this.fail(new LogError("disk-full", `the disk of ${root} has no space for the copy`));
       },
     };
@@ -150,7 +150,7 @@ class Copy {
       for (const entry of entries) members = membersOf(entry) ?? members;
       end = await this.append(entries);
     }
-    const contents = ending?.({ incarnation: store.identity.incarnation, members }) ?? [];
+    const contents = ending?.({ incarnation: store.identity.directoryId, members }) ?? [];
     if (contents.length > 0) end = await this.append(encodeEntries(end, end.term + 1, contents));
     const { committed = end.index } = this.target;
     const { term } = end;
@@ -170,11 +170,11 @@ class Copy {
     return end;
   }
 
-  private until(isThere: () => boolean): Promise<void> {
+  private until(condition: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
       this.changed = (): void => {
         if (this.failure !== undefined) reject(this.failure);
-        else if (isThere()) resolve();
+        else if (condition()) resolve();
       };
       this.changed();
     });

@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { identityName } from "../../core/storage/identity.ts";
+import { identityName } from "../../core/storage/format/identity.ts";
 
 /**
  * The location of a log. A node's directory holds the process lock and a subdirectory for its group's log.
  */
-export interface LogPlace {
+export interface LogLocation {
   /** The node's directory. */
   readonly root: string;
   /** The log's directory within it. */
@@ -19,8 +19,8 @@ export interface LogPlace {
 }
 
 /** Matches the directories that `recover` set aside or left unfinished. */
-const asidePattern = /\.(former|unfinished)/;
-const isInUse = (name: string): boolean => !asidePattern.test(name);
+const inactivePattern = /\.(former|unfinished)/;
+const isInUse = (name: string): boolean => !inactivePattern.test(name);
 
 /**
  * Finds the log in a directory given by the user: either a configured data directory, or the log's own
@@ -31,14 +31,14 @@ const isInUse = (name: string): boolean => !asidePattern.test(name);
  */
 export function findLog(
   directory: string,
-  counts: (name: string) => boolean = isInUse,
-): LogPlace | undefined {
+  include: (name: string) => boolean = isInUse,
+): LogLocation | undefined {
   const at = path.resolve(directory);
   if (hasLog(at)) return { root: path.dirname(at), name: path.basename(at), below: "" };
-  const found: LogPlace[] = [];
-  for (const one of directoriesIn(at, counts)) {
+  const found: LogLocation[] = [];
+  for (const one of directoriesIn(at, include)) {
     if (hasLog(path.join(at, one))) found.push({ root: at, name: one, below: "" });
-    for (const two of directoriesIn(path.join(at, one), counts))
+    for (const two of directoriesIn(path.join(at, one), include))
       if (hasLog(path.join(at, one, two))) found.push({ root: path.join(at, one), name: two, below: one });
   }
   if (found.length < 2) return found[0];
@@ -50,11 +50,11 @@ function hasLog(directory: string): boolean {
   return fs.existsSync(path.join(directory, identityName));
 }
 
-function directoriesIn(directory: string, counts: typeof isInUse): string[] {
+function directoriesIn(directory: string, include: typeof isInUse): string[] {
   try {
     return fs
       .readdirSync(directory, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory() && counts(entry.name))
+      .filter((entry) => entry.isDirectory() && include(entry.name))
       .map(({ name }) => name)
       .sort();
   } catch (error) {

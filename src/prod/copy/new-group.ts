@@ -5,14 +5,14 @@ import { LogError } from "../../core/base/errors.ts";
 import { changeContent } from "../../core/commitlog/group-entry.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Member } from "../../core/raft/members.ts";
-import { trimmedFormatVersion } from "../../core/storage/format.ts";
-import { readIdentity } from "../../core/storage/identity.ts";
+import { trimmedFormatVersion } from "../../core/storage/format/format.ts";
+import { readIdentity } from "../../core/storage/format/identity.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import { lockDirectory } from "../ports/lock.ts";
-import { UntouchedDisk } from "../ports/untouched-disk.ts";
+import { OverlayDisk } from "../ports/overlay-disk.ts";
 import type { Copied } from "./copy-log.ts";
 import { copyLog } from "./copy-log.ts";
-import type { LogPlace } from "./find-log.ts";
+import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
 import type { ReadableLog } from "./open-to-read.ts";
 import { faultOf } from "./open-to-read.ts";
@@ -20,7 +20,7 @@ import { promisedTask } from "./promised.ts";
 import { findNameless, placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** The part of a stopped node's log, or of a backup, that can seed a new group. */
-export interface Remains {
+export interface RecoverableLog {
   readonly node: NodeId;
   readonly group: string;
   readonly cluster: string;
@@ -35,12 +35,16 @@ export interface Remains {
   readonly end: number;
 }
 
-export function remainsOf({ identity, recovered }: Pick<ReadableLog, "identity" | "recovered">): Remains {
+export function recoverableLogOf({
+  identity,
+  recovered,
+}: Pick<ReadableLog, "identity" | "recovered">): RecoverableLog {
   const { start, end, damage, meta, terms } = recovered;
-  const [hole] = damage;
+  const [corruptRange] = damage;
   const { divergedAt = Number.POSITIVE_INFINITY } = meta;
-  const last = Math.min(end.index, (hole?.first ?? Number.POSITIVE_INFINITY) - 1, divergedAt - 1);
-  const unread = hole !== undefined && `entries ${hole.first} to ${hole.last} cannot be read`;
+  const last = Math.min(end.index, (corruptRange?.first ?? Number.POSITIVE_INFINITY) - 1, divergedAt - 1);
+  const unread =
+    corruptRange !== undefined && `entries ${corruptRange.first} to ${corruptRange.last} cannot be read`;
   const differs = last < end.index && `entry ${divergedAt} diverges from a leader's log`;
   return {
     node: identity.node,
@@ -50,13 +54,13 @@ export function remainsOf({ identity, recovered }: Pick<ReadableLog, "identity" 
     last,
     term: terms.findLast(({ firstIndex }) => firstIndex <= last)?.term ?? start.term,
     bytes: end.pos - start.pos,
-    flaw: (hole !== undefined && last === hole.first - 1 ? unread : differs) || undefined,
+    flaw: (corruptRange !== undefined && last === corruptRange.first - 1 ? unread : differs) || undefined,
     end: end.index,
   };
 }
 
 /** Compares logs as an election does: by last term, then by length. */
-export function isLonger(one: Remains, other: Remains): boolean {
+export function isMoreUpToDate(one: RecoverableLog, other: RecoverableLog): boolean {
   return one.term === other.term ? one.last > other.last : one.term > other.term;
 }
 
@@ -73,7 +77,7 @@ export async function ownerOf(data: string): Promise<NodeId | undefined> {
   const place = findLog(data);
   if (place === undefined) return undefined;
   try {
-    return (await promisedTask(readIdentity(new UntouchedDisk(place.root), place.name))).node;
+    return (await promisedTask(readIdentity(new OverlayDisk(place.root), place.name))).node;
   } catch (error) {
     if (error instanceof LogError || error instanceof DiskFault) return undefined;
     throw error;
@@ -84,7 +88,7 @@ export async function ownerOf(data: string): Promise<NodeId | undefined> {
 export async function finishInterrupted(data: string): Promise<boolean> {
   const place = findNameless(data);
   if (place === undefined) return false;
-  const copy = await promisedTask(readIdentity(new UntouchedDisk(place.root), unfinishedName(place)));
+  const copy = await promisedTask(readIdentity(new OverlayDisk(place.root), unfinishedName(place)));
   // In any earlier stage the copy is incomplete.
   if (copy.stage !== "active") return false;
   putInPlace(place, undefined);
@@ -92,7 +96,7 @@ export async function finishInterrupted(data: string): Promise<boolean> {
 }
 
 /** The name under which the previous log is set aside, next to the new one. */
-export function formerName(place: LogPlace, now: Date): string {
+export function formerName(place: LogLocation, now: Date): string {
   return `${place.name}.former-${now.toISOString().slice(0, 19).replaceAll(/[-:]/g, "")}`;
 }
 
@@ -127,7 +131,7 @@ export async function makeNewGroup(
       changeContent({ kind: "format", version: trimmedFormatVersion }),
       changeContent({
         kind: "members",
-        members: membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(nobody)),
+        members: membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
       }),
     ];
     await copyLog(log, { root: place.root, name, identity, last, ending, small: false });
@@ -139,7 +143,7 @@ export async function makeNewGroup(
 }
 
 /** A learner whose address comes from the configuration. */
-function nobody(node: NodeId): Member {
+function learner(node: NodeId): Member {
   return { node, address: "", directory: "" };
 }
 

@@ -3,18 +3,18 @@ import { bodyOf } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { DiskLock } from "../../core/io/disk.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import type { Identity } from "../../core/storage/identity.ts";
-import { identityName, readIdentity } from "../../core/storage/identity.ts";
+import type { Identity } from "../../core/storage/format/identity.ts";
+import { identityName, readIdentity } from "../../core/storage/format/identity.ts";
+import { segmentNumber } from "../../core/storage/format/segment.ts";
 import type { ReadResult } from "../../core/storage/log-reader.ts";
 import type { LogStore } from "../../core/storage/log-store.ts";
 import { metaName } from "../../core/storage/meta-file.ts";
-import type { Opened, Recovered } from "../../core/storage/open-store.ts";
-import { openStore } from "../../core/storage/open-store.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
-import { segmentNumber } from "../../core/storage/segment.ts";
+import type { Opened, Recovered } from "../../core/storage/recovery/open-store.ts";
+import { openStore } from "../../core/storage/recovery/open-store.ts";
 import type { LogEntry } from "../client/client-options.ts";
-import { UntouchedDisk } from "../ports/untouched-disk.ts";
-import type { LogPlace } from "./find-log.ts";
+import { OverlayDisk } from "../ports/overlay-disk.ts";
+import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
 import { promised, promisedTask } from "./promised.ts";
 
@@ -22,11 +22,11 @@ const readBytesMax = 1_024 * 1_024;
 /** The active segment and the preallocated one. */
 const changingSegments = 2;
 /** How often to try reading a log whose node is deleting old segments concurrently. */
-export const readingsMax = 4;
+export const readAttemptsMax = 4;
 
 /** A log opened in place. Its directory is not modified: writes made by recovery are kept in memory. */
 export interface ReadableLog {
-  readonly place: LogPlace;
+  readonly place: LogLocation;
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly store: LogStore;
@@ -46,13 +46,19 @@ export async function openToRead(directory: string, use: "running" | "stopped"):
     let log: ReadableLog | undefined;
     try {
       log = await openOnce(directory, use);
-      if (!log.isRunning || log.recovered.damage.length === 0 || attempt === readingsMax) return log;
+      if (!log.isRunning || log.recovered.damage.length === 0 || attempt === readAttemptsMax) return log;
       await log.close();
     } catch (error) {
       // A node that trims its log may delete files while we read.
       const fault = faultOf(directory, error as Error);
-      const mayPass = fault instanceof LogError && ["damaged", "bad-configuration"].includes(fault.code);
-      if (use !== "running" || !mayPass || findLog(directory) === undefined || attempt === readingsMax)
+      const mayBeTransient =
+        fault instanceof LogError && ["damaged", "bad-configuration"].includes(fault.code);
+      if (
+        use !== "running" ||
+        !mayBeTransient ||
+        findLog(directory) === undefined ||
+        attempt === readAttemptsMax
+      )
         throw fault;
     }
   }
@@ -62,12 +68,12 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
   const place = findLog(directory);
   if (place === undefined) throw new DiskFault("missing", `no log in ${directory}`);
   const { root, name } = place;
-  const disk = new UntouchedDisk(root);
+  const disk = new OverlayDisk(root);
   const identity = await promisedTask(readIdentity(disk, name));
   const lock = await lockUnlessRunning(disk, use);
   try {
     const isRunning = lock === undefined;
-    if (isRunning) hold(disk, name);
+    if (isRunning) freeze(disk, name);
     const options = { ...defaultStoreLimits, ...identity, directory: name };
     const events = { synced: () => undefined, saved: () => undefined, failed: () => undefined };
     const { store, recovered } = await promised<Opened>((done) =>
@@ -85,7 +91,7 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
 }
 
 async function lockUnlessRunning(
-  disk: UntouchedDisk,
+  disk: OverlayDisk,
   use: "running" | "stopped",
 ): Promise<DiskLock | undefined> {
   try {
@@ -105,13 +111,13 @@ async function release(lock: DiskLock | undefined): Promise<void> {
  * killed at this moment. Metadata that refers to synced records is captured before the records, and newer
  * segments before older ones, so that nothing refers to data that we lack.
  */
-function hold(disk: UntouchedDisk, name: string): void {
-  disk.holdFile(`${name}/${identityName}`);
-  disk.holdFile(`${name}/${metaName}`);
+function freeze(disk: OverlayDisk, name: string): void {
+  disk.freezeFile(`${name}/${identityName}`);
+  disk.freezeFile(`${name}/${metaName}`);
   const numbers = (one: string): number => segmentNumber(one) ?? -1;
-  const segments = disk.holdList(name).filter((one) => numbers(one) >= 0);
+  const segments = disk.freezeList(name).filter((one) => numbers(one) >= 0);
   segments.sort((a, b) => numbers(b) - numbers(a));
-  for (const one of segments.slice(0, changingSegments)) disk.holdFile(`${name}/${one}`);
+  for (const one of segments.slice(0, changingSegments)) disk.freezeFile(`${name}/${one}`);
 }
 
 /** The log's entries from an index on, in batches. @throws LogError damaged. */

@@ -2,13 +2,13 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { syncDirectory } from "../ports/directory.ts";
-import type { LogPlace } from "./find-log.ts";
+import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
 
 const unfinished = ".unfinished";
 
 /** A log gets its final name only once it is durable, so that name never refers to a partial log. */
-export function unfinishedName({ name }: Pick<LogPlace, "name">): string {
+export function unfinishedName({ name }: Pick<LogLocation, "name">): string {
   return `${name}${unfinished}`;
 }
 
@@ -16,7 +16,7 @@ export function unfinishedName({ name }: Pick<LogPlace, "name">): string {
  * Finds an unfinished log where there is no finished one: a crash occurred between the two renames of
  * `putInPlace`, or earlier.
  */
-export function findNameless(directory: string): LogPlace | undefined {
+export function findNameless(directory: string): LogLocation | undefined {
   if (findLog(directory) !== undefined) return undefined;
   const found = findLog(directory, (name) => !/\.former/.test(name));
   return found?.name.endsWith(unfinished)
@@ -28,18 +28,18 @@ export function findNameless(directory: string): LogPlace | undefined {
  * Where a copy goes in the user's directory: in place of the log that is there, or else at the same relative
  * path as the source.
  */
-export function placeFor(directory: string, original: LogPlace): LogPlace {
-  const { name, below } = original;
+export function placeFor(directory: string, source: LogLocation): LogLocation {
+  const { name, below } = source;
   return findLog(directory) ?? { root: path.resolve(directory, below), name, below };
 }
 
 /** Deletes the remains of an interrupted copy. */
-export function removeUnfinished(place: LogPlace): void {
+export function removeUnfinished(place: LogLocation): void {
   fs.rmSync(path.join(place.root, unfinishedName(place)), { recursive: true, force: true });
 }
 
 /** Renames a complete log to its final name. Any existing log is renamed to `former`. */
-export function putInPlace(place: LogPlace, former: string | undefined): void {
+export function putInPlace(place: LogLocation, former: string | undefined): void {
   const { root, name } = place;
   try {
     if (former !== undefined) fs.renameSync(path.join(root, name), path.join(root, former));

@@ -39,23 +39,23 @@ export class AppendStream {
   private waitingBytes = 0;
   private appending = false;
   private blocked = false;
-  private ended = false;
-  private over = false;
+  private inputEnded = false;
+  private closed = false;
 
   constructor(options: AppendStreamOptions) {
     this.options = options;
     const { call } = options;
     call.on("end", () => {
-      this.ended = true;
+      this.inputEnded = true;
       this.next();
     });
     call.on("cancelled", () => {
-      this.over = true;
+      this.closed = true;
     });
   }
 
   arrived(arrival: Arrival): void {
-    if (this.over) return;
+    if (this.closed) return;
     this.waiting.push(arrival);
     this.waitingBytes += arrival.bytes;
     this.next();
@@ -63,26 +63,26 @@ export class AppendStream {
 
   /** Ends the call immediately. Unacknowledged messages may or may not be appended. */
   abort(fault: LogError): void {
-    if (this.over) return;
-    this.over = true;
+    if (this.closed) return;
+    this.closed = true;
     this.options.fail(fault, undefined);
   }
 
   private next(): void {
     const { call, fail } = this.options;
-    if (this.over) return;
+    if (this.closed) return;
     const [first] = this.waiting;
     if (!this.appending && !this.blocked && first !== undefined) {
-      if (first.group !== undefined) return this.append(first.group, this.together(first, first.group));
-      this.over = true;
+      if (first.group !== undefined) return this.append(first.group, this.batchSize(first, first.group));
+      this.closed = true;
       return fail(first.error as Error, undefined);
     }
-    if (first === undefined && this.ended && !this.appending) return void call.end();
-    this.pace();
+    if (first === undefined && this.inputEnded && !this.appending) return void call.end();
+    this.applyBackpressure();
   }
 
   /** How many queued messages fit into one atomic append. */
-  private together(first: Arrival, group: Group): number {
+  private batchSize(first: Arrival, group: Group): number {
     const { appendEntriesMax, appendBytesMax } = group.commitLogLimits;
     let [count, entries, bytes] = [1, first.bodies.length, first.bytes];
     // An empty message will be rejected, so it must not share a batch.
@@ -99,36 +99,36 @@ export class AppendStream {
 
   private append(group: Group, count: number): void {
     this.appending = true;
-    this.pace();
+    this.applyBackpressure();
     const bodies = this.waiting.slice(0, count).flatMap((one) => one.bodies);
     group.append({ session: 0, firstSequence: 0, bodies }, (error, appended) => {
-      if (this.over) return;
+      if (this.closed) return;
       if (error instanceof LogError && error.code === "pending-full") {
         return this.options.pause(() => {
-          if (!this.over) this.append(group, count);
+          if (!this.closed) this.append(group, count);
         });
       }
       const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
       if (fault !== undefined) {
-        this.over = true;
+        this.closed = true;
         return this.options.fail(fault, group);
       }
-      this.answer(count, appended);
+      this.respond(count, appended);
       this.appending = false;
       this.next();
     });
   }
 
-  private answer(count: number, { term, indexes, outcomes }: Appended): void {
+  private respond(count: number, { term, indexes, outcomes }: Appended): void {
     const { call, taken } = this.options;
     let at = 0;
     for (const { bodies, bytes } of this.waiting.splice(0, count)) {
       this.waitingBytes -= bytes;
       taken();
       const end = at + bodies.length;
-      const placed = { term, indexes: indexes.slice(at, end) };
+      const positions = { term, indexes: indexes.slice(at, end) };
       const more = call.write(
-        outcomes === undefined ? placed : { ...placed, outcomes: outcomes.slice(at, end) },
+        outcomes === undefined ? positions : { ...positions, outcomes: outcomes.slice(at, end) },
       );
       at = end;
       if (more || this.blocked) continue;
@@ -141,7 +141,7 @@ export class AppendStream {
     }
   }
 
-  private pace(): void {
+  private applyBackpressure(): void {
     const { call } = this.options;
     const bytesMax = this.waiting[0]?.group?.commitLogLimits.appendBytesMax ?? 0;
     const full = this.waiting.length >= arrivalsMax || this.waitingBytes >= bytesMax;

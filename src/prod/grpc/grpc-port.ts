@@ -6,15 +6,15 @@ import type {
   ServiceDefinition,
 } from "@grpc/grpc-js";
 import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
-import { joined } from "../../core/base/bytes.ts";
+import { concatBytes } from "../../core/base/bytes.ts";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
-import type { Accept, Entrance } from "../wire/entrance.ts";
 import type { IncomingBudget } from "../wire/frame-socket.ts";
 import type { Duplex } from "../wire/frame-stream.ts";
 import { bufferLimits, FrameStream } from "../wire/frame-stream.ts";
-import type { GrpcClients } from "./grpc-door.ts";
-import { GrpcDoor, limitUnsentBytes } from "./grpc-door.ts";
+import type { Accept, PortSecurity } from "../wire/port-security.ts";
+import type { GrpcClients } from "./grpc-acceptor.ts";
+import { GrpcAcceptor, limitUnsentBytes } from "./grpc-acceptor.ts";
 import { serverOptions } from "./grpc-options.ts";
 import { IncomingCalls } from "./incoming-calls.ts";
 import type { Frames } from "./proto.ts";
@@ -23,7 +23,7 @@ import { loadHealthService, loadLogService } from "./proto.ts";
 /** How long calls and connections may take to end when the port closes. */
 const shutdownMsMax = 300;
 /** A call that holds buffered input is cancelled if none of it is consumed for this long. */
-const standstillMsMax = 60_000;
+const stallMsMax = 60_000;
 const sweepEveryMs = 5_000;
 
 export type Handlers = { readonly [method: string]: (...call: never[]) => void };
@@ -40,12 +40,12 @@ export interface GrpcPortOptions {
   readonly turns: Turns;
   /** Without it the plain methods return `UNIMPLEMENTED`, and connections are not counted. */
   readonly service: GrpcService | undefined;
-  readonly entrance: Entrance;
+  readonly security: PortSecurity;
   readonly accept: Accept;
   /** The memory budget for input that has been received but not consumed. */
   readonly incoming: IncomingBudget;
   /** Called when a connection exceeds the connection limit. */
-  tooMany(from: string): void;
+  onLimitExceeded(from: string): void;
 }
 
 /**
@@ -56,32 +56,32 @@ export class GrpcPort {
   private readonly options: GrpcPortOptions;
   private readonly server: Server;
   private readonly injector: ConnectionInjector;
-  private readonly door: GrpcDoor;
+  private readonly acceptor: GrpcAcceptor;
   private readonly sweeps: NodeJS.Timeout;
   private readonly streams = new Set<FrameStream>();
 
   constructor(options: GrpcPortOptions) {
     this.options = options;
-    const { entrance, service, tooMany } = options;
+    const { security, service, onLimitExceeded } = options;
     const incoming = new IncomingCalls(options.incoming, () => performance.now());
-    this.sweeps = setInterval(() => incoming.sweep(standstillMsMax), sweepEveryMs).unref();
-    this.door = new GrpcDoor({ entrance, incoming, clients: service, tooMany });
-    this.server = new Server({ ...serverOptions, interceptors: [this.door.interceptor] });
+    this.sweeps = setInterval(() => incoming.sweep(stallMsMax), sweepEveryMs).unref();
+    this.acceptor = new GrpcAcceptor({ security, incoming, clients: service, onLimitExceeded });
+    this.server = new Server({ ...serverOptions, interceptors: [this.acceptor.interceptor] });
     const log = loadLogService();
     this.server.addService(log, {
-      ...this.counted(log, service?.handlers ?? {}),
+      ...this.metered(log, service?.handlers ?? {}),
       Session: (call: AnyCall) => this.serve(call),
     });
     if (service !== undefined) this.server.addService(loadHealthService(), { Check: healthOf(service) });
     // TLS is terminated before this point, so gRPC sees plaintext.
     this.injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
-    this.door.attach(this.server);
+    this.acceptor.attach(this.server);
     limitUnsentBytes(this.server);
   }
 
   /** A connection that opens with the HTTP/2 preface. */
   inject(socket: net.Socket): void {
-    this.door.enter(socket, (entered) => this.injector.injectConnection(entered));
+    this.acceptor.accept(socket, (entered) => this.injector.injectConnection(entered));
   }
 
   /**
@@ -96,11 +96,11 @@ export class GrpcPort {
   }
 
   private serve(call: AnyCall): void {
-    const { turns, entrance, accept } = this.options;
+    const { turns, security, accept } = this.options;
     const from = call.getPeer();
-    const { incoming } = this.door;
+    const { incoming } = this.acceptor;
     const stream = new FrameStream(turns, bufferLimits.client);
-    const over = (reason: CloseReason): void => {
+    const onEnd = (reason: CloseReason): void => {
       this.streams.delete(stream);
       stream.finish(reason);
     };
@@ -108,7 +108,7 @@ export class GrpcPort {
     call.sendMetadata(new Metadata());
     turns.enter();
     const duplex = callDuplex(call, () => this.streams.delete(stream));
-    const events = entrance.admit(from, "client", stream, accept);
+    const events = security.admit(from, "client", stream, accept);
     // The node may have closed it immediately, because of its connection limit.
     if (stream.isEnded) return duplex.end();
     stream.attach(duplex, events);
@@ -118,24 +118,24 @@ export class GrpcPort {
       for (const frame of frames) stream.receive(frame);
     });
     call.on("end", () => {
-      over("closed");
+      onEnd("closed");
       call.end();
     });
-    call.on("cancelled", () => over("reset"));
-    call.on("error", () => over("protocol"));
+    call.on("cancelled", () => onEnd("reset"));
+    call.on("error", () => onEnd("protocol"));
   }
 
   /**
    * Wraps the client-streaming methods, so that each message is charged until its handler has consumed it.
    */
-  private counted(service: ServiceDefinition, handlers: Handlers): Handlers {
+  private metered(service: ServiceDefinition, handlers: Handlers): Handlers {
     const entries = Object.entries(handlers).map(([name, handler]) => {
       if (service[name]?.requestStream !== true) return [name, handler] as const;
       const call = (request: AnyCall): void => {
-        const { incoming } = this.door;
+        const { incoming } = this.acceptor;
         // The handler emits this event, because a message that it has only queued still uses memory.
         request.on("taken", () => incoming?.taken());
-        readSingly(request);
+        disableReadAhead(request);
         handler(request as never);
       };
       return [name, call] as const;
@@ -154,24 +154,24 @@ function healthOf(service: GrpcService): handleUnaryCall<{ readonly service: str
 }
 
 /** grpc-js reads ahead 16 messages of up to 4 MiB each, and has no option to change that. */
-function readSingly(call: AnyCall): void {
+function disableReadAhead(call: AnyCall): void {
   const { _readableState: state } = call as unknown as { _readableState: { highWaterMark: number } };
   state.highWaterMark = 1;
 }
 
-function callDuplex(call: AnyCall, over: () => void): Duplex {
+function callDuplex(call: AnyCall, onEnd: () => void): Duplex {
   return {
     write: (frames, done) =>
       call.write(
-        frames.map(({ first, rest }) => (rest.length === 0 ? first : joined([first, ...rest]))),
+        frames.map(({ first, rest }) => (rest.length === 0 ? first : concatBytes([first, ...rest]))),
         done,
       ),
     end: () => {
-      over();
+      onEnd();
       call.end();
     },
     cancel: () => {
-      over();
+      onEnd();
       call.emit("error", { code: status.INVALID_ARGUMENT, details: "the frames violate the protocol" });
     },
   };

@@ -3,10 +3,10 @@ import type { IncomingBudget } from "../wire/frame-socket.ts";
 /** The prefix of each message: a compression flag and a 32-bit big-endian length. */
 const headerBytes = 5;
 /** Fixed overhead per chunk and per message. Without it, a flood of empty ones would cost nothing. */
-const pieceCost = 256;
+const chunkCost = 256;
 const messageCost = 512;
 /** The list of costs is compacted once this many entries, and at least half of it, have been consumed. */
-const keptMax = 1_024;
+const consumedCostsMax = 1_024;
 
 /**
  * Accounts for one call's unconsumed input. Bytes are charged from the moment they arrive, whether they are
@@ -17,17 +17,17 @@ export class IncomingCall {
   private readonly refuse: () => void;
   private readonly ended: () => void;
   private readonly now: () => number;
-  private over = false;
+  private closed = false;
   private held = 0;
   /** The costs of complete messages, in order. Those before `next` have been consumed. */
-  private whole: number[] = [];
+  private messageCosts: number[] = [];
   private next = 0;
   /** The cost of the incomplete last message so far, and its parser state. */
   private partial = 0;
   private header = 0;
   private length = 0;
   private missing = 0;
-  private since = 0;
+  private progressAt = 0;
 
   constructor(budget: IncomingBudget, now: () => number, refuse: () => void, ended: () => void) {
     this.budget = budget;
@@ -37,80 +37,83 @@ export class IncomingCall {
   }
 
   /** @returns whether the chunk fits the budget. If not, the call is rejected and its input is released. */
-  take(piece: Uint8Array): boolean {
+  take(chunk: Uint8Array): boolean {
     // Input after the end of a call is discarded as it arrives.
-    if (this.over) return true;
-    if (this.held === 0) this.since = this.now();
-    const cost = this.parse(piece);
+    if (this.closed) return true;
+    if (this.held === 0) this.progressAt = this.now();
+    const cost = this.parse(chunk);
     if (this.budget.take(cost)) {
       this.held += cost;
       return true;
     }
-    this.giveUp();
+    this.abort();
     return false;
   }
 
   /** The handler consumed the oldest message. */
   taken(): void {
-    const cost = this.whole[this.next];
-    if (this.over || cost === undefined) return;
+    const cost = this.messageCosts[this.next];
+    if (this.closed || cost === undefined) return;
     this.next += 1;
     // On a long-lived call the list rarely empties, because the next message usually arrives before the last
     // is consumed.
-    if (this.next === this.whole.length || (this.next >= keptMax && this.next * 2 >= this.whole.length)) {
-      this.whole = this.whole.slice(this.next);
+    if (
+      this.next === this.messageCosts.length ||
+      (this.next >= consumedCostsMax && this.next * 2 >= this.messageCosts.length)
+    ) {
+      this.messageCosts = this.messageCosts.slice(this.next);
       this.next = 0;
     }
-    this.give(cost);
-    this.since = this.now();
+    this.release(cost);
+    this.progressAt = this.now();
   }
 
   /** The handler consumed all input, as a unary call does. */
   takenAll(): void {
-    while (this.whole.length > 0 && !this.over) this.taken();
+    while (this.messageCosts.length > 0 && !this.closed) this.taken();
   }
 
   /** The call has ended: releases its input. */
   end(): void {
-    if (this.over) return;
-    this.give(this.held);
-    this.over = true;
+    if (this.closed) return;
+    this.release(this.held);
+    this.closed = true;
     this.ended();
   }
 
   /** Aborts the call if it holds input and has stalled. */
   sweep(before: number): void {
-    if (this.held > 0 && this.since < before) this.giveUp();
+    if (this.held > 0 && this.progressAt < before) this.abort();
   }
 
-  private giveUp(): void {
+  private abort(): void {
     this.end();
     this.refuse();
   }
 
-  private give(cost: number): void {
+  private release(cost: number): void {
     this.held -= cost;
-    this.budget.give(cost);
+    this.budget.release(cost);
   }
 
   /** @returns the cost of the chunk, including the overhead of the messages that begin in it. */
-  private parse(piece: Uint8Array): number {
-    let cost = pieceCost;
-    this.partial += pieceCost;
+  private parse(chunk: Uint8Array): number {
+    let cost = chunkCost;
+    this.partial += chunkCost;
     let at = 0;
-    while (at < piece.length) {
+    while (at < chunk.length) {
       if (this.header < headerBytes) {
         if (this.header === 0) {
           cost += messageCost;
           this.partial += messageCost;
-        } else this.length = this.length * 256 + (piece[at] as number);
+        } else this.length = this.length * 256 + (chunk[at] as number);
         at += 1;
         cost += 1;
         this.partial += 1;
         this.header += 1;
         if (this.header === headerBytes) this.missing = this.length;
       } else {
-        const some = Math.min(piece.length - at, this.missing);
+        const some = Math.min(chunk.length - at, this.missing);
         at += some;
         cost += some;
         this.partial += some;
@@ -122,7 +125,7 @@ export class IncomingCall {
   }
 
   private finish(): void {
-    this.whole.push(this.partial);
+    this.messageCosts.push(this.partial);
     this.partial = 0;
     this.header = 0;
     this.length = 0;

@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { ReadGate, ReadTurns } from "../../core/node/read-pace.ts";
-import { loadsWithin, ReadPace } from "../../core/node/read-pace.ts";
+import type { ReadBudget, ReadGate } from "../../core/node/read-throttle.ts";
+import { loadsWithin, ReadThrottle } from "../../core/node/read-throttle.ts";
 import { bufferLimits } from "../wire/frame-stream.ts";
 import { streamsMax } from "./grpc-options.ts";
 
@@ -12,9 +12,9 @@ import { streamsMax } from "./grpc-options.ts";
 const readsMax = 4 * streamsMax;
 
 export interface LogConnectionOptions {
-  readonly turns: ReadTurns;
+  readonly turns: ReadBudget;
   /** The limit on a connection's unread response bytes. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** Response bytes that the client has not read yet. */
   unsentBytes(): number;
   /** Called once, when the connection closes. */
@@ -27,24 +27,24 @@ export interface LogConnectionOptions {
  */
 export class LogConnection {
   private readonly options: LogConnectionOptions;
-  private readonly pace: ReadPace;
+  private readonly throttle: ReadThrottle;
   private reads = 0;
   private open = true;
 
   constructor(options: LogConnectionOptions) {
     this.options = options;
-    const { turns, answerBytesMax } = options;
-    const unsentMax = Math.min(bufferLimits.client.bufferBytesMax, answerBytesMax);
-    this.pace = new ReadPace({
-      turns,
-      loadsMax: loadsWithin(answerBytesMax),
-      takesMore: () => this.open && options.unsentBytes() < unsentMax,
+    const { turns: budget, responseBytesMax } = options;
+    const unsentMax = Math.min(bufferLimits.client.bufferBytesMax, responseBytesMax);
+    this.throttle = new ReadThrottle({
+      budget,
+      loadsMax: loadsWithin(responseBytesMax),
+      isWritable: () => this.open && options.unsentBytes() < unsentMax,
     });
   }
 
   /** The gate that its reads must pass. */
   get gate(): ReadGate {
-    return this.pace;
+    return this.throttle;
   }
 
   /** Counts a read until it completes. @throws LogError pending-full. */
@@ -61,13 +61,13 @@ export class LogConnection {
 
   /** The client has read some data. */
   drained(): void {
-    this.pace.pump();
+    this.throttle.pump();
   }
 
   close(): void {
     if (!this.open) return;
     this.open = false;
-    this.pace.clear();
+    this.throttle.clear();
     this.options.closed();
   }
 }

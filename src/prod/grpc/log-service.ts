@@ -14,7 +14,7 @@ import { second } from "../../core/base/units.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
 import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
-import type { ReadEntry, TailAnswer } from "../../core/node/reads.ts";
+import type { ReadEntry, TailResponse } from "../../core/node/reads.ts";
 import type { Turns } from "../base/turn.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import { logContained } from "../wire/contained-log.ts";
@@ -53,7 +53,7 @@ const tailRound = { entriesMax: 1_024, bytesMax: 1_024 * 1_024, wait: 5 * second
  * Longer than an election. A node that is unavailable for this long may be partitioned, or may need an
  * operator.
  */
-const tailPatience = 4 * second;
+const tailRetryTimeout = 4 * second;
 const tailRetryMs = 100;
 /** How many characters of an unknown group's name appear in the error. */
 const shownMax = 64;
@@ -113,14 +113,14 @@ export class LogService {
   /** Registers a connection; undefined if the node's connection limit is reached. */
   connected(from: string, unsentBytes: () => number): LogConnection | undefined {
     const node = this.node();
-    const giveBack = node.takePlace();
-    if (giveBack === undefined) return undefined;
+    const release = node.takePlace();
+    if (release === undefined) return undefined;
     const connection = new LogConnection({
       turns: node.readTurns,
-      answerBytesMax: node.config.limits.connectionAnswerBytesMax,
+      responseBytesMax: node.config.limits.connectionAnswerBytesMax,
       unsentBytes,
       closed: () => {
-        giveBack();
+        release();
         if (this.connections.get(from) === connection) this.connections.delete(from);
       },
     });
@@ -150,18 +150,18 @@ export class LogService {
       });
     }),
     Get: this.unary<GetRequest>((group, { index }, done, connection) => {
-      const answered = answer(done, (entry: ReadEntry) => ({
+      const onEntry = mapResult(done, (entry: ReadEntry) => ({
         index: entry.index,
         term: entry.term,
         data: entry.body,
       }));
-      group.get(index, true, connection.read(answered, bytesOf), connection.gate);
+      group.get(index, true, connection.read(onEntry, bytesOf), connection.gate);
     }),
     OpenSession: this.unary<GroupRequest>((group, _request, done) => {
-      group.openSession(answer(done, (session) => ({ session })));
+      group.openSession(mapResult(done, (session) => ({ session })));
     }),
     ReadIndex: this.unary<GroupRequest>((group, _request, done) => {
-      group.readIndex(answer(done, (index) => ({ index })));
+      group.readIndex(mapResult(done, (index) => ({ index })));
     }),
     Status: this.unary<GroupRequest>((group, _request, done) => done(undefined, group.status())),
     AppendStream: this.appendStream(),
@@ -253,32 +253,32 @@ export class LogService {
     connection: LogConnection,
     group: Group,
   ): void {
-    let over = false;
+    let closed = false;
     let refusedSince = Number.POSITIVE_INFINITY;
-    let waiting: Done<TailAnswer> | undefined;
+    let waiting: Done<TailResponse> | undefined;
     call.on("cancelled", () => {
-      over = true;
+      closed = true;
       // Free the tail's slot for another client.
       if (waiting !== undefined) group.cancelTail(waiting);
     });
     const fail = (error: Error): void => {
-      if (!over) call.emit("error", this.statusOf(error, call.request.group));
-      over = true;
+      if (!closed) call.emit("error", this.statusOf(error, call.request.group));
+      closed = true;
     };
     const next = (from: number, last: number): void => this.guard(() => read(from, last), fail);
     const read = (from: number, last: number): void => {
-      if (over) return;
+      if (closed) return;
       if (from > last) return void call.end();
-      const done: Done<TailAnswer> = (error, tail) => {
+      const done: Done<TailResponse> = (error, tail) => {
         waiting = undefined;
-        if (over) return;
+        if (closed) return;
         if (error === undefined) {
           refusedSince = Number.POSITIVE_INFINITY;
           return this.guard(() => sendTail(call, connection, tail, () => next(tail.next, last)), fail);
         }
         const now = this.turns.now();
         refusedSince = Math.min(refusedSince, now);
-        if (!isUnavailable(error) || now - refusedSince >= tailPatience) return fail(error);
+        if (!isUnavailable(error) || now - refusedSince >= tailRetryTimeout) return fail(error);
         this.pause(() => {
           this.turns.enter();
           next(from, last);
@@ -294,7 +294,7 @@ export class LogService {
     next(from, Number.POSITIVE_INFINITY);
     // Send headers now, so that a client that follows an idle log sees the call succeed. A call that fails
     // before its headers is retried by gRPC.
-    if (!over) call.sendMetadata(new Metadata());
+    if (!closed) call.sendMetadata(new Metadata());
   }
 
   private statusOf(error: Error, groupName: string): Partial<ServiceError> & { code: status } {
@@ -309,8 +309,8 @@ export class LogService {
     }
     // Report an election as UNAVAILABLE, so that gRPC's built-in retries, which see only the status, handle
     // it.
-    const passing = fault.code === "not-leader" && leaderless;
-    const code = passing ? undefined : grpcCodes[fault.code];
+    const isElection = fault.code === "not-leader" && leaderless;
+    const code = isElection ? undefined : grpcCodes[fault.code];
     return { code: code ?? status.UNAVAILABLE, details: fault.message, metadata };
   }
 }
@@ -319,7 +319,7 @@ export class LogService {
 function sendTail(
   call: { write(message: object, sent: () => void): unknown },
   connection: LogConnection,
-  tail: TailAnswer,
+  tail: TailResponse,
   sent: () => void,
 ): void {
   if (tail.entries.length === 0) return void setImmediate(sent);
@@ -349,7 +349,7 @@ function batchOf(data: readonly Buffer[]) {
   return { session: 0, firstSequence: 0, bodies };
 }
 
-function answer<T>(done: Done<object>, make: (value: T) => object): Done<T> {
+function mapResult<T>(done: Done<object>, make: (value: T) => object): Done<T> {
   return (error, value) => {
     if (error !== undefined) done(error, {});
     else done(undefined, make(value));

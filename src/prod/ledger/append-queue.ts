@@ -23,12 +23,12 @@ export class AppendQueue {
 
   constructor(writer: LedgerWriter) {
     this.writer = writer;
-    writer.onRoom = () => this.admit();
+    writer.onCapacity = () => this.admit();
   }
 
   append(data: Uint8Array, entryId: number | undefined, done: Done<number>): void {
     const waiter = { data, entryId, done };
-    if (this.waiters.length === 0 && this.hasBegun(waiter)) return;
+    if (this.waiters.length === 0 && this.tryBegin(waiter)) return;
     if (this.waiters.length >= waitersMax || this.bytes + data.length > waiterBytesMax) {
       const text = `${this.waiters.length} appends of ${this.bytes} bytes are already waiting for the bookies`;
       return done(new LedgerFault("pending-full", text), -1);
@@ -43,7 +43,7 @@ export class AppendQueue {
     else this.drained.push(done);
   }
 
-  private hasBegun({ data, entryId, done }: Waiter): boolean {
+  private tryBegin({ data, entryId, done }: Waiter): boolean {
     try {
       this.writer.append(data, done, entryId);
     } catch (error) {
@@ -57,7 +57,7 @@ export class AppendQueue {
     if (this.waiters.length === 0) return;
     let begun = 0;
     for (const waiter of this.waiters) {
-      if (!this.hasBegun(waiter)) break;
+      if (!this.tryBegin(waiter)) break;
       this.bytes -= waiter.data.length;
       begun += 1;
     }
@@ -65,6 +65,6 @@ export class AppendQueue {
     if (this.waiters.length > 0) return;
     const { drained } = this;
     this.drained = [];
-    for (const tell of drained) tell();
+    for (const notify of drained) notify();
   }
 }

@@ -1,11 +1,7 @@
 import * as os from "node:os";
 import { joinAddress } from "../base/address.ts";
-import { exposureOf } from "../config/exposure.ts";
-import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
-import type { Machine } from "../config/machine.ts";
-import { thisMachine } from "../config/machine.ts";
-import { OriginalConfig } from "../config/original-config.ts";
-import type { Rule } from "../config/original-rules.ts";
+import { ApacheConfig } from "../config/apache-config.ts";
+import type { Rule } from "../config/apache-rules.ts";
 import {
   anyText,
   hostName,
@@ -13,20 +9,24 @@ import {
   serverList,
   trueOrFalse,
   wholeNumber,
-} from "../config/original-rules.ts";
+} from "../config/apache-rules.ts";
+import { exposureOf } from "../config/exposure.ts";
+import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
+import type { Machine } from "../config/machine.ts";
+import { thisMachine } from "../config/machine.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 
 /** Where a cluster of bookies keeps its metadata. */
-export interface MetadataPlace {
+export interface MetadataLocation {
   readonly zkServers: string;
   readonly ledgersRoot: string;
 }
 
 /** The supported settings of a bookie's configuration file. */
-export interface BookieSettings extends MetadataPlace {
+export interface BookieSettings extends MetadataLocation {
   readonly zkTimeoutMs: number;
   /** Where a release that ignored `metadataServiceUri` may have registered this bookie, and the cluster id in its cookie. */
-  readonly formerMetadata?: (MetadataPlace & { readonly instanceId: string }) | undefined;
+  readonly formerMetadata?: (MetadataLocation & { readonly instanceId: string }) | undefined;
   readonly host: string;
   readonly port: number;
   readonly advertised: string;
@@ -48,7 +48,7 @@ const zkServers = serverList("localhost:2181", 2_181, ",");
 const isZnode = (value: string): boolean => /^(\/[^/\s]+)+$/.test(value);
 
 /** Ignores the layout in the scheme, because the cluster's `LAYOUT` znode defines it. */
-function placeOfUri(uri: string): MetadataPlace | undefined {
+function locationOfUri(uri: string): MetadataLocation | undefined {
   const form = /^zk(?:\+(?:null|flat|hierarchical|longhierarchical))?:\/\/([^/]+)(\/.*?)\/?$/i;
   const [, hosts = "", ledgersRoot = ""] = form.exec(uri) ?? [];
   const servers = zkServers.normalise?.(hosts) ?? "";
@@ -59,7 +59,7 @@ const rules = {
   metadataServiceUri: {
     fallback: "",
     allowed: "zk+hierarchical://host:port;host:port/path",
-    fits: (value) => placeOfUri(value) !== undefined,
+    fits: (value) => locationOfUri(value) !== undefined,
   },
   zkServers,
   zkTimeout: wholeNumber(100, 600_000, 10_000),
@@ -81,7 +81,7 @@ const rules = {
   allowInsecure: trueOrFalse,
 } satisfies { readonly [key: string]: Rule };
 
-type Config = OriginalConfig<keyof typeof rules>;
+type Config = ApacheConfig<keyof typeof rules>;
 
 /** The keys that a bookie honours. */
 export const bookieKeys: readonly string[] = Object.keys(rules);
@@ -92,7 +92,7 @@ export function loadBookieSettings(
   readOnly = false,
   machine: Machine = thisMachine(),
 ): BookieSettings {
-  const config: Config = new OriginalConfig(file, rules, bookkeeperKeys, machine.environment);
+  const config: Config = new ApacheConfig(file, rules, bookkeeperKeys, machine.environment);
   const advertised = config.value("advertisedAddress") || os.hostname();
   const host = config.value("listenHost") || advertised;
   const port = config.number("bookiePort");
@@ -126,11 +126,11 @@ function metadataOf(
   instanceId: string | undefined,
 ): Pick<BookieSettings, "zkServers" | "ledgersRoot" | "formerMetadata"> {
   const older = { zkServers: config.value("zkServers"), ledgersRoot: config.value("zkLedgersRootPath") };
-  const place = placeOfUri(config.value("metadataServiceUri")) ?? older;
-  if (place.zkServers === older.zkServers && place.ledgersRoot === older.ledgersRoot) return place;
+  const location = locationOfUri(config.value("metadataServiceUri")) ?? older;
+  if (location.zkServers === older.zkServers && location.ledgersRoot === older.ledgersRoot) return location;
   for (const key of ["zkServers", "zkLedgersRootPath"] as const)
     if (config.has(key)) config.warnings.push(`${config.named(key)}, but metadataServiceUri overrides it`);
-  return { ...place, formerMetadata: instanceId === undefined ? undefined : { ...older, instanceId } };
+  return { ...location, formerMetadata: instanceId === undefined ? undefined : { ...older, instanceId } };
 }
 
 function checkExposure(config: Config, host: string): void {

@@ -3,11 +3,11 @@ import * as path from "node:path";
 import type { Cookie } from "../../core/ledger/metadata/cookie.ts";
 import { decodeCookie } from "../../core/ledger/metadata/cookie.ts";
 import { readSmallFile } from "../base/read-file.ts";
+import type { ApacheConfig } from "../config/apache-config.ts";
 import type { Machine } from "../config/machine.ts";
-import type { OriginalConfig } from "../config/original-config.ts";
 
 type Config = Pick<
-  OriginalConfig<"journalDirectory" | "journalDirectories" | "ledgerDirectories" | "indexDirectories">,
+  ApacheConfig<"journalDirectory" | "journalDirectories" | "ledgerDirectories" | "indexDirectories">,
   "value" | "has" | "named" | "refuse" | "foundData" | "warnings"
 >;
 

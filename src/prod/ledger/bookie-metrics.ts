@@ -38,7 +38,7 @@ export class BookieMetrics {
     gauge(
       "quorumlog_bookie_lacking_ledgers",
       "Under-replicated ledgers in the cluster; NaN while that is unknown",
-      (one) => one.lackingLedgers ?? Number.NaN,
+      (one) => one.underReplicatedLedgers ?? Number.NaN,
     );
     gauge(
       "quorumlog_bookie_metadata_mismatch",

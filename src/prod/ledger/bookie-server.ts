@@ -11,18 +11,18 @@ import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
-import { logSilence } from "../metadata/log-silence.ts";
-import { whenAnswered } from "../metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
+import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
-import { HttpServer } from "../server/http.ts";
+import { HttpServer } from "../service/http.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
-import { copiesLogged, returnWaitsText } from "./copies-logged.ts";
+import { logAutoRecovery, rejoinWaitingText } from "./recovery-log.ts";
 import { logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
@@ -31,7 +31,7 @@ const metadataMsMax = 30_000;
 /** The interval between checks for lost bookies. */
 const repairInterval = 5 * second;
 /** A startup that waits this long for other bookies reports the reason to its caller. */
-const returnPatienceMs = 10_000;
+const rejoinNoticeMs = 10_000;
 /** The minimum interval between checks of free disk space. */
 const capacityMs = 1_000;
 
@@ -46,13 +46,13 @@ export class BookieServer {
   private waiting: string | undefined;
   private unwatch = (): void => undefined;
   private capacity = { total: 0, free: 0 };
-  private begunAt = 0;
+  private startedAt = 0;
   private capacityAt = Number.NEGATIVE_INFINITY;
 
-  private waits: (reason: string) => void = () => undefined;
+  private onWaiting: (reason: string) => void = () => undefined;
 
   constructor(settings: BookieSettings, logger: Logger) {
-    const logged = copiesLogged(logger);
+    const logged = logAutoRecovery(logger);
     const logRefusal = logRefusals(logger);
     this.settings = settings;
     this.logger = logger;
@@ -73,7 +73,7 @@ export class BookieServer {
         wire: new WireTcp({ turns, contained: logContained(logger) }),
         random: new HostRandom(),
         metadata: this.metadata,
-        capacity: () => this.room(),
+        capacity: () => this.diskCapacity(),
       },
       {
         metadataProblem: (problem) =>
@@ -94,9 +94,9 @@ export class BookieServer {
         },
         collected: (ledgers) => logger.info(`garbage collection forgot ${ledgers} deleted ledgers`),
         ...logged,
-        returnWaits: (reason) => {
-          logged.returnWaits(reason);
-          this.noteRejoinWait(returnWaitsText(reason));
+        rejoinBlocked: (reason) => {
+          logged.rejoinBlocked(reason);
+          this.noteRejoinWait(rejoinWaitingText(reason));
         },
       },
     );
@@ -117,10 +117,10 @@ export class BookieServer {
 
   private noteRejoinWait(reason: string): void {
     this.waiting = reason;
-    if (performance.now() - this.begunAt > returnPatienceMs) this.waits(reason);
+    if (performance.now() - this.startedAt > rejoinNoticeMs) this.onWaiting(reason);
   }
 
-  private room(): { readonly total: number; readonly free: number } {
+  private diskCapacity(): { readonly total: number; readonly free: number } {
     const now = performance.now();
     if (now - this.capacityAt < capacityMs) return this.capacity;
     this.capacityAt = now;
@@ -135,21 +135,21 @@ export class BookieServer {
    * @param onWaiting is called repeatedly with the reason while startup depends on other bookies.
    * @throws LogError
    */
-  async start(waits: (reason: string) => void = () => undefined): Promise<void> {
+  async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
     const { settings } = this;
-    this.waits = waits;
-    this.begunAt = performance.now();
+    this.onWaiting = onWaiting;
+    this.startedAt = performance.now();
     for (const warning of settings.warnings) this.logger.warn(warning);
-    const { blocks, bavail, bsize } = await roomOf(settings.ledgerDirectory);
+    const { blocks, bavail, bsize } = await statFileSystem(settings.ledgerDirectory);
     this.capacity = { total: blocks * bsize, free: bavail * bsize };
     try {
       const servers = `${settings.zkServers} (zkServers)`;
-      await whenAnswered(this.metadata, servers, metadataMsMax, (line) => this.logger.warn(line));
+      await waitForMetadata(this.metadata, servers, metadataMsMax, (line) => this.logger.warn(line));
       if (settings.httpPort !== 0) await this.http.listen({ host: settings.host, port: settings.httpPort });
       await new Promise<void>((resolve, reject) => {
         this.node.start((error) => (error === undefined ? resolve() : reject(faultOf(error, settings))));
       });
-      this.unwatch = logSilence(this.metadata, settings.zkServers, this.logger);
+      this.unwatch = logMetadataOutage(this.metadata, settings.zkServers, this.logger);
     } catch (error) {
       await this.stop();
       throw error;
@@ -164,7 +164,7 @@ export class BookieServer {
   }
 }
 
-async function roomOf(directory: string): Promise<fs.StatsFs> {
+async function statFileSystem(directory: string): Promise<fs.StatsFs> {
   await fs.promises.mkdir(directory, { recursive: true });
   return await fs.promises.statfs(directory);
 }

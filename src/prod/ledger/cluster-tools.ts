@@ -13,8 +13,8 @@ import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
 import { joinAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
-import { whenAnswered } from "../metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import type { BookieSettings } from "./bookie-config.ts";
@@ -33,7 +33,7 @@ export async function withMetadata<T>(
     turns,
   );
   try {
-    await whenAnswered(metadata, zkServers, connectMsMax);
+    await waitForMetadata(metadata, zkServers, connectMsMax);
     return await work(metadata);
   } finally {
     await new Promise<void>((resolve) => metadata.close(() => resolve()));

@@ -1,16 +1,18 @@
 import { LogError } from "../../core/base/errors.ts";
 import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
-import type { BookieSettings, MetadataPlace } from "./bookie-config.ts";
+import type { BookieSettings, MetadataLocation } from "./bookie-config.ts";
 import { settled, withMetadata } from "./cluster-tools.ts";
 
 /** Returns the id of the cluster at a location; undefined if there is none. */
-export type ClusterAt = (place: MetadataPlace) => Promise<{ readonly id: string | undefined } | "no-answer">;
+export type ClusterAt = (
+  place: MetadataLocation,
+) => Promise<{ readonly id: string | undefined } | "no-answer">;
 
 /** Each attempt waits 10 s, so the total matches the normal startup timeout for metadata servers. */
-const triesMax = 3;
+const attemptsMax = 3;
 
-const askServers =
+const queryServers =
   (zkTimeoutMs: number): ClusterAt =>
   async ({ zkServers, ledgersRoot }) => {
     try {
@@ -30,7 +32,7 @@ const askServers =
  */
 export async function withOwnCluster(
   settings: BookieSettings,
-  clusterAt: ClusterAt = askServers(settings.zkTimeoutMs),
+  clusterAt: ClusterAt = queryServers(settings.zkTimeoutMs),
 ): Promise<BookieSettings> {
   const { formerMetadata: former } = settings;
   if (former === undefined) return settings;
@@ -40,7 +42,7 @@ export async function withOwnCluster(
   const advice = `Earlier releases ignored that key. If this bookie ran under one, ${lines}.`;
   let current = await clusterAt(settings);
   // Metadata servers and bookies often start together.
-  for (let tries = 1; current === "no-answer" && tries < triesMax; tries++)
+  for (let tries = 1; current === "no-answer" && tries < attemptsMax; tries++)
     current = await clusterAt(settings);
   // Do not fall back on the former location: it may hold an outdated copy of the same cluster.
   if (current === "no-answer") throw new LogError("unavailable", `${named} does not respond. ${advice}`);

@@ -5,17 +5,17 @@ import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { Turns } from "../base/turn.ts";
 import { checkedObject, checkedText, checkedTimeoutMs, checkKeys } from "../client/client-input.ts";
-import { whenAnswered } from "../metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { argument, checkedCreate, checkedLedgerId, checkedOpen } from "./ledger-input.ts";
 import type { CreateLedgerOptions, LedgerClientOptions, OpenLedgerOptions } from "./ledger-options.ts";
 import { clientOptionNames } from "./ledger-options.ts";
-import type { ReadSide } from "./read-ledger.ts";
-import { faultFor, ReadLedger } from "./read-ledger.ts";
-import { WrittenLedger } from "./written-ledger.ts";
+import type { ClientContext } from "./read-handle.ts";
+import { faultFor, ReadHandle } from "./read-handle.ts";
+import { WriteHandle } from "./write-handle.ts";
 
 /** How long the first call waits for a metadata server. */
 const connectMsMax = 10_000;
@@ -29,9 +29,9 @@ export class LedgerClient {
   private readonly turns = new Turns();
   private readonly metadata: ZookeeperMetadata;
   private readonly ledgers: Ledgers;
-  private readonly side: ReadSide;
+  private readonly context: ClientContext;
   private isClosed = false;
-  private answered: Promise<void> | undefined;
+  private connecting: Promise<void> | undefined;
 
   /** @throws LedgerFault bad-arguments. */
   constructor(options: LedgerClientOptions = {}) {
@@ -43,28 +43,28 @@ export class LedgerClient {
     const network = new WireTcp({ turns: this.turns });
     const ports = { clock, network, random: new HostRandom(), metadata: this.metadata };
     this.ledgers = new Ledgers(ports, { root: ledgersRoot });
-    this.side = { turns: this.turns, limits: this.ledgers.limits, isClosed: () => this.isClosed };
+    this.context = { turns: this.turns, limits: this.ledgers.limits, isClosed: () => this.isClosed };
   }
 
   /**
    * Creates a ledger, with this client as its only writer. @throws LedgerFault not-enough-bookies,
    * ledger-exists, ...
    */
-  async create(options: CreateLedgerOptions = {}): Promise<WrittenLedger> {
+  async create(options: CreateLedgerOptions = {}): Promise<WriteHandle> {
     const checked = checkedCreate(options);
     const writer = await this.call<LedgerWriter>((done) => this.ledgers.create(checked, done));
-    return new WrittenLedger(writer, this.side);
+    return new WriteHandle(writer, this.context);
   }
 
   /**
    * Opens a ledger for reading. A ledger that is still open is first recovered and closed, unless `recover`
    * is false.
    */
-  async open(ledgerId: bigint | number, options: OpenLedgerOptions = {}): Promise<ReadLedger> {
+  async open(ledgerId: bigint | number, options: OpenLedgerOptions = {}): Promise<ReadHandle> {
     const id = checkedLedgerId(ledgerId);
     const checked = checkedOpen(options);
     const reader = await this.call<LedgerReader>((done) => this.ledgers.open(id, checked, done));
-    return new ReadLedger(reader, this.side);
+    return new ReadHandle(reader, this.context);
   }
 
   /** @returns whether the ledger existed. Its bookies reclaim the disk space later. */
@@ -93,16 +93,16 @@ export class LedgerClient {
     if (!this.isClosed) await this.connected();
     this.turns.enter();
     return await new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.side, error))));
+      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.context, error))));
     });
   }
 
   private connected(): Promise<void> {
-    this.answered ??= whenAnswered(this.metadata, this.servers, connectMsMax).catch((error: Error) => {
-      this.answered = undefined;
-      throw faultFor(this.side, new LedgerFault("metadata-unavailable", error.message, error));
+    this.connecting ??= waitForMetadata(this.metadata, this.servers, connectMsMax).catch((error: Error) => {
+      this.connecting = undefined;
+      throw faultFor(this.context, new LedgerFault("metadata-unavailable", error.message, error));
     });
-    return this.answered;
+    return this.connecting;
   }
 }
 

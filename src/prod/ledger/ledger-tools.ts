@@ -17,8 +17,8 @@ import { lastEntry } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { Turns } from "../base/turn.ts";
-import { whenAnswered } from "../metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
@@ -68,7 +68,7 @@ export class LedgerTools {
     const ports = { clock, metadata, random: new HostRandom(), network: new WireTcp({ turns }) };
     let tools: LedgerTools | undefined;
     try {
-      await whenAnswered(metadata, zkServers, connectMsMax);
+      await waitForMetadata(metadata, zkServers, connectMsMax);
       const layout = await settled(readLayout(metadata, ledgersRoot));
       tools = new LedgerTools(ports, new LedgerStore(metadata, ledgersRoot, layout), turns);
       return await work(tools);
@@ -111,7 +111,7 @@ export class LedgerTools {
     const reader = await this.run(
       wait<LedgerReader>((done) => this.ledgers.open(ledgerId, { password, recover }, done)),
     );
-    const last = Math.min(to, reader.lastConfirmed);
+    const last = Math.min(to, reader.lastAddConfirmed);
     if (bookie !== undefined) {
       const digest = digestOf(metadata.digestType ?? "CRC32", password);
       return yield* this.readAt(bookie, ledgerId, { from, to: last }, digest);
@@ -147,23 +147,23 @@ export class LedgerTools {
       );
     const password = new Uint8Array(0);
     const digests = (["CRC32C", "CRC32", "HMAC"] as const).map((type) => digestOf(type, password));
-    const digest = digests.find((one) => one.holds(last, entryHeadBytes)) ?? digestOf("DUMMY", password);
+    const digest = digests.find((one) => one.verify(last, entryHeadBytes)) ?? digestOf("DUMMY", password);
     const { entryId } = decodeEntry(digest, last, { ledgerId, entryId: lastEntry });
     yield* this.readAt(bookie, ledgerId, { from, to: Math.min(to, entryId) }, digest);
   }
 
   private async bodyAt(bookie: string, ledgerId: bigint, entryId: number): Promise<Uint8Array | undefined> {
-    const answer = await this.run(this.ask(bookie, ledgerId, entryId));
-    if (answer?.type === "read" && answer.status === "EOK") return answer.body;
-    if (answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER") return undefined;
-    throw new LedgerFault("bookies-unavailable", `${bookie}: ${answer?.status ?? "no response"}`);
+    const response = await this.run(this.requestEntry(bookie, ledgerId, entryId));
+    if (response?.type === "read" && response.status === "EOK") return response.body;
+    if (response?.status === "ENOENTRY" || response?.status === "ENOLEDGER") return undefined;
+    throw new LedgerFault("bookies-unavailable", `${bookie}: ${response?.status ?? "no response"}`);
   }
 
-  private *ask(bookie: string, ledgerId: bigint, entryId: number): Task<BookieResponse | undefined> {
-    const question = { type: "read" as const, ledgerId, entryId };
+  private *requestEntry(bookie: string, ledgerId: bigint, entryId: number): Task<BookieResponse | undefined> {
+    const request = { type: "read" as const, ledgerId, entryId };
     const { readTimeout } = this.ledgers.limits;
     return yield* wait<BookieResponse | undefined>((done) =>
-      this.bookies.ask(bookie, question, readTimeout, (answer) => done(undefined, answer)),
+      this.bookies.sendRequest(bookie, request, readTimeout, (response) => done(undefined, response)),
     );
   }
 }

@@ -1,6 +1,6 @@
 import type { Logger } from "pino";
 import type { Status } from "../../core/ledger/protocol/status.ts";
-import { Silence } from "../server/logging.ts";
+import { LogRateLimiter } from "../service/logging.ts";
 
 const sameRefusalMs = 10_000;
 /** Readers and recoveries receive these in normal operation. */
@@ -10,9 +10,11 @@ const routine: ReadonlySet<Status> = new Set(["ENOENTRY", "ENOLEDGER", "EFENCED"
 export function logRefusals(
   logger: Pick<Logger, "warn">,
 ): (operation: string, status: Status, why?: string) => void {
-  const silence = new Silence();
+  const rateLimiter = new LogRateLimiter();
   return (operation, status, why) => {
-    const skipped = routine.has(status) ? undefined : silence.heard(`${operation} ${status}`, sameRefusalMs);
+    const skipped = routine.has(status)
+      ? undefined
+      : rateLimiter.admit(`${operation} ${status}`, sameRefusalMs);
     if (skipped === undefined) return;
     const more = skipped === 0 ? "" : ` (${skipped} more since the last report)`;
     logger.warn(`Refused a request (${operation}, ${status})${why === undefined ? "" : `: ${why}`}${more}`);

@@ -11,18 +11,18 @@ import { MetadataService } from "../../core/metadata/service.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
 import { Node } from "../../core/node/node.ts";
-import { OwnNetwork } from "../../core/node/own-network.ts";
+import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
-import { TraceLog } from "../server/logging.ts";
-import { TcpNetwork } from "../server/network.ts";
-import { tellOpening } from "../server/opening.ts";
-import { nodesOf, PeerReach } from "../server/peer-reach.ts";
-import { startFault } from "../server/start-fault.ts";
-import { peersOnly } from "../tls/peers-only.ts";
+import { TraceLog } from "../service/logging.ts";
+import { TcpNetwork } from "../service/network.ts";
+import { nodesOf, PeerReachability } from "../service/peer-reachability.ts";
+import { peersOnly } from "../service/peers-only.ts";
+import { startFault } from "../service/start-fault.ts";
+import { withStartupProgress } from "../service/startup-progress.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { ownDirectory, refuseUnaccountedData } from "./data-directory.ts";
@@ -30,7 +30,7 @@ import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 const group = groupId("metadata");
 /** The placeholder address of a standalone node, which does not listen for peers. */
-const alone = "127.0.0.1:0";
+const standaloneAddress = "127.0.0.1:0";
 
 /** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
@@ -48,16 +48,16 @@ export class MetadataNode {
     this.disk = new FileDisk(path.join(config.dataLogDir, ownDirectory), turns);
     const self: NodeId = nodeId(`zk${config.serverId}`);
     const peers: readonly PeerAddress[] =
-      config.servers.length === 0 ? [{ node: self, address: alone }] : config.servers;
-    const own = peers.find(({ node }) => node === self)?.address ?? alone;
+      config.servers.length === 0 ? [{ node: self, address: standaloneAddress }] : config.servers;
+    const own = peers.find(({ node }) => node === self)?.address ?? standaloneAddress;
     const others = (): readonly PeerAddress[] => nodesOf(this.node).filter(({ node }) => node !== self);
     const tcp =
       peers.length > 1
-        ? new PeerReach(others, logger).watch(
+        ? new PeerReachability(others, logger).watch(
             new TcpNetwork({ turns, ...peersOnly(config.tls, () => nodesOf(this.node)) }),
           )
         : undefined;
-    const network = new OwnNetwork(own, clock, tcp);
+    const network = new InProcessNetwork(own, clock, tcp);
     const random = new HostRandom();
     this.service = new MetadataService({
       self,
@@ -65,11 +65,11 @@ export class MetadataNode {
       peers,
       own: () => this.node.groups.get(group),
       ports: { clock, network, random },
-      doors: config.doors.map(({ address, secure }) => ({
+      listeners: config.listeners.map(({ address, secure }) => ({
         address,
         wires: new WireTcp({ turns, tls: secure ? config.tls : undefined, contained: logContained(logger) }),
       })),
-      turnedAway: (host, why) => logger.debug({ host }, `rejected a client: ${why}`),
+      onRejected: (host, why) => logger.debug({ host }, `rejected a client: ${why}`),
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,
@@ -111,7 +111,7 @@ export class MetadataNode {
       });
     try {
       await settled((done) => this.disk.makeDirectory("", done));
-      await tellOpening(this.node, this.logger, () => settled((done) => this.node.start(done)));
+      await withStartupProgress(this.node, this.logger, () => settled((done) => this.node.start(done)));
       await settled((done) => this.service.start(done));
     } catch (error) {
       await this.stop();

@@ -7,13 +7,13 @@ import { fourLetterWords } from "../../core/metadata/codes.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { isHost, joinAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
-import type { ServerTls } from "../config/config.ts";
+import { ApacheConfig } from "../config/apache-config.ts";
+import { anyDirectory, anyText, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
+import { tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
 import { exposureOf } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
-import { OriginalConfig } from "../config/original-config.ts";
-import { anyDirectory, anyText, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
-import { tlsRules } from "../config/original-tls.ts";
+import type { ServerTls } from "../log/config.ts";
 import type { TlsSetting } from "../tls/tls-files.ts";
 import { readTls } from "../tls/tls-files.ts";
 
@@ -22,7 +22,7 @@ export interface ZookeeperConfig {
   readonly dataDir: string;
   readonly dataLogDir: string;
   /** The client ports. `secure` ones use TLS. */
-  readonly doors: readonly { readonly address: Address; readonly secure: boolean }[];
+  readonly listeners: readonly { readonly address: Address; readonly secure: boolean }[];
   /** Undefined if servers communicate in plaintext. */
   readonly tls: ServerTls | undefined;
   readonly tickMs: number;
@@ -73,7 +73,7 @@ const rules = {
   ...tlsRules,
 };
 
-type Config = OriginalConfig<keyof typeof rules>;
+type Config = ApacheConfig<keyof typeof rules>;
 
 /** The keys that a metadata server honours. */
 export const metadataKeys: readonly string[] = Object.keys(rules);
@@ -91,7 +91,7 @@ const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, "");
  * @throws LogError bad-configuration, with one line per problem.
  */
 export function loadZookeeperConfig(file: string, environment: Environment = process.env): ZookeeperConfig {
-  const config: Config = new OriginalConfig(file, rules, zookeeperKeys, environment);
+  const config: Config = new ApacheConfig(file, rules, zookeeperKeys, environment);
   const dataDir = config.value("dataDir");
   if (!config.has("dataDir")) config.wrong("dataDir", "a directory");
   const servers = serversOf(config);
@@ -111,7 +111,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
   const loaded: ZookeeperConfig = {
     dataDir,
     dataLogDir: dataLogDirOf(config, dataDir),
-    doors: doorsOf(config, own, tls !== undefined),
+    listeners: listenersOf(config, own, tls !== undefined),
     tls,
     tickMs,
     sessionTimeoutMsMin,
@@ -198,19 +198,19 @@ function serverIdOf({ problems }: Config, dataDir: string, servers: readonly Zoo
 }
 
 /** As in ZooKeeper, `secureClientPort` uses TLS and `clientPort` does not. */
-function doorsOf(
+function listenersOf(
   config: Config,
   own: ZookeeperServer | undefined,
   hasTls: boolean,
-): ZookeeperConfig["doors"] {
-  const doors: { address: Address; secure: boolean }[] = [];
+): ZookeeperConfig["listeners"] {
+  const listeners: { address: Address; secure: boolean }[] = [];
   const secure = config.has("secureClientPort");
   if (config.has("clientPort") || own?.client !== undefined || !secure)
-    doors.push({ address: plainAddressOf(config, own), secure: false });
-  if (!secure) return doors;
+    listeners.push({ address: plainAddressOf(config, own), secure: false });
+  if (!secure) return listeners;
   if (!hasTls) config.wrong("secureClientPort", "only together with tlsCert, tlsKey and tlsCa");
   const address = joinAddress(config.value("secureClientPortAddress"), config.number("secureClientPort"));
-  return [...doors, { address, secure: true }];
+  return [...listeners, { address, secure: true }];
 }
 
 /** From `clientPort` and `clientPortAddress`, or from the end of this server's own line; where both are set, they must agree. */

@@ -4,7 +4,7 @@ import { DurationHistogram } from "./counters.ts";
  * Completed appends are dropped in batches of this size. Dropping each one would cost more than the
  * measurement.
  */
-const forgottenAtOnce = 1_024;
+const compactAfter = 1_024;
 
 /**
  * Commit latency: the time from a leader's append until a majority has synced it. Each proposal is one
@@ -47,7 +47,7 @@ export class CommitTimes {
       this.seconds.observe((now - (this.times[this.done] as number)) / 1_000);
       this.done += 1;
     }
-    if (this.done < this.indexes.length && this.done < forgottenAtOnce) return;
+    if (this.done < this.indexes.length && this.done < compactAfter) return;
     this.indexes = this.indexes.slice(this.done);
     this.times = this.times.slice(this.done);
     this.done = 0;

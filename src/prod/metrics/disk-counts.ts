@@ -6,24 +6,24 @@ export class DiskCounts implements DiskMeter {
   readonly syncSeconds: DurationHistogram = new DurationHistogram();
   bytesWritten = 0;
   bytesRead = 0;
-  private underWay = 0;
+  private inFlight = 0;
   /** When the last sync completed, or when the first of those in flight began. */
   private waitingSince = 0;
 
   syncing(): void {
-    if (this.underWay === 0) this.waitingSince = performance.now();
-    this.underWay += 1;
+    if (this.inFlight === 0) this.waitingSince = performance.now();
+    this.inFlight += 1;
   }
 
   synced(seconds: number): void {
-    this.underWay -= 1;
+    this.inFlight -= 1;
     this.waitingSince = performance.now();
     this.syncSeconds.observe(seconds);
   }
 
   /** How long syncs have been in flight without any completing. */
   get waitingSeconds(): number {
-    return this.underWay === 0 ? 0 : (performance.now() - this.waitingSince) / 1_000;
+    return this.inFlight === 0 ? 0 : (performance.now() - this.waitingSince) / 1_000;
   }
 
   wrote(bytes: number): void {

@@ -14,7 +14,7 @@ export function defineProcess(registry: MetricRegistry, { version, directory, lo
   const gauge = (name: string, help: string, read: () => number): void =>
     registry.gauge(name, help, [], (add) => add(read()));
   /** A gauge that is omitted if the operating system does not report it. */
-  const asked = (name: string, help: string, read: () => Promise<number>): void =>
+  const optionalGauge = (name: string, help: string, read: () => Promise<number>): void =>
     registry.gauge(name, help, [], async (add) => {
       const value = await read().catch(() => Number.NaN);
       if (!Number.isNaN(value)) add(value);
@@ -22,10 +22,14 @@ export function defineProcess(registry: MetricRegistry, { version, directory, lo
   registry.gauge("quorumlog_build_info", "1, labelled with the version", ["version", "node_version"], (add) =>
     add(1, { version, node_version: process.version }),
   );
-  asked("quorumlog_disk_free_bytes", "Free bytes available to the node on its file system", async () => {
-    const { bavail, bsize } = await fs.statfs(directory);
-    return bavail * bsize;
-  });
+  optionalGauge(
+    "quorumlog_disk_free_bytes",
+    "Free bytes available to the node on its file system",
+    async () => {
+      const { bavail, bsize } = await fs.statfs(directory);
+      return bavail * bsize;
+    },
+  );
   gauge("process_resident_memory_bytes", "Resident memory of the process", () => process.memoryUsage.rss());
   gauge("process_heap_used_bytes", "JavaScript heap in use", () => process.memoryUsage().heapUsed);
   gauge(
@@ -34,12 +38,12 @@ export function defineProcess(registry: MetricRegistry, { version, directory, lo
     () => Math.round(performance.timeOrigin) / 1_000,
   );
   // Subtract the descriptor used for the listing.
-  asked(
+  optionalGauge(
     "process_open_fds",
     "Open files and sockets",
     async () => (await fs.readdir("/proc/self/fd")).length - 1,
   );
-  asked("process_max_fds", "Limit on open files and sockets", async () =>
+  optionalGauge("process_max_fds", "Limit on open files and sockets", async () =>
     Number(/^Max open files +(\d+)/m.exec(await fs.readFile("/proc/self/limits", "utf8"))?.[1]),
   );
   registry.counter("process_cpu_seconds_total", "CPU time, user and system", [], (add) => {

@@ -3,7 +3,7 @@ import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { Turns } from "../base/turn.ts";
 import { hostMicros } from "../base/turn.ts";
 
-interface Armed {
+interface PendingTimer {
   readonly deadline: Micros;
   readonly order: number;
   /** Undefined once cancelled or fired. */
@@ -13,7 +13,7 @@ interface Armed {
 /**
  * The heap is swept once it holds this many cancelled timers. Below this, a sweep costs more than it saves.
  */
-const deadTimersMin = 256;
+const cancelledTimersMin = 256;
 /** The longest Node.js timer: its delay is a 32-bit number of milliseconds. */
 const hostDelayMsMax = 2_000_000_000;
 
@@ -23,9 +23,9 @@ const hostDelayMsMax = 2_000_000_000;
  */
 export class SystemClock implements Clock {
   private readonly turns: Turns;
-  private heap: Armed[] = [];
+  private heap: PendingTimer[] = [];
   private armed = 0;
-  private dead = 0;
+  private cancelledCount = 0;
   private host: NodeJS.Timeout | undefined;
   private hostDeadline: Micros = Number.POSITIVE_INFINITY;
 
@@ -43,7 +43,7 @@ export class SystemClock implements Clock {
 
   at(deadline: Micros, fire: () => void): Timer {
     this.armed += 1;
-    const timer: Armed = { deadline, order: this.armed, fire };
+    const timer: PendingTimer = { deadline, order: this.armed, fire };
     push(this.heap, timer);
     this.armHost();
     return { cancel: () => this.cancel(timer) };
@@ -56,23 +56,23 @@ export class SystemClock implements Clock {
     });
   }
 
-  private cancel(timer: Armed): void {
+  private cancel(timer: PendingTimer): void {
     if (timer.fire === undefined) return;
     timer.fire = undefined;
-    this.dead += 1;
+    this.cancelledCount += 1;
     // With no live timers left, the Node.js timer must not keep the process alive.
-    if (this.dead === this.heap.length) {
+    if (this.cancelledCount === this.heap.length) {
       this.heap = [];
-      this.dead = 0;
+      this.cancelledCount = 0;
       clearTimeout(this.host);
       this.hostDeadline = Number.POSITIVE_INFINITY;
       return;
     }
     // Election timers are cancelled far more often than they fire: without a sweep the heap would only grow.
-    if (this.dead > deadTimersMin && this.dead * 2 > this.heap.length) {
+    if (this.cancelledCount > cancelledTimersMin && this.cancelledCount * 2 > this.heap.length) {
       const live = this.heap.filter((armed) => armed.fire !== undefined);
       this.heap = [];
-      this.dead = 0;
+      this.cancelledCount = 0;
       for (const armed of live) push(this.heap, armed);
     }
   }
@@ -110,26 +110,26 @@ export class SystemClock implements Clock {
     }
   }
 
-  private first(): Armed | undefined {
+  private first(): PendingTimer | undefined {
     for (;;) {
       const first = this.heap[0];
       if (first === undefined || first.fire !== undefined) return first;
       pop(this.heap);
-      this.dead -= 1;
+      this.cancelledCount -= 1;
     }
   }
 }
 
-function before(a: Armed, b: Armed): boolean {
+function before(a: PendingTimer, b: PendingTimer): boolean {
   return a.deadline < b.deadline || (a.deadline === b.deadline && a.order < b.order);
 }
 
-function push(heap: Armed[], timer: Armed): void {
+function push(heap: PendingTimer[], timer: PendingTimer): void {
   let at = heap.length;
   heap.push(timer);
   while (at > 0) {
     const parent = (at - 1) >> 1;
-    const above = heap[parent] as Armed;
+    const above = heap[parent] as PendingTimer;
     if (!before(timer, above)) break;
     heap[at] = above;
     at = parent;
@@ -137,16 +137,17 @@ function push(heap: Armed[], timer: Armed): void {
   heap[at] = timer;
 }
 
-function pop(heap: Armed[]): void {
+function pop(heap: PendingTimer[]): void {
   const last = heap.pop();
   if (last === undefined || heap.length === 0) return;
   let at = 0;
   for (;;) {
     let child = at * 2 + 1;
     if (child >= heap.length) break;
-    if (child + 1 < heap.length && before(heap[child + 1] as Armed, heap[child] as Armed)) child += 1;
-    if (!before(heap[child] as Armed, last)) break;
-    heap[at] = heap[child] as Armed;
+    if (child + 1 < heap.length && before(heap[child + 1] as PendingTimer, heap[child] as PendingTimer))
+      child += 1;
+    if (!before(heap[child] as PendingTimer, last)) break;
+    heap[at] = heap[child] as PendingTimer;
     at = child;
   }
   heap[at] = last;

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { isNoRoom } from "../base/host-error.ts";
+import { isOutOfSpace } from "../base/host-error.ts";
 
 /**
  * Creates a directory and any missing parents, durably if their parents can be opened. Node's `recursive`
@@ -62,7 +62,7 @@ export function directoryFault(
   { key = "storePathRootDir", value, origin }: DirectorySetting,
   error: NodeJS.ErrnoException,
 ): LogError | undefined {
-  if (error.code === undefined || error.code === "EIO" || isNoRoom(error)) return undefined;
+  if (error.code === undefined || error.code === "EIO" || isOutOfSpace(error)) return undefined;
   const text = `${key} is ${JSON.stringify(value)} (${origin}), which cannot hold data: ${reason(error)}; specify a directory that this user can create and write to`;
   return new LogError("bad-configuration", text, { cause: error });
 }

@@ -59,7 +59,7 @@ export class OpenFile implements DiskFile {
    */
   private syncing: number | undefined | "unknown" = "unknown";
   /** Writes waiting for that descriptor to be opened. */
-  private readonly openings: (() => void)[] = [];
+  private readonly waitingForOpen: (() => void)[] = [];
   private readonly name: string;
   private readonly complete: Complete;
   private readonly meter: DiskMeter | undefined;
@@ -107,11 +107,11 @@ export class OpenFile implements DiskFile {
   writeSynced(offset: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const { syncing, broken } = this;
     if (syncing === "unknown") {
-      this.openings.push(() => this.writeSynced(offset, parts, done));
-      if (this.openings.length > 1) return;
-      openSyncing(this.path, this.fd, (fd) => {
+      this.waitingForOpen.push(() => this.writeSynced(offset, parts, done));
+      if (this.waitingForOpen.length > 1) return;
+      openDsync(this.path, this.fd, (fd) => {
         this.syncing = fd;
-        for (const opened of this.openings.splice(0)) opened();
+        for (const opened of this.waitingForOpen.splice(0)) opened();
       });
       return;
     }
@@ -124,10 +124,10 @@ export class OpenFile implements DiskFile {
       setImmediate(() => complete(broken, undefined));
       return;
     }
-    const begun = performance.now();
+    const startedAt = performance.now();
     this.meter?.syncing();
     this.writeTo(syncing, offset, parts, (error) => {
-      this.meter?.synced((performance.now() - begun) / 1_000);
+      this.meter?.synced((performance.now() - startedAt) / 1_000);
       complete(error ?? this.broken, undefined);
     });
   }
@@ -158,10 +158,10 @@ export class OpenFile implements DiskFile {
     const { broken } = this;
     if (broken !== undefined) setImmediate(() => complete(broken, undefined));
     else {
-      const begun = performance.now();
+      const startedAt = performance.now();
       this.meter?.syncing();
       fs.fdatasync(this.fd, (error) => {
-        this.meter?.synced((performance.now() - begun) / 1_000);
+        this.meter?.synced((performance.now() - startedAt) / 1_000);
         complete(error ?? this.broken, undefined);
       });
     }
@@ -201,7 +201,7 @@ export class OpenFile implements DiskFile {
 }
 
 /** Opens a file again with O_DSYNC. @param done receives undefined if that is not possible. */
-function openSyncing(path: string, fd: number, done: (fd: number | undefined) => void): void {
+function openDsync(path: string, fd: number, done: (fd: number | undefined) => void): void {
   const flag: number | undefined = fs.constants.O_DSYNC;
   // On other systems O_DSYNC may be weaker than Node's fdatasync, which on macOS also flushes the drive's
   // cache.

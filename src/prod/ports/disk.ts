@@ -4,12 +4,12 @@ import { assert } from "../../core/base/assert.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Disk, DiskFaultCode, DiskFile, DiskLock } from "../../core/io/disk.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import { hostMessage, isNoRoom } from "../base/host-error.ts";
+import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
 import type { Turns } from "../base/turn.ts";
 import type { DiskMeter } from "./disk-file.ts";
 import { OpenFile } from "./disk-file.ts";
 import { isLockName, lockDirectory } from "./lock.ts";
-import { OpenNames } from "./open-names.ts";
+import { PathWatcher } from "./path-watcher.ts";
 
 const codes: { readonly [errno: string]: DiskFaultCode } = {
   ENOENT: "missing",
@@ -19,7 +19,7 @@ const codes: { readonly [errno: string]: DiskFaultCode } = {
 
 /** Converts a file system error to the fault that core sees. Errors without a specific code become `io`. */
 export function diskFaultOf(error: NodeJS.ErrnoException, operation: string): DiskFault {
-  const code = isNoRoom(error) ? "full" : (codes[error.code ?? ""] ?? "io");
+  const code = isOutOfSpace(error) ? "full" : (codes[error.code ?? ""] ?? "io");
   return new DiskFault(code, `${operation}: ${hostMessage(error)}`, error);
 }
 
@@ -29,7 +29,7 @@ const ownerOnlyDirectory = 0o700;
 
 type HostDone<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
-const nothing = (): void => undefined;
+const noop = (): void => undefined;
 
 /** The retry interval when no file descriptor is available. */
 const descriptorWaitMs = 100;
@@ -39,9 +39,9 @@ export class FileDisk implements Disk {
   private readonly root: string;
   private readonly turns: Turns;
   private readonly meter: DiskMeter | undefined;
-  private readonly starved: (file: string) => void;
-  private names: OpenNames | undefined;
-  private patient = true;
+  private readonly onStarved: (file: string) => void;
+  private names: PathWatcher | undefined;
+  private waitsForDescriptors = true;
   private abandoned = false;
   private waiting = 0;
 
@@ -53,12 +53,12 @@ export class FileDisk implements Disk {
     root: string,
     turns: Turns,
     meter?: DiskMeter,
-    starved: (file: string) => void = () => undefined,
+    onStarved: (file: string) => void = () => undefined,
   ) {
     this.root = path.resolve(root);
     this.turns = turns;
     this.meter = meter;
-    this.starved = starved;
+    this.onStarved = onStarved;
   }
 
   /** Whether an operation is waiting for a file descriptor. */
@@ -67,8 +67,8 @@ export class FileDisk implements Disk {
   }
 
   /** Makes operations fail instead of waiting for a descriptor, which could block a shutdown forever. */
-  waitNoMore(): void {
-    this.patient = false;
+  stopWaitingForDescriptors(): void {
+    this.waitsForDescriptors = false;
   }
 
   /** Suppresses all further callbacks, because the process is about to exit. */
@@ -115,7 +115,7 @@ export class FileDisk implements Disk {
   list(name: string, done: Done<readonly string[]>): void {
     const complete = this.completion("list", done);
     const directory = this.resolve(name);
-    this.patiently<string[]>(
+    this.withDescriptor<string[]>(
       directory,
       (done) => fs.readdir(directory, done),
       (error, names) => {
@@ -130,7 +130,7 @@ export class FileDisk implements Disk {
     const complete = this.completion("open", done);
     const opened = (error: NodeJS.ErrnoException | null, fd: number): void => {
       if (error !== null) return complete(error, undefined as never);
-      this.named(fd, file, (closing) =>
+      this.trackPath(fd, file, (closing) =>
         complete(
           undefined,
           new OpenFile({
@@ -144,7 +144,7 @@ export class FileDisk implements Disk {
         ),
       );
     };
-    this.openPatiently(file, mode === "new" ? "wx+" : "r+", opened);
+    this.openWithRetry(file, mode === "new" ? "wx+" : "r+", opened);
   }
 
   rename(from: string, to: string, done: Done<void>): void {
@@ -180,10 +180,10 @@ export class FileDisk implements Disk {
       (lock) =>
         complete(undefined, {
           release: (released) => {
-            const letGo = this.completion("release lock", released);
+            const onReleased = this.completion("release lock", released);
             lock.release().then(
-              () => letGo(undefined, undefined),
-              (error: Error) => letGo(error, undefined),
+              () => onReleased(undefined, undefined),
+              (error: Error) => onReleased(error, undefined),
             );
           },
         }),
@@ -192,7 +192,7 @@ export class FileDisk implements Disk {
   }
 
   watch(lost: (fault: DiskFault) => void): void {
-    this.names = new OpenNames((fault) => {
+    this.names = new PathWatcher((fault) => {
       if (this.abandoned) return;
       this.turns.enter();
       lost(fault);
@@ -202,12 +202,12 @@ export class FileDisk implements Disk {
   /**
    * Records which file the path refers to. @param done receives a function to call before the file is closed.
    */
-  private named(fd: number, file: string, done: (closing: () => void) => void): void {
+  private trackPath(fd: number, file: string, done: (closing: () => void) => void): void {
     const { names } = this;
-    if (names === undefined) return done(nothing);
+    if (names === undefined) return done(noop);
     fs.fstat(fd, (error, stat) => {
       // If fstat fails, reads and writes of the file will report the problem.
-      if (error !== null) return done(nothing);
+      if (error !== null) return done(noop);
       done(names.opened({ path: file, device: stat.dev, inode: stat.ino }));
     });
   }
@@ -233,28 +233,28 @@ export class FileDisk implements Disk {
     return path.join(this.root, name);
   }
 
-  private openPatiently(file: string, flags: string, done: HostDone<number>): void {
-    this.patiently<number>(file, (opened) => fs.open(file, flags, ownerOnly, opened), done);
+  private openWithRetry(file: string, flags: string, done: HostDone<number>): void {
+    this.withDescriptor<number>(file, (opened) => fs.open(file, flags, ownerOnly, opened), done);
   }
 
   /**
    * Retries an operation until a file descriptor is available. Clients may have used them all, on every node
    * at once. The failed attempt had no effect, and the disk is healthy.
    */
-  private patiently<T>(file: string, call: (done: HostDone<T>) => void, done: HostDone<T>): void {
-    let told = false;
+  private withDescriptor<T>(file: string, call: (done: HostDone<T>) => void, done: HostDone<T>): void {
+    let isWaiting = false;
     const attempt = (): void =>
       call((error, value) => {
         const missing = error?.code === "EMFILE" || error?.code === "ENFILE";
-        if (!missing || !this.patient) {
-          if (told) this.waiting -= 1;
+        if (!missing || !this.waitsForDescriptors) {
+          if (isWaiting) this.waiting -= 1;
           return done(error, value);
         }
-        if (!told) {
+        if (!isWaiting) {
           this.waiting += 1;
-          this.starved(file);
+          this.onStarved(file);
         }
-        told = true;
+        isWaiting = true;
         setTimeout(attempt, descriptorWaitMs);
       });
     attempt();
@@ -262,7 +262,7 @@ export class FileDisk implements Disk {
 
   /** Syncs a directory, which makes its entries durable. */
   private syncPath(directory: string, done: (error: NodeJS.ErrnoException | null) => void): void {
-    this.openPatiently(directory, "r", (error, fd) => {
+    this.openWithRetry(directory, "r", (error, fd) => {
       if (error !== null) return done(error);
       fs.fsync(fd, (failed) => fs.close(fd, (closed) => done(failed ?? closed ?? null)));
     });

@@ -7,15 +7,15 @@ import { setTimeout as pause } from "node:timers/promises";
 import { DiskFault } from "../../core/io/disk.ts";
 
 /** How long a killed holder may take to release the lock, while its last writes are still in the kernel. */
-const lettingGoMsMax = 3_000;
+const releaseMsMax = 3_000;
 const retryMs = 50;
-const answerMsMax = 250;
+const responseMsMax = 250;
 /** A socket path is limited to 103 bytes on macOS and 107 on Linux. A longer one would be truncated. */
 const socketPathBytesMax = 103;
 
 /** Builds before December 2026 wrote their pid to a plain `quorumlog.lock` file. */
 const lockName = /^quorumlog(-[0-9a-f]{16})?\.lock(\.new)?$/;
-const answerPattern = /^(asks|holds) (\d{1,10}) (\S{1,255})$/;
+const responsePattern = /^(asks|holds) (\d{1,10}) (\S{1,255})$/;
 
 export interface DirectoryLock {
   release(): Promise<void>;
@@ -34,11 +34,11 @@ export function isLockName(name: string): boolean {
  * @throws DiskFault locked, or the file system's error.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  const giveUpAt = performance.now() + lettingGoMsMax;
+  const giveUpAt = performance.now() + releaseMsMax;
   for (;;) {
     const claim = await Claim.make(directory);
     try {
-      if (await claim.won(giveUpAt)) return claim;
+      if (await claim.tryAcquire(giveUpAt)) return claim;
     } catch (error) {
       await claim.release();
       throw error;
@@ -49,7 +49,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
 }
 
 /** A process with a socket in the directory. One that does not respond may be exiting or suspended. */
-interface Other {
+interface Contender {
   readonly name: string;
   readonly state: "asks" | "holds" | "silent";
   /** A description for messages, such as `process 17`. */
@@ -91,7 +91,7 @@ class Claim implements DirectoryLock {
    * @returns false if a concurrent contender has priority.
    * @throws DiskFault locked.
    */
-  async won(giveUpAt: number): Promise<boolean> {
+  async tryAcquire(giveUpAt: number): Promise<boolean> {
     for (;;) {
       const others = await this.others();
       if (others.length === 0) {
@@ -100,7 +100,7 @@ class Claim implements DirectoryLock {
       }
       const holder = others.find(({ state }) => state === "holds");
       if (holder !== undefined || performance.now() >= giveUpAt) {
-        const { who } = holder ?? (others[0] as Other);
+        const { who } = holder ?? (others[0] as Contender);
         throw new DiskFault("locked", `${this.directory} is in use by ${who}`);
       }
       if (others.some(({ name, state }) => state === "asks" && name < this.name)) return false;
@@ -109,9 +109,9 @@ class Claim implements DirectoryLock {
   }
 
   /** The live contenders. Removes the sockets of dead ones. */
-  private async others(): Promise<Other[]> {
-    const others: Other[] = [];
-    for await (const [name, other] of askAll(this.directory, this.name)) {
+  private async others(): Promise<Contender[]> {
+    const others: Contender[] = [];
+    for await (const [name, other] of probeAll(this.directory, this.name)) {
       if (other === undefined) await fs.rm(path.join(this.directory, name), { force: true });
       else others.push({ name, ...other });
     }
@@ -130,20 +130,20 @@ class Claim implements DirectoryLock {
  * @throws DiskFault locked.
  */
 export async function checkUnlocked(directory: string): Promise<void> {
-  for await (const [, other] of askAll(directory))
+  for await (const [, other] of probeAll(directory))
     if (other !== undefined) throw new DiskFault("locked", `${directory} is in use by ${other.who}`);
 }
 
 /**
  * Probes every lock socket in a directory except our own. Yields undefined for a socket without a listener.
  */
-async function* askAll(
+async function* probeAll(
   directory: string,
   own?: string,
-): AsyncGenerator<[name: string, other: Omit<Other, "name"> | undefined]> {
+): AsyncGenerator<[name: string, other: Omit<Contender, "name"> | undefined]> {
   const names = await fs.readdir(directory);
   for (const name of names.filter((one) => isLockName(one) && one.endsWith(".lock") && one !== own))
-    yield [name, await throughShortPath(directory, (short) => ask(path.join(short, name)))];
+    yield [name, await throughShortPath(directory, (short) => probe(path.join(short, name)))];
 }
 
 /**
@@ -175,22 +175,22 @@ function listen(server: net.Server, at: string): Promise<void> {
 }
 
 /** @returns undefined if no process is listening. */
-function ask(at: string): Promise<Omit<Other, "name"> | undefined> {
+function probe(at: string): Promise<Omit<Contender, "name"> | undefined> {
   return new Promise((resolve) => {
     const socket = net.connect(at);
-    let answer = "";
-    let gone = false;
-    socket.setTimeout(answerMsMax, () => socket.destroy());
+    let response = "";
+    let isDead = false;
+    socket.setTimeout(responseMsMax, () => socket.destroy());
     socket.on("data", (bytes) => {
-      answer = (answer + bytes.toString("utf8")).slice(0, 512);
+      response = (response + bytes.toString("utf8")).slice(0, 512);
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      gone = error.code === "ECONNREFUSED" || error.code === "ENOENT";
+      isDead = error.code === "ECONNREFUSED" || error.code === "ENOENT";
       socket.destroy();
     });
     socket.once("close", () => {
-      if (gone) return resolve(undefined);
-      const [, state, pid, host] = answerPattern.exec(answer) ?? [];
+      if (isDead) return resolve(undefined);
+      const [, state, pid, host] = responsePattern.exec(response) ?? [];
       if (state !== "asks" && state !== "holds")
         return resolve({ state: "silent", who: "a process that does not respond" });
       resolve({ state, who: `process ${pid}${host === os.hostname() ? "" : ` on ${host}`}` });

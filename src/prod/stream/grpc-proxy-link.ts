@@ -3,8 +3,8 @@ import type { ChannelOptions, ClientDuplexStream, ServiceError } from "@grpc/grp
 import { credentials, makeGenericClientConstructor } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
-import type { Answered } from "./proxy-messages.ts";
-import { bytesOfWrite, inMessages, messageBytesMax, streamsService } from "./proxy-messages.ts";
+import type { WriteResult } from "./proxy-messages.ts";
+import { bytesOfWrite, messageBytesMax, splitIntoMessages, streamsService } from "./proxy-messages.ts";
 
 const dialMsMax = 3_000;
 const options: ChannelOptions = {
@@ -20,33 +20,33 @@ interface Dialling {
   readonly tls: SecureContext | undefined;
 }
 
-type Call = ClientDuplexStream<readonly ProxyWrite[], readonly Answered[]>;
+type Call = ClientDuplexStream<readonly ProxyWrite[], readonly WriteResult[]>;
 
 const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
 
 /** A connection to one write proxy. Records that are sent together share a message. */
 export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls }: Dialling): ProxyLink {
-  const how = tls ? credentials.createFromSecureContext(tls) : credentials.createInsecure();
-  const client = new StreamsClient(address, how, options);
+  const channelCredentials = tls ? credentials.createFromSecureContext(tls) : credentials.createInsecure();
+  const client = new StreamsClient(address, channelCredentials, options);
   let call: Call | undefined;
-  let isOver = false;
+  let isClosed = false;
   let waiting: ProxyWrite[] = [];
   const lost = (reason: string): void => {
-    if (isOver) return;
-    isOver = true;
+    if (isClosed) return;
+    isClosed = true;
     client.close();
     turns.enter();
     events.lost(reason);
   };
   client.waitForReady(Date.now() + dialMsMax, (error) => {
-    if (isOver) return;
+    if (isClosed) return;
     if (error !== undefined) return lost(error.message);
     const write = client["Write"] as unknown as () => Call;
     call = write.call(client);
-    call.on("data", (answers: readonly Answered[]) => {
-      if (isOver) return;
+    call.on("data", (responses: readonly WriteResult[]) => {
+      if (isClosed) return;
       turns.enter();
-      for (const { id, outcome } of answers) events.answered(id, outcome);
+      for (const { id, outcome } of responses) events.answered(id, outcome);
     });
     call.on("error", ({ details, message }: ServiceError) => lost(details || message));
     call.on("end", () => lost("it closed the connection"));
@@ -56,8 +56,8 @@ export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls
   const flush = (): void => {
     const writes = waiting;
     waiting = [];
-    if (isOver) return;
-    for (const message of inMessages(writes, bytesOfWrite)) call?.write(message);
+    if (isClosed) return;
+    for (const message of splitIntoMessages(writes, bytesOfWrite)) call?.write(message);
   };
   return {
     send(write) {
@@ -65,8 +65,8 @@ export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls
       if (waiting.length === 1) setImmediate(flush);
     },
     close() {
-      if (isOver) return;
-      isOver = true;
+      if (isClosed) return;
+      isClosed = true;
       call?.cancel();
       client.close();
     },

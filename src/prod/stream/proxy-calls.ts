@@ -6,14 +6,14 @@ import { ProxySession } from "../../core/stream/proxy-session.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { Turns } from "../base/turn.ts";
 import { guardCall } from "../grpc/call-guard.ts";
-import type { Answered } from "./proxy-messages.ts";
-import { bytesOfAnswer, bytesOfWrite, inMessages } from "./proxy-messages.ts";
+import type { WriteResult } from "./proxy-messages.ts";
+import { bytesOfResult, bytesOfWrite, splitIntoMessages } from "./proxy-messages.ts";
 
 /** Limits on a client's unacknowledged records. Beyond them, the proxy stops reading from it. */
-const openBytesMax = 16 * 1_024 * 1_024;
-const openRecordsMax = 50_000;
+const inFlightBytesMax = 16 * 1_024 * 1_024;
+const inFlightRecordsMax = 50_000;
 
-export type WriteCall = ServerDuplexStream<readonly ProxyWrite[], readonly Answered[]>;
+export type WriteCall = ServerDuplexStream<readonly ProxyWrite[], readonly WriteResult[]>;
 
 export interface WriteCallOptions {
   readonly turns: Pick<Turns, "enter">;
@@ -26,12 +26,12 @@ export interface WriteCallOptions {
 /** Serves the `Write` method. Responses that are ready together share a message. */
 export function serveWrites(call: WriteCall, proxy: WriteProxy, options: WriteCallOptions): void {
   const session = new ProxySession(proxy);
-  new WriteStream(call, (write, answer) => session.receive(write, answer), options).start();
+  new WriteStream(call, (write, respond) => session.receive(write, respond), options).start();
 }
 
 /** Rejects every record of a call with the given fault. */
 export function refuseWrites(call: WriteCall, fault: StreamFault, options: WriteCallOptions): void {
-  new WriteStream(call, (_write, answer) => answer({ fault }), options).start();
+  new WriteStream(call, (_write, respond) => respond({ fault }), options).start();
 }
 
 /** Accepts records only while few are in flight and the client is reading its responses. */
@@ -46,13 +46,13 @@ class WriteStream {
   private message: readonly ProxyWrite[] = [];
   private next = 0;
   /** Records accepted whose responses have not been written yet. */
-  private open = 0;
-  private openBytes = 0;
-  private answers: Answered[] = [];
-  private answeredBytes = 0;
+  private inFlight = 0;
+  private inFlightBytes = 0;
+  private responses: WriteResult[] = [];
+  private completedBytes = 0;
   private isBlocked = false;
   private isEnding = false;
-  private isOver = false;
+  private isClosed = false;
 
   constructor(call: WriteCall, receive: ProxySession["receive"], options: WriteCallOptions) {
     this.call = call;
@@ -77,13 +77,13 @@ class WriteStream {
     });
     for (const event of ["cancelled", "error"])
       call.on(event, () => {
-        this.isOver = true;
+        this.isClosed = true;
       });
   }
 
   private step(): void {
     // The client has abandoned these records, and may have written others since.
-    if (this.isOver) return;
+    if (this.isClosed) return;
     const run = (): void => {
       this.options.turns.enter();
       this.flush();
@@ -95,16 +95,16 @@ class WriteStream {
   }
 
   private flush(): void {
-    for (const message of inMessages(this.answers, bytesOfAnswer))
+    for (const message of splitIntoMessages(this.responses, bytesOfResult))
       if (!this.call.write(message)) this.isBlocked = true;
-    this.open -= this.answers.length;
-    this.openBytes -= this.answeredBytes;
-    this.answers = [];
-    this.answeredBytes = 0;
+    this.inFlight -= this.responses.length;
+    this.inFlightBytes -= this.completedBytes;
+    this.responses = [];
+    this.completedBytes = 0;
   }
 
   private get isFull(): boolean {
-    return this.isBlocked || this.open >= openRecordsMax || this.openBytes >= openBytesMax;
+    return this.isBlocked || this.inFlight >= inFlightRecordsMax || this.inFlightBytes >= inFlightBytesMax;
   }
 
   private take(): void {
@@ -113,8 +113,8 @@ class WriteStream {
     if (this.isFull) return void this.call.pause();
     this.message = [];
     if (!this.isEnding) return void this.call.resume();
-    if (this.open > 0) return;
-    this.isOver = true;
+    if (this.inFlight > 0) return;
+    this.isClosed = true;
     this.call.end();
   }
 
@@ -122,12 +122,12 @@ class WriteStream {
     const bytes = bytesOfWrite(write);
     const { id } = write;
     const { length } = write.payload;
-    this.open += 1;
-    this.openBytes += bytes;
+    this.inFlight += 1;
+    this.inFlightBytes += bytes;
     this.receive(write, (outcome) => {
       this.options.count(outcome, length);
-      this.answeredBytes += bytes;
-      if (this.answers.push({ id, outcome }) === 1) setImmediate(() => this.step());
+      this.completedBytes += bytes;
+      if (this.responses.push({ id, outcome }) === 1) setImmediate(() => this.step());
     });
   }
 }

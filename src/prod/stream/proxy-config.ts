@@ -1,13 +1,13 @@
 import { mebibyte, second } from "../../core/base/units.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
-import type { ServerTls } from "../config/config.ts";
+import { ApacheConfig } from "../config/apache-config.ts";
+import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
+import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
-import { KeySorter } from "../config/key-table.ts";
+import { KeyClassifier } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
-import { OriginalConfig } from "../config/original-config.ts";
-import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/original-rules.ts";
-import { readServerTls, tlsRules } from "../config/original-tls.ts";
+import type { ServerTls } from "../log/config.ts";
 
 /**
  * The settings of a write proxy's configuration file. Its namespace, ports and shard come from the command
@@ -24,13 +24,13 @@ export interface ProxySettings {
 const { ensembleSize, writeQuorumSize, ackQuorumSize, segmentBytesMax, segmentSpan } = defaultStreamConfig;
 const minute = 60 * second;
 
-const retentionHoursUsual = 72;
+const defaultRetentionHours = 72;
 /** `bpsHardServiceLimit` in DistributedLog's own sample file, where it protects the host from overload. */
 const sampleRateLimit = "52428800";
 /** 0 and -1 roll by size alone. */
 const rollingMinutes = wholeNumber(-1, 1_000_000, segmentSpan / minute);
 /** 0 and -1 keep segments forever. */
-const retentionHours = wholeNumber(-1, 1_000_000, retentionHoursUsual);
+const retentionHours = wholeNumber(-1, 1_000_000, defaultRetentionHours);
 
 /** The DistributedLog keys that we support, plus quorumlog's own. */
 const rules = {
@@ -59,28 +59,28 @@ const variables = ["WP_NAMESPACE", "WP_CONF_FILE", "WP_SERVICE_PORT", "WP_STATS_
 
 /** A misspelt variable would leave the proxy with the default namespace, or the default file's retention. */
 function misspeltVariables(environment: Environment): readonly string[] {
-  const sorter = new KeySorter(variables, { product: "", restricted: [], harmless: [] });
+  const classifier = new KeyClassifier(variables, { product: "", restricted: [], harmless: [] });
   return Object.keys(environment).flatMap((name) => {
-    const found = /^wp/i.test(name) && environment[name] ? sorter.classOf(name) : undefined;
+    const found = /^wp/i.test(name) && environment[name] ? classifier.classOf(name) : undefined;
     // A script may keep its own variable beside the right one.
-    if (found?.kind !== "misspelt" || environment[found.meant]) return [];
-    return [`unknown variable ${name}; did you mean ${found.meant}?`];
+    if (found?.kind !== "misspelt" || environment[found.intended]) return [];
+    return [`unknown variable ${name}; did you mean ${found.intended}?`];
   });
 }
 
 /** @throws LogError bad-configuration, with one line per problem. */
 export function loadProxySettings(file: string, environment: Environment = process.env): ProxySettings {
-  const config = new OriginalConfig(file, rules, distributedlogKeys, environment);
+  const config = new ApacheConfig(file, rules, distributedlogKeys, environment);
   config.problems.push(...misspeltVariables(environment));
   const retentionKey = config.either("logSegmentRetentionHours", "retention-size");
   const hours = config.number(retentionKey);
   const truncatedOnly = config.flag("explicitTruncationByApp");
   // Earlier releases ignored this key and kept 72 hours, and DistributedLog's sample file says 4. An upgrade must not delete data.
-  if (retentionKey === "retention-size" && hours > 0 && hours < retentionHoursUsual && !truncatedOnly)
+  if (retentionKey === "retention-size" && hours > 0 && hours < defaultRetentionHours && !truncatedOnly)
     config.refuse(
       retentionKey,
-      `That would delete segments that earlier releases kept for ${retentionHoursUsual} hours. ` +
-        `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${retentionHoursUsual}`,
+      `That would delete segments that earlier releases kept for ${defaultRetentionHours} hours. ` +
+        `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${defaultRetentionHours}`,
     );
   const minutes = config.number(config.either("logSegmentRollingMinutes", "rolling-interval"));
   const rateLimit = config.value("bpsHardServiceLimit");

@@ -14,7 +14,7 @@ import { isStreamFaultCode, StreamFault } from "../../core/stream/fault.ts";
 import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 
 /** The outcome of one record, with the record's id. */
-export interface Answered {
+export interface WriteResult {
   readonly id: number;
   readonly outcome: ProxyOutcome;
 }
@@ -29,7 +29,7 @@ interface WireRecord {
   readonly txid?: bigint | undefined;
 }
 
-interface WirePlace {
+interface WireDlsn {
   readonly segment?: number;
   readonly entry?: number;
   readonly slot?: number;
@@ -42,7 +42,7 @@ interface WireRefusal {
 
 interface WireOutcome {
   readonly id?: number;
-  readonly place?: WirePlace;
+  readonly place?: WireDlsn;
   readonly owner?: string;
   readonly refusal?: WireRefusal;
 }
@@ -60,7 +60,7 @@ const writeRequest = message<{ readonly records: readonly WireRecord[] }>({
   ),
 });
 
-const place = message<WirePlace>({
+const place = message<WireDlsn>({
   segment: optional(1, integer),
   entry: optional(2, integer),
   slot: optional(3, integer),
@@ -100,13 +100,13 @@ export function bytesOfWrite({ stream, payload }: ProxyWrite): number {
   return fieldBytesMax + 3 * stream.length + payload.length;
 }
 
-export function bytesOfAnswer({ outcome }: Answered): number {
+export function bytesOfResult({ outcome }: WriteResult): number {
   const text = "fault" in outcome ? outcome.fault.message : "owner" in outcome ? outcome.owner : "";
   return fieldBytesMax + 3 * text.length;
 }
 
 /** Splits records or outcomes into messages, preserving their order. */
-export function inMessages<T>(items: readonly T[], bytesOf: (item: T) => number): T[][] {
+export function splitIntoMessages<T>(items: readonly T[], bytesOf: (item: T) => number): T[][] {
   const messages: T[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const item of items) {
@@ -138,9 +138,9 @@ export function decodeWrites(request: Buffer): readonly ProxyWrite[] {
 }
 
 /** `WriteResponse`. */
-export function encodeAnswers(answers: readonly Answered[]): Buffer {
+export function encodeResults(results: readonly WriteResult[]): Buffer {
   return encoded(writeResponse, {
-    outcomes: answers.map(({ id, outcome }) => ({ id, ...wireOutcome(outcome) })),
+    outcomes: results.map(({ id, outcome }) => ({ id, ...wireOutcome(outcome) })),
   });
 }
 
@@ -152,7 +152,7 @@ function wireOutcome(outcome: ProxyOutcome): WireOutcome {
 }
 
 /** @throws LogError malformed-frame */
-export function decodeAnswers(response: Buffer): readonly Answered[] {
+export function decodeResults(response: Buffer): readonly WriteResult[] {
   return decoded(writeResponse, response).outcomes.map(({ id = 0, ...outcome }) => {
     return { id, outcome: outcomeOf(outcome) };
   });
@@ -170,7 +170,7 @@ function outcomeOf({ place: at, owner, refusal }: WireOutcome): ProxyOutcome {
 
 /** The service `Streams` of `streams.proto`. */
 export const streamsService: {
-  readonly Write: MethodDefinition<readonly ProxyWrite[], readonly Answered[]>;
+  readonly Write: MethodDefinition<readonly ProxyWrite[], readonly WriteResult[]>;
 } = {
   Write: {
     path: "/quorumlog.v1.Streams/Write",
@@ -178,7 +178,7 @@ export const streamsService: {
     responseStream: true,
     requestSerialize: encodeWrites,
     requestDeserialize: decodeWrites,
-    responseSerialize: encodeAnswers,
-    responseDeserialize: decodeAnswers,
+    responseSerialize: encodeResults,
+    responseDeserialize: decodeResults,
   },
 };

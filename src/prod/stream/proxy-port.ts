@@ -2,11 +2,11 @@ import * as net from "node:net";
 import type { Server } from "@grpc/grpc-js";
 import { ServerCredentials } from "@grpc/grpc-js";
 import { joinAddress } from "../base/address.ts";
-import type { ServerTls } from "../config/config.ts";
-import { limitUnsentBytes, widenWindows } from "../grpc/grpc-door.ts";
-import type { HttpAddress } from "../server/http.ts";
-import { Gatekeeper } from "../tls/gatekeeper.ts";
-import { TlsDoor } from "../tls/tls-door.ts";
+import { limitUnsentBytes, widenWindows } from "../grpc/grpc-acceptor.ts";
+import type { ServerTls } from "../log/config.ts";
+import type { HttpAddress } from "../service/http.ts";
+import { AccessControl } from "../tls/access-control.ts";
+import { TlsAcceptor } from "../tls/tls-acceptor.ts";
 import { authoriseByRole } from "../tls/tls-identity.ts";
 import { listenError } from "../wire/listen-error.ts";
 
@@ -16,8 +16,8 @@ const drainMsMax = 300;
 /** A write proxy's client port: gRPC, over TLS if certificates are configured. */
 export class ProxyPort {
   private readonly listener: net.Server;
-  private readonly door: TlsDoor | undefined;
-  private readonly gatekeeper: Gatekeeper | undefined;
+  private readonly acceptor: TlsAcceptor | undefined;
+  private readonly accessControl: AccessControl | undefined;
   private readonly drain: () => void;
 
   /** @param failed is called when a TLS handshake fails. */
@@ -28,12 +28,15 @@ export class ProxyPort {
     limitUnsentBytes(grpc);
     const secured = (socket: net.Socket): void => injector.injectConnection(socket);
     if (tls !== undefined) {
-      this.door = new TlsDoor(tls.material, { secured, failed });
+      this.acceptor = new TlsAcceptor(tls.material, { secured, failed });
       const { clientAuth } = tls;
-      this.gatekeeper = new Gatekeeper({ forNodes: false, clientAuth, authorise: authoriseByRole });
+      this.accessControl = new AccessControl({ acceptsPeers: false, clientAuth, authorise: authoriseByRole });
     }
-    const { door } = this;
-    this.listener = net.createServer({ noDelay: true }, door ? (socket) => door.accept(socket) : secured);
+    const { acceptor } = this;
+    this.listener = net.createServer(
+      { noDelay: true },
+      acceptor ? (socket) => acceptor.accept(socket) : secured,
+    );
     this.listener.maxConnections = connectionsMax;
     this.drain = () => injector.drain(drainMsMax);
   }
@@ -48,13 +51,13 @@ export class ProxyPort {
 
   /** Why a client may not write; undefined if it may. @param peer the remote address, as gRPC reports it. */
   refusal(peer: string): string | undefined {
-    if (this.door === undefined) return undefined;
-    return this.gatekeeper?.refusal(this.door.of(peer), "append");
+    if (this.acceptor === undefined) return undefined;
+    return this.accessControl?.refusal(this.acceptor.of(peer), "append");
   }
 
   close(): void {
     this.listener.close();
-    this.door?.close();
+    this.acceptor?.close();
     this.drain();
   }
 }

@@ -7,13 +7,13 @@ import { anyVersion } from "../../core/io/metadata.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
 import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
-import { isTurnedAway } from "../../core/stream/proxy-protocol.ts";
+import { isRejected } from "../../core/stream/proxy-protocol.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { isLoopback, joinAddress } from "../base/address.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
-import { logSilence } from "../metadata/log-silence.ts";
-import { HttpServer } from "../server/http.ts";
-import { Silence } from "../server/logging.ts";
+import { logMetadataOutage } from "../metadata/log-outage.ts";
+import { HttpServer } from "../service/http.ts";
+import { LogRateLimiter } from "../service/logging.ts";
 import { logContained } from "../wire/contained-log.ts";
 import type { WriteCall } from "./proxy-calls.ts";
 import { refuseWrites, serveWrites } from "./proxy-calls.ts";
@@ -24,7 +24,7 @@ import { ProxyPort } from "./proxy-port.ts";
 import { ProxyReadiness } from "./proxy-readiness.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 
-export interface ProxyPlace {
+export interface ProxyOptions {
   /** The namespace that it serves: `distributedlog://...`. */
   readonly namespace: string;
   readonly port: number;
@@ -42,7 +42,7 @@ const sameFaultMs = 60_000;
 /** A write proxy in this process, with its health and metrics endpoints. */
 export class ProxyServer {
   private readonly settings: ProxySettings;
-  private readonly place: ProxyPlace;
+  private readonly proxyOptions: ProxyOptions;
   private readonly logger: Logger;
   private readonly cluster: StreamCluster;
   private readonly metrics: ProxyMetrics;
@@ -52,18 +52,18 @@ export class ProxyServer {
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;
   private member: string | undefined;
-  private readonly silence = new Silence();
+  private readonly rateLimiter = new LogRateLimiter();
   private isStopping = false;
   private unwatch = (): void => undefined;
 
-  constructor(settings: ProxySettings, place: ProxyPlace, logger: Logger) {
+  constructor(settings: ProxySettings, proxyOptions: ProxyOptions, logger: Logger) {
     this.settings = settings;
-    this.place = place;
+    this.proxyOptions = proxyOptions;
     this.logger = logger;
-    this.cluster = new StreamCluster(place.namespace, settings.zkTimeoutMs);
+    this.cluster = new StreamCluster(proxyOptions.namespace, settings.zkTimeoutMs);
     this.cluster.suspected = (bookie) => {
       // Every stream reports a restarting bookie, so rate-limit the warning.
-      if (this.silence.heard(`bookie ${bookie}`, sameFaultMs) === undefined) return;
+      if (this.rateLimiter.admit(`bookie ${bookie}`, sameFaultMs) === undefined) return;
       this.logger.warn(
         `bookie ${bookie} is failing: streams continue on the other bookies while there are enough`,
       );
@@ -101,18 +101,18 @@ export class ProxyServer {
 
   /** @throws LogError */
   async start(): Promise<void> {
-    const { settings, place, cluster } = this;
+    const { settings, proxyOptions, cluster } = this;
     const { host, streams: config } = settings;
     for (const warning of settings.warnings) this.logger.warn(warning);
     try {
       const ports = await cluster.open();
       const { metadata, namespace, turns } = cluster;
-      const self = joinAddress(host, place.port);
+      const self = joinAddress(host, proxyOptions.port);
       const contained = logContained(this.logger);
       const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
       const proxy = new WriteProxy({ ports, metadata, namespace, config, self, report });
       this.proxy = proxy;
-      if (place.statsPort !== 0) await this.http.listen({ host, port: place.statsPort });
+      if (proxyOptions.statsPort !== 0) await this.http.listen({ host, port: proxyOptions.statsPort });
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
           const why = this.port.refusal(call.getPeer());
@@ -125,10 +125,10 @@ export class ProxyServer {
             });
         },
       });
-      await this.port.listen({ host, port: place.port });
+      await this.port.listen({ host, port: proxyOptions.port });
       await this.watchDependencies();
       await this.announce();
-      this.unwatch = logSilence(metadata, cluster.servers, this.logger);
+      this.unwatch = logMetadataOutage(metadata, cluster.servers, this.logger);
       metadata.onSession((state) => {
         if (state !== "expired") return;
         this.logger.warn("the metadata session has expired: other proxies take over the streams");
@@ -143,18 +143,18 @@ export class ProxyServer {
 
   private count(outcome: ProxyOutcome, bytes: number): void {
     this.metrics.count(outcome, bytes);
-    if (this.isStopping || !("fault" in outcome) || !isTurnedAway(outcome)) return;
+    if (this.isStopping || !("fault" in outcome) || !isRejected(outcome)) return;
     const { message } = outcome.fault;
-    if (this.silence.heard(message, sameFaultMs) !== undefined)
+    if (this.rateLimiter.admit(message, sameFaultMs) !== undefined)
       this.logger.warn(`cannot accept records: ${message}`);
   }
 
   private announce(): Promise<void> {
-    const { place, cluster, settings } = this;
+    const { proxyOptions, cluster, settings } = this;
     const { host } = settings;
-    const service = { host, port: place.port };
-    const stats = { host, port: place.statsPort };
-    const member = encodeMember({ service, stats, shard: place.shard });
+    const service = { host, port: proxyOptions.port };
+    const stats = { host, port: proxyOptions.statsPort };
+    const member = encodeMember({ service, stats, shard: proxyOptions.shard });
     cluster.turns.enter();
     return new Promise((resolve, reject) => {
       runTask(announce(cluster.metadata, cluster.namespace, member), (error, path) => {
@@ -189,12 +189,12 @@ export class ProxyServer {
     if (proxy !== undefined) await new Promise<void>((done) => proxy.close(done));
     this.port.close();
     await new Promise<void>((done) => {
-      const late = setTimeout(() => {
+      const timer = setTimeout(() => {
         this.grpc.forceShutdown();
         done();
       }, shutdownMsMax);
       this.grpc.tryShutdown(() => {
-        clearTimeout(late);
+        clearTimeout(timer);
         done();
       });
     });

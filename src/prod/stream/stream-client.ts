@@ -117,7 +117,7 @@ export class StreamClient {
       const payload = typeof data === "string" ? new TextEncoder().encode(data) : this.copies.of(data);
       if (!this.isClosed)
         this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
-          this.proxies.know(all),
+          this.proxies.setProxies(all),
         );
       this.cluster.turns.enter();
       this.proxies.write(stream, payload, txid, done);

@@ -6,8 +6,8 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { Turns } from "../base/turn.ts";
 import { settled } from "../ledger/cluster-tools.ts";
-import { whenAnswered } from "../metadata/when-answered.ts";
-import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
+import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { HostRandom } from "../ports/random.ts";
@@ -48,20 +48,20 @@ export class StreamCluster {
   }
 
   /** Waits for the metadata servers. @throws LogError unavailable. */
-  async reached(msMax: number = connectMsMax): Promise<void> {
-    await whenAnswered(this.metadata, this.servers, msMax);
+  async waitUntilConnected(msMax: number = connectMsMax): Promise<void> {
+    await waitForMetadata(this.metadata, this.servers, msMax);
   }
 
   /** @throws LogError unavailable, or bad-configuration when no bookies are bound to the namespace. */
   async open(): Promise<StreamPorts> {
-    await this.reached();
+    await this.waitUntilConnected();
     const bound = await settled(findBinding(this.metadata, this.namespace));
     if (bound === undefined)
       throw new LogError("bad-configuration", `no bookkeeper is bound to ${this.uri}: see dlog admin bind`);
     const { bkZkServers, bkLedgersPath: root } = bound.binding;
     if (bkZkServers !== this.servers) {
       this.ledgerMetadata = this.session(bkZkServers);
-      await whenAnswered(this.ledgerMetadata, bkZkServers, connectMsMax);
+      await waitForMetadata(this.ledgerMetadata, bkZkServers, connectMsMax);
     }
     const { clock, turns } = this;
     const metadata = this.ledgerMetadata ?? this.metadata;

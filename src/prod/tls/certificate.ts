@@ -72,7 +72,7 @@ const sequence = (...parts: readonly Uint8Array[]): Buffer => tlv(0x30, ...parts
 const octets = (...parts: readonly Uint8Array[]): Buffer => tlv(0x04, ...parts);
 const bits = (bytes: Uint8Array, unused = 0): Buffer => tlv(0x03, Buffer.from([unused]), bytes);
 const integer = (bytes: Uint8Array): Buffer => tlv(0x02, bytes);
-const yes = tlv(0x01, Buffer.from([0xff]));
+const derTrue = tlv(0x01, Buffer.from([0xff]));
 
 function oid(text: string): Buffer {
   const [first = 0, second = 0, ...rest] = text.split(".").map(Number);
@@ -158,13 +158,13 @@ function contentsAt(der: Buffer, at: number): Contents {
 // ---- Extensions
 
 function extensions(plan: CertificatePlan, spki: Buffer, issuer: Issuer): Buffer[] {
-  const authority = plan.usage === "authority";
+  const isCa = plan.usage === "authority";
   // RFC 5280 4.2.1.1: use the issuer's own key identifier, or none.
   const issuerKeyId = issuer.certificate === undefined ? keyId(spki) : subjectKeyId(issuer.certificate);
   const list = [
-    extension("2.5.29.19", true, authority ? sequence(yes) : sequence()),
+    extension("2.5.29.19", true, isCa ? sequence(derTrue) : sequence()),
     // keyCertSign and cRLSign, or digitalSignature.
-    extension("2.5.29.15", true, authority ? bits(Buffer.from([0x06]), 1) : bits(Buffer.from([0x80]), 7)),
+    extension("2.5.29.15", true, isCa ? bits(Buffer.from([0x06]), 1) : bits(Buffer.from([0x80]), 7)),
     extension("2.5.29.14", false, octets(keyId(spki))),
   ];
   if (issuerKeyId !== undefined) list.push(extension("2.5.29.35", false, sequence(tlv(0x80, issuerKeyId))));
@@ -177,7 +177,7 @@ function extensions(plan: CertificatePlan, spki: Buffer, issuer: Issuer): Buffer
 }
 
 function extension(id: string, critical: boolean, value: Buffer): Buffer {
-  return sequence(oid(id), ...(critical ? [yes] : []), octets(value));
+  return sequence(oid(id), ...(critical ? [derTrue] : []), octets(value));
 }
 
 function keyId(spki: Buffer): Buffer {

@@ -5,11 +5,11 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { splitAddress } from "../base/address.ts";
-import { hostMessage, isNoRoom } from "../base/host-error.ts";
+import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import type { CertificatePlan, Issuer } from "./certificate.ts";
 import { makeCertificate, signingKeys } from "./certificate.ts";
-import { keptDifferences } from "./kept-certificate.ts";
+import { certificateMismatches } from "./existing-certificate.ts";
 import type { Action } from "./tls-identity.ts";
 
 export interface ClientCredential {
@@ -41,9 +41,9 @@ export interface Credential {
 
 const dayMs = 24 * 3_600 * 1_000;
 /** A CA must outlive the certificates that it signs. */
-const authorityDays = 3_650;
+const caDays = 3_650;
 /** Certificates are backdated to allow for clock skew. */
-const earlyMs = 3_600 * 1_000;
+const backdateMs = 3_600 * 1_000;
 
 /**
  * Creates a CA and a certificate for each node and client. Existing files are kept, so run it again to add a
@@ -55,14 +55,14 @@ export function makeCredentials(plan: CredentialsPlan): readonly Credential[] {
   try {
     const holders = holdersOf(plan);
     makeDirectories(plan.directory);
-    const authority = authorityIn(plan.directory);
-    if (!plan.renew) checkKept(plan.directory, holders, authority?.certificate);
-    const { issuer, credential } = authority ?? newAuthority(plan);
+    const ca = readCa(plan.directory);
+    if (!plan.renew) checkExisting(plan.directory, holders, ca?.certificate);
+    const { issuer, credential } = ca ?? createCa(plan);
     return [credential, ...holders.map((holder) => leaf(plan, issuer, holder))];
   } catch (error) {
     if (error instanceof LogError) throw error;
     const failed = error as NodeJS.ErrnoException;
-    const code = isNoRoom(failed) ? "disk-full" : "bad-configuration";
+    const code = isOutOfSpace(failed) ? "disk-full" : "bad-configuration";
     const text = `credentials in ${plan.directory}: ${hostMessage(failed)}`;
     throw new LogError(code, text, { cause: error });
   }
@@ -113,47 +113,43 @@ function holdersOf({ peers, clients, hosts }: CredentialsPlan): readonly Leaf[] 
  * Existing certificates must match the request. Otherwise we would report a role that a certificate does not
  * have.
  */
-function checkKept(
-  directory: string,
-  holders: readonly Leaf[],
-  authority: X509Certificate | undefined,
-): void {
+function checkExisting(directory: string, holders: readonly Leaf[], ca: X509Certificate | undefined): void {
   const problems: string[] = [];
   for (const { file, name, role, hosts } of holders) {
     const files = filesOf(directory, file);
-    if (!isThere(files)) continue;
-    if (authority === undefined) {
+    if (!exists(files)) continue;
+    if (ca === undefined) {
       const { certificate, key } = filesOf(directory, "ca");
       const text = `${files.certificate} exists without its CA: restore ${certificate} and ${key}, or create a new CA and replace all certificates with --renew`;
       throw new LogError("bad-configuration", text);
     }
-    const found = keptDifferences(files, { name, unit: role, hosts }, authority);
+    const found = certificateMismatches(files, { name, unit: role, hosts }, ca);
     if (found.length === 0) continue;
-    const todo = `change the request to match it, replace it with --renew (which replaces all certificates that the command names), or remove ${files.certificate} and ${files.key}`;
-    problems.push(`${found.join("; ")}: ${todo}`);
+    const advice = `change the request to match it, replace it with --renew (which replaces all certificates that the command names), or remove ${files.certificate} and ${files.key}`;
+    problems.push(`${found.join("; ")}: ${advice}`);
   }
   if (problems.length > 0) throw new LogError("bad-configuration", problems.join("\n"));
 }
 
-function isThere({ certificate, key }: Files): boolean {
+function exists({ certificate, key }: Files): boolean {
   return fs.existsSync(certificate) && fs.existsSync(key);
 }
 
-interface Authority {
+interface CertificateAuthority {
   readonly issuer: Issuer;
   readonly credential: Credential;
   readonly certificate: X509Certificate;
 }
 
 /** @returns undefined if the directory has no CA yet. */
-function authorityIn(directory: string): Authority | undefined {
+function readCa(directory: string): CertificateAuthority | undefined {
   const files = filesOf(directory, "ca");
-  const there = [files.certificate, files.key].filter((file) => fs.existsSync(file));
-  if (there.length === 0) return undefined;
-  const todo = `restore ${files.certificate} and ${files.key}, or use another directory`;
+  const existing = [files.certificate, files.key].filter((file) => fs.existsSync(file));
+  if (existing.length === 0) return undefined;
+  const advice = `restore ${files.certificate} and ${files.key}, or use another directory`;
   const fault = (what: string, cause?: unknown): LogError =>
-    new LogError("bad-configuration", `${what}: ${todo}`, { cause });
-  if (there.length === 1) throw fault(`${there[0]} exists, but the CA's other file is missing`);
+    new LogError("bad-configuration", `${what}: ${advice}`, { cause });
+  if (existing.length === 1) throw fault(`${existing[0]} exists, but the CA's other file is missing`);
   const read = <T>(file: string, what: string, decode: (bytes: Buffer) => T): T => {
     const bytes = fs.readFileSync(file);
     try {
@@ -173,12 +169,12 @@ function authorityIn(directory: string): Authority | undefined {
   return { issuer: { key, certificate }, credential, certificate };
 }
 
-function newAuthority({ directory, days }: CredentialsPlan): Authority {
+function createCa({ directory, days }: CredentialsPlan): CertificateAuthority {
   const files = filesOf(directory, "ca");
   const pair = newKey();
   // Give each CA a unique name, so that a client that trusts two can find the right one.
   const name = `authority ${randomBytes(4).toString("hex")}`;
-  const plan = planOf({ name, role: "authority", hosts: [] }, Math.max(days, authorityDays));
+  const plan = planOf({ name, role: "authority", hosts: [] }, Math.max(days, caDays));
   const pem = makeCertificate(plan, pair.publicKey, { key: pair.privateKey, certificate: undefined });
   write(files, pem, pair.privateKey);
   const certificate = new X509Certificate(pem);
@@ -189,7 +185,7 @@ function newAuthority({ directory, days }: CredentialsPlan): Authority {
 function leaf(plan: CredentialsPlan, issuer: Issuer, holder: Leaf): Credential {
   const files = filesOf(plan.directory, holder.file);
   const { name, role } = holder;
-  if (!plan.renew && isThere(files)) return { name, role, ...files, made: false };
+  if (!plan.renew && exists(files)) return { name, role, ...files, made: false };
   const pair = newKey();
   const pem = makeCertificate(planOf(holder, plan.days), pair.publicKey, issuer);
   checkSigned(new X509Certificate(pem), issuer, plan.directory);
@@ -198,8 +194,8 @@ function leaf(plan: CredentialsPlan, issuer: Issuer, holder: Leaf): Credential {
 }
 
 /** An external CA may not be allowed to sign certificates (keyUsage). */
-function checkSigned(made: X509Certificate, { certificate: authority }: Issuer, directory: string): void {
-  if (authority === undefined || (made.checkIssued(authority) && made.verify(authority.publicKey))) return;
+function checkSigned(made: X509Certificate, { certificate: ca }: Issuer, directory: string): void {
+  if (ca === undefined || (made.checkIssued(ca) && made.verify(ca.publicKey))) return;
   const { certificate } = filesOf(directory, "ca");
   const why = `certificates signed by ${certificate} do not verify: its keyUsage must allow keyCertSign`;
   throw new LogError("bad-configuration", why);
@@ -213,7 +209,7 @@ function planOf({ name, role, hosts }: Holder, days: number): CertificatePlan {
     units: role === "authority" ? [] : [role],
     hosts,
     usage,
-    notBefore: new Date(now - earlyMs),
+    notBefore: new Date(now - backdateMs),
     notAfter: new Date(now + days * dayMs),
   };
 }

@@ -62,7 +62,7 @@ export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
       return undefined;
     }
   };
-  const authorities = attempt(() => certificatesOf(ca, "of a CA"));
+  const cas = attempt(() => certificatesOf(ca, "of a CA"));
   const chain = own && attempt(() => certificatesOf(own.cert, "and its chain"));
   const key = own && attempt(() => keyOf(own.key));
   const [first] = chain ?? [];
@@ -70,13 +70,13 @@ export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
     attempt(() => checkDates(own.cert, first));
     if (owner !== undefined) attempt(() => checkOwner(own.cert, first, owner));
     attempt(() => checkPurposes(own.cert, first, owner));
-    if (authorities !== undefined)
-      attempt(() => checkChain(own.cert, chain ?? [], { authorities, ca, dials: owner?.dials !== false }));
+    if (cas !== undefined)
+      attempt(() => checkChain(own.cert, chain ?? [], { cas, ca, dials: owner?.dials !== false }));
     if (key !== undefined) attempt(() => checkMatch(own.key, key, first, own.cert));
   }
   const pem = (list: readonly X509Certificate[] = []): string => list.map(String).join("");
   const material: TlsMaterial = {
-    ca: pem(authorities),
+    ca: pem(cas),
     cert: own && pem(chain),
     key: key?.export({ type: "pkcs8", format: "pem" }).toString(),
   };
@@ -108,9 +108,9 @@ export function contextOf({ ca, cert, key }: TlsMaterial): SecureContext {
 }
 
 class TlsProblem extends Error {
-  constructor({ key, value, origin }: TlsSetting, why: string, todo: string) {
+  constructor({ key, value, origin }: TlsSetting, why: string, advice: string) {
     super(
-      `${key} is ${typeof value === "string" ? JSON.stringify(value) : "given"} (${origin}): ${why}; ${todo}`,
+      `${key} is ${typeof value === "string" ? JSON.stringify(value) : "given"} (${origin}): ${why}; ${advice}`,
     );
   }
 }
@@ -152,28 +152,32 @@ function certificatesIn(text: string): readonly string[] {
 function certificatesOf(setting: TlsSetting, what: string): readonly X509Certificate[] {
   const text = contentsOf(setting);
   const blocks = certificatesIn(text);
-  const todo = `specify a PEM file with the certificate ${what}`;
-  if (blocks.length === 0) throw new TlsProblem(setting, "it contains no certificate", todo);
+  const advice = `specify a PEM file with the certificate ${what}`;
+  if (blocks.length === 0) throw new TlsProblem(setting, "it contains no certificate", advice);
   return blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch {
-      throw new TlsProblem(setting, "it contains an unreadable certificate", todo);
+      throw new TlsProblem(setting, "it contains an unreadable certificate", advice);
     }
   });
 }
 
 function keyOf(setting: TlsSetting): KeyObject {
   const text = contentsOf(setting);
-  const todo = "specify a PEM file with a private key that has no passphrase";
+  const advice = "specify a PEM file with a private key that has no passphrase";
   if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text))
-    throw new TlsProblem(setting, "it contains no private key", todo);
+    throw new TlsProblem(setting, "it contains no private key", advice);
   try {
     return createPrivateKey(text);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const locked = code === "ERR_MISSING_PASSPHRASE" || /ENCRYPTED/.test(text);
-    throw new TlsProblem(setting, locked ? "the key has a passphrase" : "the key cannot be read", todo);
+    const isEncrypted = code === "ERR_MISSING_PASSPHRASE" || /ENCRYPTED/.test(text);
+    throw new TlsProblem(
+      setting,
+      isEncrypted ? "the key has a passphrase" : "the key cannot be read",
+      advice,
+    );
   }
 }
 
@@ -233,7 +237,7 @@ function checkPurposes(
 }
 
 interface Trust {
-  readonly authorities: readonly X509Certificate[];
+  readonly cas: readonly X509Certificate[];
   readonly ca: TlsSetting;
   /** Whether the holder also verifies other certificates against the same CAs. */
   readonly dials: boolean;
@@ -244,18 +248,15 @@ function endOf({ validTo }: X509Certificate): number {
 }
 
 /** A renewed CA may appear more than once. Picks the one that expires last. */
-function lastSigner(
-  authorities: readonly X509Certificate[],
-  below: X509Certificate,
-): X509Certificate | undefined {
-  const [last] = authorities.filter((one) => signs(one, below)).sort((a, b) => endOf(b) - endOf(a));
+function lastSigner(cas: readonly X509Certificate[], below: X509Certificate): X509Certificate | undefined {
+  const [last] = cas.filter((one) => signs(one, below)).sort((a, b) => endOf(b) - endOf(a));
   return last;
 }
 
-function checkAuthority(ca: TlsSetting, signer: X509Certificate): void {
+function checkCaExpiry(ca: TlsSetting, signer: X509Certificate): void {
   if (Date.now() <= endOf(signer)) return;
-  const todo = "create a new CA and reissue all certificates (quorumlog certs in another directory)";
-  throw new DateProblem(ca, `the CA expired at ${signer.validTo}`, todo);
+  const advice = "create a new CA and reissue all certificates (quorumlog certs in another directory)";
+  throw new DateProblem(ca, `the CA expired at ${signer.validTo}`, advice);
 }
 
 /**
@@ -265,8 +266,8 @@ function checkAuthority(ca: TlsSetting, signer: X509Certificate): void {
 export function expiryOf({ ca, cert }: TlsMaterial): number | undefined {
   if (cert === undefined) return undefined;
   const chain = certificatesIn(cert).map((block) => new X509Certificate(block));
-  const authorities = certificatesIn(ca).map((block) => new X509Certificate(block));
-  const signers = chain.flatMap((one) => lastSigner(authorities, one) ?? []);
+  const cas = certificatesIn(ca).map((block) => new X509Certificate(block));
+  const signers = chain.flatMap((one) => lastSigner(cas, one) ?? []);
   return Math.min(...[...chain, ...signers].map(endOf));
 }
 
@@ -276,13 +277,13 @@ export function expiryOf({ ca, cert }: TlsMaterial): number | undefined {
 function checkRoot(
   ca: TlsSetting,
   signer: X509Certificate,
-  known: { readonly authorities: readonly X509Certificate[]; readonly chain: readonly X509Certificate[] },
+  known: { readonly cas: readonly X509Certificate[]; readonly chain: readonly X509Certificate[] },
 ): void {
   let at = signer;
   for (let step = 0; step < chainMax; step++) {
     if (signs(at, at)) return;
     const below = at;
-    const above = lastSigner(known.authorities, below) ?? known.chain.find((one) => signs(one, below));
+    const above = lastSigner(known.cas, below) ?? known.chain.find((one) => signs(one, below));
     if (above === undefined) break;
     at = above;
   }
@@ -295,15 +296,15 @@ function checkRoot(
 function checkChain(
   setting: TlsSetting,
   [first, ...chain]: readonly X509Certificate[],
-  { authorities, ca, dials }: Trust,
+  { cas, ca, dials }: Trust,
 ): void {
   let at = first;
   for (let step = 0; at !== undefined && step < chainMax; step++) {
     const below: X509Certificate = at;
-    const signer = lastSigner(authorities, below);
+    const signer = lastSigner(cas, below);
     if (signer !== undefined) {
-      checkAuthority(ca, signer);
-      return dials ? checkRoot(ca, signer, { authorities, chain }) : undefined;
+      checkCaExpiry(ca, signer);
+      return dials ? checkRoot(ca, signer, { cas, chain }) : undefined;
     }
     at = chain.find((one) => one !== below && signs(one, below));
   }
@@ -318,8 +319,8 @@ function checkChain(
   );
 }
 
-function signs(authority: X509Certificate, below: X509Certificate): boolean {
-  return below.checkIssued(authority) && below.verify(authority.publicKey);
+function signs(ca: X509Certificate, below: X509Certificate): boolean {
+  return below.checkIssued(ca) && below.verify(ca.publicKey);
 }
 
 function checkMatch(

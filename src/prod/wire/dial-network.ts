@@ -36,16 +36,16 @@ export class DialNetwork<Options extends DialOptions = DialOptions> implements N
   connect(address: Address, service: Service, events: ConnectionEvents): Connection {
     const { turns, dial: secured, distrusted } = this.options;
     const stream = new FrameStream(turns, bufferLimits[service]);
-    const shown = service === "client" ? new RefusableConnection(events) : undefined;
-    shown?.attach(stream);
-    const mistaken = (why: string): void => distrusted?.(address, service, why);
+    const refusable = service === "client" ? new RefusableConnection(events) : undefined;
+    refusable?.attach(stream);
+    const wrongProtocol = (why: string): void => distrusted?.(address, service, why);
     const refused = (refusal: Refused): void => {
-      mistaken(refusal.why);
-      if (shown === undefined) return stream.finish("protocol");
+      wrongProtocol(refusal.why);
+      if (refusable === undefined) return stream.finish("protocol");
       turns.enter();
-      shown.refuse(refusal);
+      refusable.refuse(refusal);
     };
-    stream.attach(dial({ address, service, stream, dial: secured, refused, mistaken }), events);
-    return shown ?? stream;
+    stream.attach(dial({ address, service, stream, dial: secured, refused, wrongProtocol }), events);
+    return refusable ?? stream;
   }
 }

@@ -6,13 +6,13 @@ import { splitAddress } from "../base/address.ts";
 import { listenTo } from "./frame-port.ts";
 import { SocketDuplex } from "./frame-socket.ts";
 import type { Duplex, FrameStream } from "./frame-stream.ts";
-import type { Answer, Refused } from "./greeting.ts";
-import { decodeAnswer, encodeGreeting } from "./greeting.ts";
+import type { GreetingResponse, Refused } from "./greeting.ts";
+import { decodeGreetingResponse, encodeGreeting } from "./greeting.ts";
 import type { TlsDial } from "./tls-dial.ts";
 import { tlsOptions, whyDistrusted } from "./tls-dial.ts";
 
 /** A connection fails with `timeout` if it is not accepted within this time after DNS resolution. */
-const welcomeMsMax = 3_000;
+const handshakeMsMax = 3_000;
 
 export interface DialledOptions {
   readonly address: Address;
@@ -23,7 +23,7 @@ export interface DialledOptions {
   /** The connection was rejected. If authentication failed, reconnecting will not help. */
   refused(refusal: Refused): void;
   /** The remote end speaks a different protocol. */
-  mistaken(why: string): void;
+  wrongProtocol(why: string): void;
 }
 
 /**
@@ -37,41 +37,41 @@ export function dial(options: DialledOptions): Duplex {
   let seen: Buffer = Buffer.alloc(0);
   // Start the timer after the lookup: time lost to an unresponsive DNS server must not count against the
   // peer.
-  let late = net.isIP(splitAddress(address).host) === 0 ? undefined : welcomedBy(stream);
+  let timer = net.isIP(splitAddress(address).host) === 0 ? undefined : startHandshakeTimer(stream);
   socket.once("lookup", (error: Error | null) => {
-    if (error === null && !stream.isEnded) late ??= welcomedBy(stream);
+    if (error === null && !stream.isEnded) timer ??= startHandshakeTimer(stream);
   });
-  const over = (reason: CloseReason): void => {
-    clearTimeout(late);
+  const finish = (reason: CloseReason): void => {
+    clearTimeout(timer);
     stream.finish(reason);
   };
   const ended = (error?: NodeJS.ErrnoException): void => {
     const why = error && whyDistrusted(error, address);
-    if (why === undefined) over(lossOf(error));
+    if (why === undefined) finish(closeReasonOf(error));
     else refuse({ code: "not-authorised", why });
   };
-  const gone = (): void => ended();
+  const onClosed = (): void => ended();
   const greeted = (chunk: Buffer): void => {
     seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
-    const answer = answerIn(seen);
-    if (answer === undefined) return;
-    if (answer instanceof LogError) mistake(answer);
-    else if (answer.refusal !== undefined)
-      refuse({ ...answer.refusal, why: `${address}: ${answer.refusal.why}` });
+    const response = responseIn(seen);
+    if (response === undefined) return;
+    if (response instanceof LogError) failProtocol(response);
+    else if (response.refusal !== undefined)
+      refuse({ ...response.refusal, why: `${address}: ${response.refusal.why}` });
     else {
-      clearTimeout(late);
+      clearTimeout(timer);
       detach();
-      const take = listenTo(socket, stream, over);
+      const take = listenTo(socket, stream, finish);
       stream.opened();
-      if (seen.length > answer.bytes) take(seen.subarray(answer.bytes));
+      if (seen.length > response.bytes) take(seen.subarray(response.bytes));
     }
   };
   const detach = (): void => {
-    socket.off("data", greeted).off("error", ended).off("end", gone).off("close", gone);
+    socket.off("data", greeted).off("error", ended).off("end", onClosed).off("close", onClosed);
   };
   /** Closes the socket, and ignores the events that follow. */
   const hangUp = (): void => {
-    clearTimeout(late);
+    clearTimeout(timer);
     detach();
     socket.on("error", () => undefined);
     socket.destroy();
@@ -80,17 +80,17 @@ export function dial(options: DialledOptions): Duplex {
     hangUp();
     if (!stream.isEnded) options.refused(refusal);
   };
-  const mistake = (error: LogError): void => {
+  const failProtocol = (error: LogError): void => {
     hangUp();
-    if (!stream.isEnded) options.mistaken(`${address}: ${error.message}`);
+    if (!stream.isEnded) options.wrongProtocol(`${address}: ${error.message}`);
     stream.finish("protocol");
   };
-  socket.on("data", greeted).on("error", ended).on("end", gone).on("close", gone);
+  socket.on("data", greeted).on("error", ended).on("end", onClosed).on("close", onClosed);
   return new SocketDuplex(socket, false);
 }
 
-function welcomedBy(stream: FrameStream): NodeJS.Timeout {
-  return setTimeout(() => stream.finish("timeout", true), welcomeMsMax);
+function startHandshakeTimer(stream: FrameStream): NodeJS.Timeout {
+  return setTimeout(() => stream.finish("timeout", true), handshakeMsMax);
 }
 
 function connected({ address, dial: secured }: DialledOptions): net.Socket {
@@ -102,9 +102,9 @@ function connected({ address, dial: secured }: DialledOptions): net.Socket {
   return socket.once("connect", () => socket.setNoDelay(true));
 }
 
-function answerIn(seen: Uint8Array): Answer | LogError | undefined {
+function responseIn(seen: Uint8Array): GreetingResponse | LogError | undefined {
   try {
-    return decodeAnswer(seen);
+    return decodeGreetingResponse(seen);
   } catch (error) {
     if (error instanceof LogError) return error;
     throw error;
@@ -112,9 +112,9 @@ function answerIn(seen: Uint8Array): Answer | LogError | undefined {
 }
 
 /** `refused` and `reset` indicate that the remote process is gone. */
-export function lossOf(error: NodeJS.ErrnoException | undefined): CloseReason {
+export function closeReasonOf(error: NodeJS.ErrnoException | undefined): CloseReason {
   if (error?.code === "ETIMEDOUT") return "timeout";
   if (error?.code === "ENOTFOUND" || error?.code === "EAI_AGAIN") return "no-host";
-  const nobody = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"];
-  return nobody.includes(error?.code ?? "") ? "refused" : "reset";
+  const unreachableCodes = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"];
+  return unreachableCodes.includes(error?.code ?? "") ? "refused" : "reset";
 }

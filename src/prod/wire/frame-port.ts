@@ -1,24 +1,24 @@
 import type * as net from "node:net";
 import type { CloseReason, Service } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
-import { addressOf } from "../tls/tls-door.ts";
-import type { Accept, Entrance } from "./entrance.ts";
+import { addressOf } from "../tls/tls-acceptor.ts";
 import type { IncomingBudget, ParserLimits } from "./frame-socket.ts";
 import { endSocket, FrameParser, SocketDuplex } from "./frame-socket.ts";
 import { bufferLimits, FrameStream } from "./frame-stream.ts";
 import type { Greeting } from "./greeting.ts";
-import { encodeAnswer, greetingVersion } from "./greeting.ts";
+import { encodeGreetingResponse, greetingVersion } from "./greeting.ts";
+import type { Accept, PortSecurity } from "./port-security.ts";
 
 /** TCP keepalive detects a peer or client whose machine died without closing the connection. */
 const keepAliveMs = 30_000;
 /** The size limit of a connection's first frame, before it has identified itself. */
 const firstBytesMax = 64 * 1_024;
 /** How often to check that a partly received frame, which holds memory, is making progress. */
-const standstillMsMax = 60_000;
+const stallMsMax = 60_000;
 
 export interface FramePortOptions {
   readonly turns: Turns;
-  readonly entrance: Entrance;
+  readonly security: PortSecurity;
   readonly accept: Accept;
   /** The budget for partly received frames, across all connections. */
   readonly incoming: IncomingBudget;
@@ -39,47 +39,48 @@ export class FramePort {
 
   /** Takes over a connection after its greeting. Any bytes after the greeting are still unread. */
   greeted(socket: net.Socket, greeting: Greeting): void {
-    const { turns, entrance, accept } = this.options;
+    const { turns, security, accept } = this.options;
     const { version, service } = greeting;
     const from = addressOf(socket);
     if (version !== greetingVersion || service === undefined)
-      return turnAway(socket, encodeAnswer("not-understood", unknown(version)));
-    const why = entrance.refusal(from, service, "read");
-    if (why !== undefined) return turnAway(socket, encodeAnswer("refused", why));
+      return reject(socket, encodeGreetingResponse("not-understood", unsupportedGreetingText(version)));
+    const why = security.refusal(from, service, "read");
+    if (why !== undefined) return reject(socket, encodeGreetingResponse("refused", why));
     const stream = new FrameStream(turns, bufferLimits[service]);
     turns.enter();
-    const events = entrance.admit(from, service, stream, accept);
+    const events = security.admit(from, service, stream, accept);
     // The node may have closed it immediately, because of its connection limit.
-    if (stream.isEnded) return turnAway(socket, encodeAnswer("full", this.tooMany(from, service)));
+    if (stream.isEnded)
+      return reject(socket, encodeGreetingResponse("full", this.reportOverLimit(from, service)));
     this.streams.add(stream);
     socket.setKeepAlive(true, keepAliveMs);
-    socket.write(encodeAnswer("welcome"));
+    socket.write(encodeGreetingResponse("welcome"));
     stream.attach(new SocketDuplex(socket, true), events);
     stream.start();
-    const over = (reason: CloseReason): void => {
+    const onEnd = (reason: CloseReason): void => {
       this.streams.delete(stream);
       stream.finish(reason);
     };
-    listenTo(socket, stream, over, this.limitsOf(from, service));
+    listenTo(socket, stream, onEnd, this.limitsOf(from, service));
   }
 
   private limitsOf(from: string, service: Service): ParserLimits {
-    const { incoming, fromClients, entrance } = this.options;
+    const { incoming, fromClients, security } = this.options;
     return {
       budget: service === "client" ? fromClients : incoming,
       firstBytesMax,
-      noRoom: () =>
-        entrance.turnedAway(
+      onBudgetExceeded: () =>
+        security.reportOverLimit(
           from,
           "partly received frames of other connections have used up the receive buffer",
         ),
     };
   }
 
-  private tooMany(from: string, service: Service): string {
-    const { full = "this node has reached its client connection limit", entrance } = this.options;
+  private reportOverLimit(from: string, service: Service): string {
+    const { full = "this node has reached its client connection limit", security } = this.options;
     const why = service === "client" ? full : "this node has reached its peer connection limit";
-    entrance.turnedAway(from, why);
+    security.reportOverLimit(from, why);
     return why;
   }
 
@@ -90,14 +91,14 @@ export class FramePort {
   }
 }
 
-function unknown(version: number): string {
+function unsupportedGreetingText(version: number): string {
   if (version === greetingVersion) return "the greeting names a service that this node does not know";
   return `the greeting has version ${version}, but this node speaks version ${greetingVersion}`;
 }
 
-function turnAway(socket: net.Socket, answer: Uint8Array): void {
+function reject(socket: net.Socket, response: Uint8Array): void {
   socket.resume();
-  endSocket(socket, answer);
+  endSocket(socket, response);
 }
 
 /**
@@ -108,7 +109,7 @@ function turnAway(socket: net.Socket, answer: Uint8Array): void {
 export function listenTo(
   socket: net.Socket,
   stream: FrameStream,
-  over: (reason: CloseReason) => void,
+  onEnd: (reason: CloseReason) => void,
   limits?: ParserLimits,
 ): (chunk: Uint8Array) => void {
   const parser = new FrameParser((frame) => stream.receive(frame), limits);
@@ -118,27 +119,27 @@ export function listenTo(
     socket.off("data", take).resume();
     // The input is not a valid frame. Notify the remote end, if it is still reading.
     if (parsed === "broken") stream.finish("protocol", true);
-    over(parser.reason);
+    onEnd(parser.reason);
     if (!socket.writableEnded) endSocket(socket);
   };
   if (limits !== undefined) {
     const sweep = (): void => {
-      if (!parser.standsStill()) return;
+      if (!parser.abortIfStalled()) return;
       socket.off("data", take).resume();
-      over(parser.reason);
+      onEnd(parser.reason);
       new SocketDuplex(socket, true).end();
     };
-    const sweeps = setInterval(sweep, standstillMsMax).unref();
+    const sweeps = setInterval(sweep, stallMsMax).unref();
     socket.once("close", () => clearInterval(sweeps));
   }
   socket.on("data", take);
-  socket.on("end", () => over(parser.reason));
+  socket.on("end", () => onEnd(parser.reason));
   socket.on("error", (error: NodeJS.ErrnoException) =>
-    over(error.code === "ETIMEDOUT" ? "timeout" : parser.reason),
+    onEnd(error.code === "ETIMEDOUT" ? "timeout" : parser.reason),
   );
   socket.on("close", () => {
     parser.release();
-    over(parser.reason);
+    onEnd(parser.reason);
   });
   return take;
 }

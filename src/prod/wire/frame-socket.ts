@@ -10,8 +10,8 @@ import type { Duplex, OutgoingFrame } from "./frame-stream.ts";
  * without a marker has lost its process.
  */
 const lengthBytes = 4;
-const endWord = 0xffff_fffe;
-const brokenWord = 0xffff_ffff;
+const endMarker = 0xffff_fffe;
+const errorMarker = 0xffff_ffff;
 
 /** Frames up to this size are coalesced, because one buffer is cheaper to write than many small ones. */
 const copiedBytesMax = 4_096;
@@ -28,11 +28,11 @@ const endMsMax = 1_000;
 export class SocketDuplex implements Duplex {
   private readonly socket: net.Socket;
   /** Whether `cancel` sends the error marker to the remote end. */
-  private readonly tells: boolean;
+  private readonly notifiesOnError: boolean;
 
-  constructor(socket: net.Socket, tells: boolean) {
+  constructor(socket: net.Socket, notifiesOnError: boolean) {
     this.socket = socket;
-    this.tells = tells;
+    this.notifiesOnError = notifiesOnError;
   }
 
   write(frames: readonly OutgoingFrame[], done: () => void): boolean {
@@ -42,24 +42,24 @@ export class SocketDuplex implements Duplex {
     if (last === undefined) return true;
     socket.cork();
     for (const part of parts) socket.write(part);
-    const room = socket.write(last, () => done());
+    const canWriteMore = socket.write(last, () => done());
     socket.uncork();
-    return room;
+    return canWriteMore;
   }
 
   end(): void {
-    this.leave(endWord);
+    this.endWith(endMarker);
   }
 
   cancel(): void {
-    if (this.tells) this.leave(brokenWord);
+    if (this.notifiesOnError) this.endWith(errorMarker);
     else this.socket.destroy();
   }
 
-  private leave(word: number): void {
+  private endWith(marker: number): void {
     const { socket } = this;
     const bytes = new Uint8Array(lengthBytes);
-    putU32(bytes, 0, word);
+    putU32(bytes, 0, marker);
     endSocket(socket, bytes);
   }
 }
@@ -69,11 +69,11 @@ export function endSocket(socket: net.Socket, last?: Uint8Array): void {
   if (last === undefined) socket.end();
   else socket.end(last);
   let waiting = socket.writableLength;
-  const late = setInterval(() => {
+  const timer = setInterval(() => {
     if (socket.writableLength < waiting) waiting = socket.writableLength;
     else socket.destroy();
   }, endMsMax);
-  socket.once("close", () => clearInterval(late));
+  socket.once("close", () => clearInterval(timer));
 }
 
 /** The buffers to write: small pieces are coalesced, and large ones are passed without copying. */
@@ -117,12 +117,12 @@ export type Parsed = "more" | "left" | "broken";
 /** A memory budget for partly received input, shared by the connections of a port. */
 export class IncomingBudget {
   private left: number;
-  private readonly of: IncomingBudget | undefined;
+  private readonly parent: IncomingBudget | undefined;
 
   /** @param parent an enclosing budget, which is charged too. */
-  constructor(bytes: number, of?: IncomingBudget) {
+  constructor(bytes: number, parent?: IncomingBudget) {
     this.left = bytes;
-    this.of = of;
+    this.parent = parent;
   }
 
   get available(): number {
@@ -131,14 +131,14 @@ export class IncomingBudget {
 
   /** @returns whether the bytes were available. */
   take(bytes: number): boolean {
-    if (bytes > this.left || this.of?.take(bytes) === false) return false;
+    if (bytes > this.left || this.parent?.take(bytes) === false) return false;
     this.left -= bytes;
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.left += bytes;
-    this.of?.give(bytes);
+    this.parent?.release(bytes);
   }
 }
 
@@ -147,7 +147,7 @@ export interface ParserLimits {
   /** The size limit of the first frame, before the sender has identified itself. */
   readonly firstBytesMax: number;
   /** Called when a frame exceeds the budget, which ends its connection. */
-  noRoom(): void;
+  onBudgetExceeded(): void;
 }
 
 /** Splits a connection's bytes into frames. */
@@ -197,7 +197,7 @@ export class FrameParser {
   }
 
   /** Abandons a partly received frame if nothing has arrived since the last call. @returns whether it did. */
-  standsStill(): boolean {
+  abortIfStalled(): boolean {
     const still = this.frame !== undefined && this.received === this.receivedBefore;
     this.receivedBefore = this.received;
     if (!still) return false;
@@ -208,14 +208,14 @@ export class FrameParser {
 
   /** Discards the partly received frame. */
   release(): void {
-    if (this.frame !== undefined) this.limits?.budget.give(this.frame.length);
+    if (this.frame !== undefined) this.limits?.budget.release(this.frame.length);
     this.frame = undefined;
   }
 
   /** @returns the next offset in the chunk; -1 if the budget is exhausted. */
   private fill(incoming: Uint8Array, chunk: Uint8Array, at: number): number {
     const end = Math.min(chunk.length, at + this.frameBytes - this.filled);
-    const frame = this.withRoom(incoming, this.filled + end - at);
+    const frame = this.grow(incoming, this.filled + end - at);
     if (frame === undefined) return -1;
     frame.set(chunk.subarray(at, end), this.filled);
     this.filled += end - at;
@@ -227,11 +227,11 @@ export class FrameParser {
   }
 
   /** Grows the buffer with the bytes received, so that merely claiming a large length allocates nothing. */
-  private withRoom(frame: Uint8Array, bytes: number): Uint8Array | undefined {
+  private grow(frame: Uint8Array, bytes: number): Uint8Array | undefined {
     if (bytes <= frame.length) return frame;
     const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));
     if (this.limits?.budget.take(larger - frame.length) === false) {
-      this.limits.noRoom();
+      this.limits.onBudgetExceeded();
       return undefined;
     }
     this.frame = new Uint8Array(larger);
@@ -246,8 +246,8 @@ export class FrameParser {
     if (this.lengthFilled < lengthBytes) return at;
     this.lengthFilled = 0;
     const length = getU32(this.length, 0);
-    if (length >= endWord) {
-      this.ending = length === endWord ? "closed" : "protocol";
+    if (length >= endMarker) {
+      this.ending = length === endMarker ? "closed" : "protocol";
       return at;
     }
     if (length > this.bytesMax) return -1;
@@ -257,7 +257,7 @@ export class FrameParser {
       return at + length;
     }
     this.frameBytes = length;
-    this.frame = nothing;
+    this.frame = emptyFrame;
     this.filled = 0;
     return at;
   }
@@ -268,4 +268,4 @@ export class FrameParser {
   }
 }
 
-const nothing: Uint8Array = new Uint8Array(0);
+const emptyFrame: Uint8Array = new Uint8Array(0);

@@ -2,7 +2,7 @@ import { getU16, getU32, putU16, putU32 } from "../../core/base/bytes.ts";
 import type { FaultCode } from "../../core/base/errors.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Service } from "../../core/io/network.ts";
-import { visible } from "../base/visible.ts";
+import { escapeControls } from "../base/escape-controls.ts";
 
 /**
  * The handshake that precedes the frames on every connection to a node, from a peer or a client:
@@ -46,7 +46,7 @@ const verdicts = ["welcome", "refused", "not-understood", "full"] as const;
 export type Verdict = (typeof verdicts)[number];
 
 /** @param why a human-readable reason for a rejection. */
-export function encodeAnswer(verdict: Verdict, why = ""): Uint8Array {
+export function encodeGreetingResponse(verdict: Verdict, why = ""): Uint8Array {
   const reason = new TextEncoder().encode(why).subarray(0, reasonBytesMax);
   const bytes = new Uint8Array(greetingBytes + reason.length);
   putU32(bytes, 0, magic);
@@ -64,7 +64,7 @@ export interface Refused {
 }
 
 /** A decoded response to a greeting, and its length in bytes. */
-export interface Answer {
+export interface GreetingResponse {
   /** Why the connection was rejected; undefined if it was accepted. */
   readonly refusal: Refused | undefined;
   readonly bytes: number;
@@ -75,7 +75,7 @@ export interface Answer {
  * @throws LogError malformed-frame if this is not a valid response, wrong-version if the remote end did not
  * understand the greeting.
  */
-export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
+export function decodeGreetingResponse(bytes: Uint8Array): GreetingResponse | undefined {
   for (let at = 0; at < Math.min(bytes.length, greetingMagic.length); at++)
     if (bytes[at] !== greetingMagic[at])
       throw new LogError("malformed-frame", "this is not a quorumlog node");
@@ -87,7 +87,7 @@ export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   if (bytes.length < end) return undefined;
   const verdict = verdicts[bytes[5] as number];
   if (verdict === "welcome") return { refusal: undefined, bytes: end };
-  const reason = visible(new TextDecoder().decode(bytes.subarray(greetingBytes, end)));
+  const reason = escapeControls(new TextDecoder().decode(bytes.subarray(greetingBytes, end)));
   if (verdict === "refused") return { refusal: { code: "not-authorised", why: reason }, bytes: end };
   if (verdict === "full") return { refusal: { code: "pending-full", why: reason }, bytes: end };
   if (verdict === "not-understood") throw new LogError("wrong-version", reason);

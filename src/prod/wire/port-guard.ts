@@ -10,7 +10,7 @@ const http1 = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT|TRACE) /;
 const handshakeByte = 0x16;
 /** The `protocol_version` alert, sent to a TLS client on a port without TLS. */
 const noTls = Buffer.from([0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x46]);
-const http1Answer =
+const http1Response =
   "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n" +
   "This port speaks gRPC and frames. Health and metrics are on the node's HTTP port.\n";
 
@@ -53,7 +53,7 @@ export class PortGuard {
     this.lastDescriptor = max - descriptorsKept(max);
     this.server = net.createServer({ noDelay: true }, (socket) => {
       const isFull = descriptorOf(socket) > this.lastDescriptor || events.isStarved?.() === true;
-      if (!isFull) return this.meet(socket, false);
+      if (!isFull) return this.detectProtocol(socket, false);
       events.refused("too-many", socket.remoteAddress ?? "");
       socket.destroy();
     });
@@ -82,7 +82,7 @@ export class PortGuard {
   }
 
   /** Rejects a client that would use the descriptors reserved for peers. @returns whether it did. */
-  isTooMany(client: net.Socket): boolean {
+  rejectIfOverLimit(client: net.Socket): boolean {
     if (descriptorOf(client) <= this.lastDescriptor * (1 - peersShare)) return false;
     this.events.refused("too-many", client.remoteAddress ?? "");
     client.destroy();
@@ -95,25 +95,25 @@ export class PortGuard {
   }
 
   /** @param secured the connection already uses TLS, so a second handshake is not allowed. */
-  meet(socket: net.Socket, secured: boolean): void {
+  detectProtocol(socket: net.Socket, secured: boolean): void {
     this.waiting.add(socket);
     const from = socket.remoteAddress ?? "";
-    const leave = (): void => {
+    const stopWaiting = (): void => {
       clearTimeout(timer);
       this.waiting.delete(socket);
       socket.removeAllListeners("readable");
     };
-    const refuse = (reason: GuardRefusal, answer: string | Uint8Array = ""): void => {
-      leave();
+    const refuse = (reason: GuardRefusal, response: string | Uint8Array = ""): void => {
+      stopWaiting();
       this.events.refused(reason, from);
-      if (answer.length === 0) return void socket.destroy();
+      if (response.length === 0) return void socket.destroy();
       socket.resume();
-      socket.end(answer, () => socket.destroy());
+      socket.end(response, () => socket.destroy());
     };
     /** Hands the socket over, with the bytes already read. */
     const pass = (seen: Buffer, to: (socket: net.Socket) => void): void => {
-      leave();
-      socket.removeListener("close", leave);
+      stopWaiting();
+      socket.removeListener("close", stopWaiting);
       // Only after removing our listener: `unshift` makes the socket readable again.
       if (seen.length > 0) socket.unshift(seen);
       to(socket);
@@ -121,7 +121,7 @@ export class PortGuard {
     const timer = setTimeout(() => refuse("silent"), prefaceMsMax);
     timer.unref();
     socket.on("error", () => socket.destroy());
-    socket.once("close", leave);
+    socket.once("close", stopWaiting);
     let seen: Buffer = Buffer.alloc(0);
     socket.on("readable", () => {
       const more = socket.read() as Buffer | null;
@@ -130,14 +130,14 @@ export class PortGuard {
       const { handshake } = this.events;
       if (seen[0] === handshakeByte && !secured)
         return handshake === undefined ? refuse("tls", noTls) : pass(seen, handshake);
-      if (begins(seen, greetingMagic)) {
+      if (matchesPrefix(seen, greetingMagic)) {
         if (seen.length < greetingBytes) return;
         const greeting = decodeGreeting(seen);
         return pass(seen.subarray(greetingBytes), (whole) => this.events.greeted(whole, greeting, secured));
       }
       const length = Math.min(seen.length, preface.length);
       if (preface.compare(seen, 0, length, 0, length) !== 0) {
-        if (http1.test(seen.toString("latin1", 0, 8))) refuse("http1", http1Answer);
+        if (http1.test(seen.toString("latin1", 0, 8))) refuse("http1", http1Response);
         else refuse("garbage");
       } else if (length === preface.length) pass(seen, (whole) => this.events.http2(whole, secured));
     });
@@ -145,7 +145,7 @@ export class PortGuard {
 }
 
 /** Whether the bytes received so far match the prefix. */
-function begins(bytes: Uint8Array, beginning: Uint8Array): boolean {
+function matchesPrefix(bytes: Uint8Array, beginning: Uint8Array): boolean {
   return beginning.every((byte, at) => at >= bytes.length || bytes[at] === byte);
 }
 

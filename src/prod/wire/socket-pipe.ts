@@ -1,12 +1,12 @@
 import type * as net from "node:net";
 import type { BytePipe, PipeEvents } from "../../core/wire/wire-stream.ts";
 import type { Turns } from "../base/turn.ts";
-import { lossOf } from "./dialled.ts";
+import { closeReasonOf } from "./dialled.ts";
 
 /** TCP keepalive detects a remote machine that died without closing the connection. */
 const keepAliveMs = 30_000;
 /** After we close a connection: how long it may stall, and how long closing may take in total. */
-const standstillMsMax = 5_000;
+const stallMsMax = 5_000;
 const closingMsMax = 60_000;
 /** Bytes buffered per socket. A few large writes are cheaper than many small ones. */
 const socketBytesMax = 256 * 1_024;
@@ -43,7 +43,7 @@ export class SocketPipe implements BytePipe {
     socket.on("error", (error) => {
       loss = error;
     });
-    socket.on("close", () => events.lost(isTlsFault(loss) ? "protocol" : lossOf(loss), loss?.message));
+    socket.on("close", () => events.lost(isTlsFault(loss) ? "protocol" : closeReasonOf(loss), loss?.message));
   }
 
   write(pieces: readonly Uint8Array[]): boolean {
@@ -56,8 +56,8 @@ export class SocketPipe implements BytePipe {
     }
     // A socket emits `drain` only if it was full by its own measure, so report full only if it is or our
     // pending bytes will fill it.
-    const held = socket.writableLength + this.bytes;
-    return held < socketBytesMax || !(socket.writableNeedDrain || this.bytes >= socketBytesMax);
+    const buffered = socket.writableLength + this.bytes;
+    return buffered < socketBytesMax || !(socket.writableNeedDrain || this.bytes >= socketBytesMax);
   }
 
   private flush(): void {
@@ -67,7 +67,7 @@ export class SocketPipe implements BytePipe {
     this.bytes = 0;
     if (socket.writableEnded || socket.destroyed) return;
     socket.cork();
-    for (const part of gathered(pieces)) socket.write(part);
+    for (const part of coalesce(pieces)) socket.write(part);
     socket.uncork();
   }
 
@@ -84,9 +84,9 @@ export class SocketPipe implements BytePipe {
     // read yet.
     socket.removeAllListeners("data").resume();
     socket.end();
-    socket.setTimeout(standstillMsMax, () => socket.destroy());
-    const late = setTimeout(() => socket.destroy(), closingMsMax).unref();
-    socket.once("close", () => clearTimeout(late));
+    socket.setTimeout(stallMsMax, () => socket.destroy());
+    const timer = setTimeout(() => socket.destroy(), closingMsMax).unref();
+    socket.once("close", () => clearTimeout(timer));
   }
 
   reset(): void {
@@ -111,7 +111,7 @@ export class SocketPipe implements BytePipe {
 }
 
 /** Coalesces small pieces, and passes large ones without copying. */
-function gathered(pieces: readonly Uint8Array[]): Uint8Array[] {
+function coalesce(pieces: readonly Uint8Array[]): Uint8Array[] {
   let copied = 0;
   for (const { length } of pieces) if (length <= copiedBytesMax) copied += length;
   const small = Buffer.allocUnsafe(copied);

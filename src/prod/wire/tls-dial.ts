@@ -1,7 +1,7 @@
 import * as tls from "node:tls";
 import type { Address, Connection, ConnectionEvents } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
-import { refusalFrame } from "../tls/gatekeeper.ts";
+import { refusalFrame } from "../tls/access-control.ts";
 import { describe, identityOf } from "../tls/tls-identity.ts";
 import type { Refused } from "./greeting.ts";
 
@@ -65,7 +65,7 @@ export class RefusableConnection implements Connection {
   private readonly events: ConnectionEvents;
   private inner: Connection | undefined;
   private refusal: Refused | undefined;
-  private over = false;
+  private closed = false;
 
   constructor(events: ConnectionEvents) {
     this.events = events;
@@ -84,11 +84,11 @@ export class RefusableConnection implements Connection {
   send(frame: Uint8Array, rest?: readonly Uint8Array[]): boolean {
     const { refusal } = this;
     if (refusal === undefined) return this.inner?.send(frame, rest) ?? true;
-    const answer = refusalFrame(frame, refusal.why, refusal.code);
+    const response = refusalFrame(frame, refusal.why, refusal.code);
     setImmediate(() => {
-      if (!this.over) this.events.frame(answer);
-      if (!this.over) this.events.closed("closed");
-      this.over = true;
+      if (!this.closed) this.events.frame(response);
+      if (!this.closed) this.events.closed("closed");
+      this.closed = true;
     });
     return true;
   }
@@ -98,7 +98,7 @@ export class RefusableConnection implements Connection {
   }
 
   close(): void {
-    this.over = true;
+    this.closed = true;
     this.inner?.close();
   }
 }

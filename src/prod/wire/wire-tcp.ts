@@ -4,8 +4,8 @@ import type { Done } from "../../core/base/task.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import type {
   AcceptedEvents,
-  DialledEvents,
-  DialledWire,
+  OutboundEvents,
+  OutboundWire,
   Permission,
   RemoteEnd,
   WireConnection,
@@ -16,14 +16,14 @@ import type {
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
-import { clientRefusal } from "../tls/gatekeeper.ts";
+import { clientRefusal } from "../tls/access-control.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import { identityOf } from "../tls/tls-identity.ts";
 import type { Contained } from "./contained-log.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { listenError } from "./listen-error.ts";
 import { SocketPipe } from "./socket-pipe.ts";
-import { WireDoor } from "./wire-door.ts";
+import { WireAcceptor } from "./wire-acceptor.ts";
 
 /** An outbound connection fails with `timeout` if it is not established within this time. */
 const connectMsMax = 5_000;
@@ -58,14 +58,14 @@ export class WireTcp implements WireNetwork {
   ): Listener {
     const { turns, tls: secured } = this.options;
     const { address } = options;
-    const door = new WireDoor(options, accept, turns, this.options.contained);
-    const server = secured === undefined ? plainServer(door) : tlsServer(door, secured, options);
+    const acceptor = new WireAcceptor(options, accept, turns, this.options.contained);
+    const server = secured === undefined ? plainServer(acceptor) : tlsServer(acceptor, secured, options);
     const failed = (error: Error): void => {
       turns.enter();
       done(listenError(address, error), address);
     };
-    server.maxConnections = door.connectionsMax;
-    server.on("drop", (from) => door.full(from?.remoteAddress));
+    server.maxConnections = acceptor.connectionsMax;
+    server.on("drop", (from) => acceptor.reportOverLimit(from?.remoteAddress));
     server.once("error", failed);
     listenAt(server, address, () => {
       server.off("error", failed);
@@ -78,12 +78,12 @@ export class WireTcp implements WireNetwork {
     return {
       close: () => {
         server.close();
-        door.close();
+        acceptor.close();
       },
     };
   }
 
-  connect(address: Address, protocol: WireProtocol, events: DialledEvents): DialledWire {
+  connect(address: Address, protocol: WireProtocol, events: OutboundEvents): OutboundWire {
     const { turns, tls: secured } = this.options;
     const { host, port } = splitAddress(address);
     const to = { host, port, noDelay: true, allowHalfOpen: true };
@@ -94,13 +94,13 @@ export class WireTcp implements WireNetwork {
     const stream = new WireStream(pipe, false, { protocol, remote, limits: bufferLimits.client });
     stream.dial(events);
     pipe.attach(stream);
-    const late = setTimeout(() => {
+    const timer = setTimeout(() => {
       stream.lost("timeout");
       socket.destroy();
     }, connectMsMax);
-    socket.once("close", () => clearTimeout(late));
+    socket.once("close", () => clearTimeout(timer));
     socket.once(secured === undefined ? "connect" : "secureConnect", () => {
-      clearTimeout(late);
+      clearTimeout(timer);
       stream.opened();
     });
     return stream;
@@ -116,12 +116,12 @@ function listenAt(server: net.Server, address: Address, done: () => void): void 
   }
 }
 
-function plainServer(door: WireDoor): net.Server {
-  return net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => door.meet(socket));
+function plainServer(acceptor: WireAcceptor): net.Server {
+  return net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => acceptor.adopt(socket));
 }
 
 function tlsServer(
-  door: WireDoor,
+  acceptor: WireAcceptor,
   { material, clientAuth }: WireTls,
   options: WireListenOptions,
 ): tls.Server {
@@ -146,7 +146,7 @@ function tlsServer(
       const identity = subject && identityOf(subject);
       const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
       const why = clientAuth && !socket.authorized ? String(socket.authorizationError) : refusal("read");
-      if (why === undefined) return door.meet(socket, refusal);
+      if (why === undefined) return acceptor.adopt(socket, refusal);
       options.turnedAway?.(socket.remoteAddress ?? "", `its certificate was rejected: ${why}`);
       socket.destroy();
     },

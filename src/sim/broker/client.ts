@@ -3,20 +3,20 @@ import type { Done, Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../core/broker/remoting.ts";
 import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { Address } from "../../core/io/network.ts";
-import type { DialledWire } from "../../core/io/wire.ts";
+import type { OutboundWire } from "../../core/io/wire.ts";
 import type { ClientHost, MachineAddress } from "../scenario.ts";
 import { namePort, servicePort } from "./machines.ts";
 
-const answerWithin: Micros = 3 * second;
+const responseTimeout: Micros = 3 * second;
 const retryAfter: Micros = 100 * millisecond;
 
 interface Link {
-  readonly wire: DialledWire;
+  readonly wire: OutboundWire;
   isOpen: boolean;
   readonly waiting: Map<number, Done<RemotingCommand>>;
   readonly unsent: Uint8Array[];
@@ -28,7 +28,7 @@ export class BrokerClient {
   private readonly names: readonly Address[];
   private readonly links = new Map<Address, Link>();
   private leader: Address | undefined;
-  private asked = 0;
+  private requestCount = 0;
 
   constructor(host: ClientHost, names: readonly MachineAddress[]) {
     this.host = host;
@@ -44,14 +44,16 @@ export class BrokerClient {
    * Sends a request to the leader, once. @throws LogError if there is no leader, no definite response in
    * time, or (`not-leader`) the broker refuses to serve.
    */
-  *ask(code: number, fields: Fields, body: Uint8Array = noBody): Task<RemotingCommand> {
+  *send(code: number, fields: Fields, body: Uint8Array = noBody): Task<RemotingCommand> {
     this.leader ??= yield* this.findLeader();
     const { leader } = this;
     try {
-      const answer = yield* wait<RemotingCommand>((done) => this.call(leader, { code, fields, body }, done));
-      if (isOutcomeUnknown(answer)) throw new LogError("outcome-unknown", answer.remark ?? "");
-      if (answer.code !== answers.notServing) return answer;
-      throw new LogError("not-leader", answer.remark ?? "the broker is not the leader");
+      const response = yield* wait<RemotingCommand>((done) =>
+        this.call(leader, { code, fields, body }, done),
+      );
+      if (isOutcomeUnknown(response)) throw new LogError("outcome-unknown", response.remark ?? "");
+      if (response.code !== responseCodes.notServing) return response;
+      throw new LogError("not-leader", response.remark ?? "the broker is not the leader");
     } catch (error) {
       this.leader = undefined;
       throw error;
@@ -59,10 +61,10 @@ export class BrokerClient {
   }
 
   /** Retries with each new leader until one responds. */
-  *askAgain(code: number, fields: Fields): Task<RemotingCommand> {
+  *sendWithRetries(code: number, fields: Fields): Task<RemotingCommand> {
     for (;;) {
       try {
-        return yield* this.ask(code, fields);
+        return yield* this.send(code, fields);
       } catch (error) {
         if (!(error instanceof LogError)) throw error;
         yield* this.pause();
@@ -87,19 +89,19 @@ export class BrokerClient {
   ): void {
     const { clock } = this.host;
     const link = this.links.get(to) ?? this.dial(to);
-    this.asked += 1;
-    const opaque = this.asked;
-    const late = clock.at(clock.monotonic() + answerWithin, () => {
+    this.requestCount += 1;
+    const opaque = this.requestCount;
+    const timer = clock.at(clock.monotonic() + responseTimeout, () => {
       link.waiting.delete(opaque);
       // The peer may have crashed without closing the connection.
       if (this.links.get(to) === link) this.links.delete(to);
       done(new LogError("timeout", `${to} did not respond`), undefined as never);
     });
-    link.waiting.set(opaque, (error, answer) => {
-      late.cancel();
-      done(error, answer);
+    link.waiting.set(opaque, (error, response) => {
+      timer.cancel();
+      done(error, response);
     });
-    const frame = encodeCommand({ ...request, opaque, isAnswer: false, isOneWay: false });
+    const frame = encodeCommand({ ...request, opaque, isResponse: false, isOneWay: false });
     if (link.isOpen) link.wire.send(frame);
     else link.unsent.push(frame);
   }
@@ -111,10 +113,10 @@ export class BrokerClient {
         for (const frame of link.unsent.splice(0)) wire.send(frame);
       },
       frame: (frame) => {
-        const answer = decodeCommand(frame);
-        const told = link.waiting.get(answer.opaque);
-        link.waiting.delete(answer.opaque);
-        told?.(undefined, answer);
+        const response = decodeCommand(frame);
+        const onResponse = link.waiting.get(response.opaque);
+        link.waiting.delete(response.opaque);
+        onResponse?.(undefined, response);
       },
       drained: () => undefined,
       closed: (reason) => {

@@ -1,6 +1,6 @@
 import type { Task } from "../../core/base/task.ts";
 import { kibibyte, millisecond } from "../../core/base/units.ts";
-import { answers, defaultTopic, requests } from "../../core/broker/codes.ts";
+import { defaultTopic, requests, responseCodes } from "../../core/broker/codes.ts";
 import type { BrokerClient } from "./client.ts";
 
 /** Together they exceed what a simulated leader accepts in one append. */
@@ -17,7 +17,8 @@ export function* sendLargeDelays(client: BrokerClient): Task<void> {
   const fields = { b: "large", c: defaultTopic, d: "1", e: "0", i: `TIMER_DELIVER_MS\u0001${due}` };
   for (let sent = 0; sent < count; sent++)
     if (
-      (yield* client.ask(requests.sendMessageV2, fields, new Uint8Array(bodyBytes))).code !== answers.success
+      (yield* client.send(requests.sendMessageV2, fields, new Uint8Array(bodyBytes))).code !==
+      responseCodes.success
     )
       return;
   return yield* client.pause(30_000 * millisecond);

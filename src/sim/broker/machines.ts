@@ -4,7 +4,7 @@ import { NameService } from "../../core/broker/name-service.ts";
 import { remotingProtocol } from "../../core/broker/remoting.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
-import { OwnNetwork } from "../../core/node/own-network.ts";
+import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { Role } from "../service.ts";
@@ -33,7 +33,7 @@ export function brokers(names: readonly MachineAddress[], running: Map<string, R
     groups: [group],
     createNode: (spec, ports) => {
       const { clock, wire } = ports;
-      const network = new OwnNetwork(spec.address, clock, ports.network);
+      const network = new InProcessNetwork(spec.address, clock, ports.network);
       const service = new BrokerService({
         self: spec.node,
         cluster: "simulated",

@@ -1,5 +1,5 @@
 import type { Task } from "../../core/base/task.ts";
-import { answers, requests } from "../../core/broker/codes.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { toJson } from "../../core/broker/entries.ts";
 import type { Fields } from "../../core/broker/remoting.ts";
 import type { ServiceWorld } from "../service.ts";
@@ -26,14 +26,14 @@ const invalidRequests = (topic: string): readonly Invalid[] => [
 ];
 
 /** Sends the invalid requests in turn. Any exception that one of them causes fails the run automatically. */
-export function* askInvalid(
+export function* sendInvalidRequest(
   world: ServiceWorld,
   client: BrokerClient,
   { topic, turn }: { readonly topic: string; readonly turn: number },
 ): Task<void> {
   const all = invalidRequests(topic);
   const [what, code, fields, body = ""] = all[turn % all.length] as Invalid;
-  if ((yield* client.ask(code, fields, toJson(body))).code !== answers.success) return;
+  if ((yield* client.send(code, fields, toJson(body))).code !== responseCodes.success) return;
   world.fail({
     checker: "invalid-request-is-refused",
     kind: "safety",

@@ -1,54 +1,54 @@
-import { appendOnceFlaw } from "./append-once.ts";
-import { AppliedLog } from "./applied-log.ts";
-import { BoundedBacklog } from "./bounded-backlog.ts";
-import { LawfulCampaign } from "./campaigns.ts";
 import type { Checker, Report, Topology } from "./checker.ts";
-import { ClusterModel } from "./cluster-model.ts";
-import { CommitsWhatWasTold } from "./commits-what-was-told.ts";
-import { CommittedDurable } from "./committed-durable.ts";
-import { CommittedImmutable } from "./committed-immutable.ts";
-import { Convergence } from "./convergence.ts";
-import { DamagedVouchesNot } from "./damaged-vouches-not.ts";
-import { DeposedStepsDown } from "./deposed-leader.ts";
-import { ElectionSafety } from "./election-safety.ts";
-import { FailedIsSilent } from "./failed-is-silent.ts";
-import { AgainstFinalLog } from "./final-log.ts";
-import { GivesUpWithCause } from "./gives-up-with-cause.ts";
-import { HandsOver } from "./hands-over.ts";
-import { HarmedRecords } from "./harmed-records.ts";
-import type { SyncedRecords } from "./honest-sync.ts";
-import { HonestSync } from "./honest-sync.ts";
-import { Intakes } from "./intakes.ts";
-import { KeepsLeading } from "./keeps-leading.ts";
-import { LastResort } from "./last-resort.ts";
-import { LawfulMembers } from "./lawful-members.ts";
-import { LeaderAppendOnly } from "./leader-append-only.ts";
-import { LeaderCompleteness } from "./leader-completeness.ts";
-import { linearizableFlaw } from "./linearizable-log.ts";
-import { Liveness } from "./liveness.ts";
-import { LogMatching } from "./log-matching.ts";
-import { LogStarts } from "./log-starts.ts";
-import { MajorityGoesOn } from "./majority-goes-on.ts";
-import { Monotonic } from "./monotonic.ts";
-import { NamedFiles } from "./named-files.ts";
-import { NeedlessRefusal } from "./needless-refusal.ts";
-import { NeitherOfTwo } from "./neither-of-two.ts";
-import { ObeysItsMembers } from "./obeys-its-members.ts";
-import { ReadOnlyNodes } from "./read-only.ts";
-import { Reserve } from "./reserve.ts";
-import { SessionOrder } from "./session-order.ts";
-import { SoundRefusal } from "./sound-refusal.ts";
-import { SoundStanding } from "./sound-standing.ts";
-import { SoundStart } from "./sound-start.ts";
-import { StateMachineSafety } from "./state-machine-safety.ts";
-import { tailFlaw } from "./tail-integrity.ts";
-import { TailsGoOn } from "./tails-go-on.ts";
-import { LawfulTransfer } from "./transfers.ts";
-import { Troubles } from "./troubles.ts";
-import { TrueMatch } from "./true-match.ts";
-import { UndisturbedLeader } from "./undisturbed-leader.ts";
-import { VoteDurability } from "./vote-durability.ts";
-import { WipedIsSilent } from "./wiped-is-silent.ts";
+import { appendOnceFlaw } from "./client/append-once.ts";
+import { BoundedBacklog } from "./client/bounded-backlog.ts";
+import { AgainstFinalLog } from "./client/final-log.ts";
+import { linearizableFlaw } from "./client/linearizable-log.ts";
+import { NeedlessRefusal } from "./client/needless-refusal.ts";
+import { SessionOrder } from "./client/session-order.ts";
+import { tailFlaw } from "./client/tail-integrity.ts";
+import { ValidRejections } from "./client/valid-rejections.ts";
+import { CorruptNodeDoesNotAck } from "./disk/corrupt-node-does-not-ack.ts";
+import { CorruptedRecords } from "./disk/corrupted-records.ts";
+import { FailedIsSilent } from "./disk/failed-is-silent.ts";
+import type { SyncedRecords } from "./disk/honest-sync.ts";
+import { HonestSync } from "./disk/honest-sync.ts";
+import { LastResort } from "./disk/last-resort.ts";
+import { NamedFiles } from "./disk/named-files.ts";
+import { NoFalseCorruption } from "./disk/no-false-corruption.ts";
+import { Reserve } from "./disk/reserve.ts";
+import { ValidLogStart } from "./disk/valid-log-start.ts";
+import { WipedIsSilent } from "./disk/wiped-is-silent.ts";
+import { Convergence } from "./liveness/convergence.ts";
+import { FailsOnlyWithCause } from "./liveness/fails-only-with-cause.ts";
+import { HandsOver } from "./liveness/hands-over.ts";
+import { KeepsLeading } from "./liveness/keeps-leading.ts";
+import { Liveness } from "./liveness/liveness.ts";
+import { MajorityMakesProgress } from "./liveness/majority-makes-progress.ts";
+import { NoNeedlessElection } from "./liveness/no-needless-election.ts";
+import { TailsCatchUp } from "./liveness/tails-catch-up.ts";
+import { ActiveFaults } from "./model/active-faults.ts";
+import { ClusterModel } from "./model/cluster-model.ts";
+import { WriteModes } from "./model/write-modes.ts";
+import { AppliedLog } from "./raft/applied-log.ts";
+import { CommitsOnlyAcked } from "./raft/commits-only-acked.ts";
+import { CommittedDurable } from "./raft/committed-durable.ts";
+import { CommittedImmutable } from "./raft/committed-immutable.ts";
+import { DeposedStepsDown } from "./raft/deposed-leader.ts";
+import { DuplicateNodeId } from "./raft/duplicate-node-id.ts";
+import { ElectionSafety } from "./raft/election-safety.ts";
+import { LeaderAppendOnly } from "./raft/leader-append-only.ts";
+import { LeaderCompleteness } from "./raft/leader-completeness.ts";
+import { LogMatching } from "./raft/log-matching.ts";
+import { LogStarts } from "./raft/log-starts.ts";
+import { Monotonic } from "./raft/monotonic.ts";
+import { ReadOnlyNodes } from "./raft/read-only.ts";
+import { StateMachineSafety } from "./raft/state-machine-safety.ts";
+import { ValidTransfer } from "./raft/transfers.ts";
+import { TrueMatch } from "./raft/true-match.ts";
+import { UsesLatestMembership } from "./raft/uses-latest-membership.ts";
+import { ValidCampaign } from "./raft/valid-campaign.ts";
+import { ValidMembershipChange } from "./raft/valid-membership-change.ts";
+import { VoteDurability } from "./raft/vote-durability.ts";
 
 /**
  * All checkers of one run, in the order in which they must receive each event: models first, then property
@@ -61,34 +61,34 @@ export interface Checkers {
   /** The runner notifies this checker when the faults end. */
   readonly liveness: Liveness;
   /** The runner queries this checker after the final read. */
-  readonly tails: TailsGoOn;
+  readonly tails: TailsCatchUp;
   /** The runner queries this checker while only a majority is healed. */
-  readonly majority: MajorityGoesOn;
+  readonly majority: MajorityMakesProgress;
 }
 
 /** @param disks the actual disk contents. Without it, the checks that need them are skipped. */
 export function allCheckers(report: Report, topology: Topology, disks?: SyncedRecords): Checkers {
   const model = new ClusterModel(topology);
   const applied = new AppliedLog(topology);
-  const harmed = new HarmedRecords();
+  const corrupt = new CorruptedRecords();
   const starts = new LogStarts();
-  const watched = { intakes: new Intakes(model), troubles: new Troubles() };
+  const watched = { intakes: new WriteModes(model), troubles: new ActiveFaults() };
   const liveness = new Liveness(report, model, topology);
-  const tails = new TailsGoOn(report);
-  const majority = new MajorityGoesOn(report);
+  const tails = new TailsCatchUp(report);
+  const majority = new MajorityMakesProgress(report);
   const all: readonly Checker[] = [
     model,
     applied,
-    harmed,
+    corrupt,
     starts,
     watched.intakes,
     watched.troubles,
     new ElectionSafety(report, model),
-    new LawfulCampaign(report, model),
-    new LawfulTransfer(report, model),
+    new ValidCampaign(report, model),
+    new ValidTransfer(report, model),
     new DeposedStepsDown(report, model),
     new KeepsLeading(report, model, watched.troubles),
-    new UndisturbedLeader(report, model, watched.troubles),
+    new NoNeedlessElection(report, model, watched.troubles),
     new LeaderAppendOnly(report, model),
     new BoundedBacklog(report, model),
     new LogMatching(report, model),
@@ -100,7 +100,7 @@ export function allCheckers(report: Report, topology: Topology, disks?: SyncedRe
     ...(disks === undefined ? [] : [new HonestSync(report, model, disks)]),
     new NamedFiles(report),
     new TrueMatch(report, model),
-    new CommitsWhatWasTold(report, model),
+    new CommitsOnlyAcked(report, model),
     new VoteDurability(report, model),
     new Monotonic(report, model),
     new ReadOnlyNodes(report, model, watched),
@@ -108,14 +108,14 @@ export function allCheckers(report: Report, topology: Topology, disks?: SyncedRe
     new Reserve(report, model, disks),
     new HandsOver(report, model, watched),
     new LastResort(report, model, watched),
-    new SoundStanding(report, harmed),
-    new DamagedVouchesNot(report, model),
+    new NoFalseCorruption(report, corrupt),
+    new CorruptNodeDoesNotAck(report, model),
     new FailedIsSilent(report, topology),
-    new GivesUpWithCause(report),
+    new FailsOnlyWithCause(report),
     new WipedIsSilent(report, model),
-    new LawfulMembers(report, model),
-    new ObeysItsMembers(report, model),
-    new NeitherOfTwo(report, model),
+    new ValidMembershipChange(report, model),
+    new UsesLatestMembership(report, model),
+    new DuplicateNodeId(report, model),
     new AgainstFinalLog("append-once", appendOnceFlaw, report, applied),
     new AgainstFinalLog("linearizable-log", linearizableFlaw, report, applied),
     new AgainstFinalLog(
@@ -124,8 +124,8 @@ export function allCheckers(report: Report, topology: Topology, disks?: SyncedRe
       report,
       applied,
     ),
-    new SoundRefusal(report),
-    new SoundStart(report, starts),
+    new ValidRejections(report),
+    new ValidLogStart(report, starts),
     new Convergence(report, model),
     liveness,
     tails,

@@ -161,7 +161,7 @@ class Search<State, Call> {
         }
       }
       // Every candidate has been tried, so an earlier choice was wrong.
-      const last = this.back();
+      const last = this.backtrack();
       if (last === undefined) return false;
       ({ state } = last);
       from = last.id;
@@ -225,7 +225,7 @@ class Search<State, Call> {
   }
 
   /** Undoes steps up to the last one that had alternatives. @returns that step. */
-  private back(): Taken<State> | undefined {
+  private backtrack(): Taken<State> | undefined {
     for (let last = this.taken.pop(); last !== undefined; last = this.taken.pop()) {
       const { id, low, high, choice } = last;
       for (const moment of [this.calls.length + id, id]) {
@@ -244,12 +244,12 @@ class Search<State, Call> {
   /** The memoization key: the linearized calls and the model's state. */
   private mark(state: State): string {
     const { low, high, done, returned, calls } = this;
-    return `${low} ${flags(done, low, high + 1)} ${flags(done, returned, calls.length)} ${this.model.key(state)}`;
+    return `${low} ${packFlags(done, low, high + 1)} ${packFlags(done, returned, calls.length)} ${this.model.key(state)}`;
   }
 }
 
 /** Packs 15 flags per character, so that no character is a surrogate. */
-function flags(done: Uint8Array, from: number, to: number): string {
+function packFlags(done: Uint8Array, from: number, to: number): string {
   let text = "";
   for (let i = from; i < to; i += 15) {
     let word = 0;

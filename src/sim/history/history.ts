@@ -37,7 +37,7 @@ export interface Refusal {
 }
 
 /** A client's append queue was full. */
-export interface Crowd {
+export interface QueueFull {
   readonly client: number;
   readonly at: Micros;
   /**
@@ -107,7 +107,7 @@ export interface History {
   /** In order of invocation. Tail responses are in order of arrival. */
   readonly operations: readonly Operation[];
   /** The times at which a client's append queue was full. */
-  readonly crowds?: readonly Crowd[];
+  readonly crowds?: readonly QueueFull[];
   /** Tails that ended unexpectedly. */
   readonly tailsEnded?: readonly TailEnd[];
   /** Tails that must reach the end of the log. */
@@ -135,13 +135,13 @@ export type KeyedLog = readonly number[];
 export const internalKey = -1;
 
 /** The key of an entry that retention has deleted. */
-export const goneKey = -3;
+export const deletedKey = -3;
 
 /** Errors of a get that are valid results and not failures, and the key that each implies. */
-export const answerKeys: { readonly [code: string]: number | undefined } = {
+export const resultKeys: { readonly [code: string]: number | undefined } = {
   "index-out-of-range": undefined,
   "internal-entry": internalKey,
-  "index-below-start": goneKey,
+  "index-below-start": deletedKey,
 };
 
 /** The key of bytes that no workload wrote. */

@@ -3,10 +3,10 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type {
   AppendOperation,
-  Crowd,
   GetOperation,
   History,
   Operation,
+  QueueFull,
   ReadIndexOperation,
   TailEnd,
   TailOperation,
@@ -24,7 +24,7 @@ export interface ReadEntry {
 export class Recorder implements History {
   readonly group: GroupId;
   readonly operations: Operation[] = [];
-  readonly crowds: Crowd[] = [];
+  readonly crowds: QueueFull[] = [];
   readonly watches: Watch[] = [];
   readonly tailsEnded: TailEnd[] = [];
   end?: number;
@@ -58,7 +58,7 @@ export class Recorder implements History {
     operation.returnedAt = now;
     operation.indexes = indexes;
     this.acked += operation.keys.length;
-    for (const index of indexes) this.heardOf(index);
+    for (const index of indexes) this.noteIndex(index);
   }
 
   get(client: number, now: Micros, index: number): GetOperation {
@@ -99,7 +99,7 @@ export class Recorder implements History {
     operation.outcome = "ok";
     operation.returnedAt = now;
     operation.index = index;
-    this.heardOf(index);
+    this.noteIndex(index);
   }
 
   /** Allocates an id for a new tail. */
@@ -119,7 +119,7 @@ export class Recorder implements History {
    * Replaces a watched tail that ended because retention overtook it. The new tail must reach the end
    * instead.
    */
-  watchesAnew(ended: number): number {
+  replaceWatch(ended: number): number {
     const tail = this.newTail();
     const at = this.watches.findIndex((watch) => watch.tail === ended);
     const { client } = this.watches[at] as Watch;
@@ -146,7 +146,7 @@ export class Recorder implements History {
       keys: entries.map((entry) => decodePayload(entry.body)),
     };
     this.operations.push(operation);
-    this.heardOf(range.next - 1);
+    this.noteIndex(range.next - 1);
   }
 
   /**
@@ -177,15 +177,15 @@ export class Recorder implements History {
   /**
    * Records that a client's append queue is full. @returns a function to call once when it has space again.
    */
-  crowded(crowd: Omit<Crowd, "until">): (now: Micros) => void {
-    const noted: Crowd = { ...crowd, until: Number.POSITIVE_INFINITY };
+  queueFull(crowd: Omit<QueueFull, "until">): (now: Micros) => void {
+    const noted: QueueFull = { ...crowd, until: Number.POSITIVE_INFINITY };
     this.crowds.push(noted);
     return (now) => {
       noted.until = now;
     };
   }
 
-  private heardOf(index: number): void {
+  private noteIndex(index: number): void {
     if (index > this.highestIndex) this.highestIndex = index;
   }
 }

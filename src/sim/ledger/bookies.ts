@@ -48,8 +48,8 @@ const statusInterval: Micros = 100 * millisecond;
 /** Observes a bookie's status, as an operator would, and what its auditor does to open ledgers. */
 export interface RepairObserver {
   /** The bookie is about to serve for the first time since it lost its disk. */
-  returned(bookie: BookieId): void;
-  status(bookie: BookieId, isReady: boolean, lackingLedgers: number | undefined): void;
+  rejoined(bookie: BookieId): void;
+  status(bookie: BookieId, isReady: boolean, underReplicatedLedgers: number | undefined): void;
   /** A serving bookie starts to recover the ledger at `path`. */
   fences(bookie: BookieId, path: string, metadata: LedgerMetadata): void;
 }
@@ -64,7 +64,7 @@ export interface BookieRoleOptions {
  * Short timeouts, so that the remaining copies finish soon after the faults end, even if connections are dead
  * by then.
  */
-const hurried = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
+const shortTimeouts = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
 
 /** A bookie that cannot reach its metadata exits, and its supervisor restarts it. */
 class BookieMachine implements SimNode {
@@ -88,7 +88,7 @@ class BookieMachine implements SimNode {
     this.host = address.replace(/:\d+$/, "");
     this.ports = ports;
     this.metadata = cluster.metadata(ports);
-    cluster.place(`${this.host}:${port}`, node);
+    cluster.assignNode(`${this.host}:${port}`, node);
     this.observer = observer;
     this.node = this.create();
     if (observer !== undefined) this.observe(observer, `${this.host}:${port}`);
@@ -106,7 +106,7 @@ class BookieMachine implements SimNode {
     };
     const poll = (): void => {
       if (this.isStopping) return;
-      observer.status(id, this.node.notReady.length === 0, this.node.lackingLedgers);
+      observer.status(id, this.node.notReady.length === 0, this.node.underReplicatedLedgers);
       clock.at(clock.monotonic() + statusInterval, poll);
     };
     poll();
@@ -118,14 +118,14 @@ class BookieMachine implements SimNode {
     const id = `${host}:${port}`;
     const wire: WireNetwork = {
       listen: (options, accept, done) => {
-        if (this.cluster.watch(id).isLost) this.observer?.returned(id);
+        if (this.cluster.watch(id).isLost) this.observer?.rejoined(id);
         this.cluster.watch(id).started(this.node);
         const { bookie } = this.node;
         if (bookie !== undefined)
           hangAfterFence(
             bookie,
             clock,
-            () => this.cluster.drawHang(id),
+            () => this.cluster.pickHangDuration(id),
             () => this.cluster.areFaultsOver,
           );
         return ports.wire.listen(options, accept, done);
@@ -148,7 +148,7 @@ class BookieMachine implements SimNode {
         limits,
         collectInterval: 5 * second,
         checkpointInterval: 1 * second,
-        clientLimits: hurried,
+        clientLimits: shortTimeouts,
         repair,
       },
       { clock, disk, wire, random, metadata, capacity: () => ({ total: 1, free: 1 }) },

@@ -3,7 +3,7 @@ import { millisecond } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Bookie } from "../../core/ledger/bookie/bookie.ts";
 
-const lookInterval: Micros = 500 * millisecond;
+const pollInterval: Micros = 500 * millisecond;
 
 /**
  * Makes a bookie hang for a while just after it confirms a fence. The recovering client then learns nothing
@@ -20,24 +20,24 @@ export function hangAfterFence(
   const handle = bookie.handle.bind(bookie);
   const held: (() => void)[] = [];
   let until: Micros = 0;
-  const look = (): void => {
+  const poll = (): void => {
     if (clock.monotonic() < until && !isHealed())
-      return void clock.at(clock.monotonic() + lookInterval, look);
+      return void clock.at(clock.monotonic() + pollInterval, poll);
     until = 0;
     for (const run of held.splice(0)) run();
   };
-  bookie.handle = (request, answer, reads) => {
-    if (until > 0) return void held.push(() => handle(request, answer, reads));
+  bookie.handle = (request, respond, reads) => {
+    if (until > 0) return void held.push(() => handle(request, respond, reads));
     const isFence = request.type === "read" && request.flag === "FENCE_LEDGER" && request.entryId < 0;
-    if (!isFence) return handle(request, answer, reads);
+    if (!isFence) return handle(request, respond, reads);
     handle(
       request,
       (response) => {
-        answer(response);
+        respond(response);
         const span = until > 0 ? 0 : hangs();
         if (span === 0) return;
         until = clock.monotonic() + span;
-        look();
+        poll();
       },
       reads,
     );

@@ -13,7 +13,7 @@ import { SimEnsemble } from "../metadata/ensemble.ts";
 import { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
-import { BookieWatch } from "./bookie-watch.ts";
+import { BookieMonitor } from "./bookie-monitor.ts";
 
 const root = "/ledgers";
 /** Shorter than many pauses, so that other processes take over from one that later resumes. */
@@ -36,7 +36,7 @@ export class LedgerCluster {
   private readonly world: ServiceWorld;
   /** The session of each process since its last restart. */
   private readonly sessions = new Map<string, SimMetadata>();
-  private readonly watches = new Map<BookieId, BookieWatch>();
+  private readonly watches = new Map<BookieId, BookieMonitor>();
   private readonly bookies = new Map<NodeId, BookieId>();
   /** The ensemble that the bookies reach instead of `ensemble`. */
   private wrongMetadata: SimEnsemble | undefined;
@@ -49,12 +49,12 @@ export class LedgerCluster {
     const { world, client, draw } = service;
     this.world = service;
     const breakEvery = [0, 50, 400][draw("metadata.breakEvery", 0) % 3] ?? 0;
-    const hasBegun = (): boolean => this.isFormatted;
+    const hasStarted = (): boolean => this.isFormatted;
     this.ensemble = new SimEnsemble(world, {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
       get breakEvery() {
-        return hasBegun() ? breakEvery : 0;
+        return hasStarted() ? breakEvery : 0;
       },
     });
     world.trace.add({
@@ -74,7 +74,7 @@ export class LedgerCluster {
     runTask(format(metadata, prepare), (error) => {
       if (error !== undefined) throw error;
       this.isFormatted = true;
-      this.disturb(0);
+      this.scheduleMetadataPartition(0);
       metadata.close(() => undefined);
     });
   }
@@ -82,7 +82,7 @@ export class LedgerCluster {
   /**
    * Occasionally partitions a machine from the metadata servers, often for longer than its session timeout.
    */
-  private disturb(n: number): void {
+  private scheduleMetadataPartition(n: number): void {
     const { world, draw } = this.world;
     world.scheduler.call(
       world.scheduler.now + 1 * second + (draw("metadata.cut.pause", n) % (7 * second)),
@@ -97,13 +97,13 @@ export class LedgerCluster {
         if (session !== undefined) {
           world.count(kind);
           world.trace.fault(name ?? "", kind, "");
-          session.cut = true;
+          session.partitioned = true;
           const lasts = draw("metadata.cut.lasts", n) % (12 * second);
           world.scheduler.call(world.scheduler.now + lasts, () => {
-            session.cut = false;
+            session.partitioned = false;
           });
         }
-        this.disturb(n + 1);
+        this.scheduleMetadataPartition(n + 1);
       },
     );
   }
@@ -111,7 +111,7 @@ export class LedgerCluster {
   /**
    * How long a bookie hangs after confirming a fence; 0 for no hang. In half of the runs, no bookie hangs.
    */
-  drawHang(bookie: BookieId): Micros {
+  pickHangDuration(bookie: BookieId): Micros {
     const { world, draw } = this.world;
     if (this.isHealed || draw("bookie.mayHang", 0) % 2 === 0) return 0;
     const kind = "bookie-hangs";
@@ -133,7 +133,7 @@ export class LedgerCluster {
   /** Ends all faults. */
   heal(): void {
     this.isHealed = true;
-    for (const session of this.sessions.values()) session.cut = false;
+    for (const session of this.sessions.values()) session.partitioned = false;
     if (this.wrongMetadata !== undefined) this.connectBookiesTo(this.ensemble);
   }
 
@@ -144,7 +144,7 @@ export class LedgerCluster {
   }
 
   /** Records which machine a bookie runs on. */
-  place(bookie: BookieId, node: NodeId): void {
+  assignNode(bookie: BookieId, node: NodeId): void {
     this.bookies.set(node, bookie);
   }
 
@@ -162,18 +162,18 @@ export class LedgerCluster {
   }
 
   /** Whether the bookie on this machine has served since it lost its disk. */
-  hasReturned(node: NodeId): boolean {
+  hasRejoined(node: NodeId): boolean {
     const bookie = this.bookies.get(node);
     return bookie !== undefined && !this.watch(bookie).isLost;
   }
 
   /** The bookie's monitor, which outlives its processes. */
-  watch(bookie: BookieId): BookieWatch {
+  watch(bookie: BookieId): BookieMonitor {
     const known = this.watches.get(bookie);
     if (known !== undefined) return known;
-    const watch = new BookieWatch({
+    const watch = new BookieMonitor({
       exists: (ledgerId) =>
-        this.ensemble.see(`${this.root}/${ledgerPath("hierarchical", ledgerId)}`) !== undefined,
+        this.ensemble.view(`${this.root}/${ledgerPath("hierarchical", ledgerId)}`) !== undefined,
       fail: (checker, message) =>
         this.world.fail({ checker, kind: "safety", message, explanation: `The bookie is ${bookie}.` }),
     });

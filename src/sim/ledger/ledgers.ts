@@ -13,23 +13,23 @@ import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { bookies } from "./bookies.ts";
 import type { ClusterPorts } from "./ledger-cluster.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
-import { LedgerRegister } from "./ledger-register.ts";
-import { LedgerTruth } from "./ledger-truth.ts";
+import { LedgerOracle } from "./ledger-oracle.ts";
+import { LedgerRegistry } from "./ledger-registry.ts";
 import { MetadataAccidents } from "./metadata-accidents.ts";
-import { RepairWatch } from "./repair-watch.ts";
+import { RepairMonitor } from "./repair-monitor.ts";
 
 const password = new TextEncoder().encode("secret");
-const thinks: Micros = 800 * millisecond;
+const thinkTimeMax: Micros = 800 * millisecond;
 const retryAfter: Micros = 200 * millisecond;
 const burstMax = 6;
 const burstsMax = 8;
 /** Readers pick among this many of the newest ledgers. */
-const newest = 4;
+const readWindow = 4;
 /** Ledgers older than the newest this many are occasionally deleted. */
-const kept = 8;
+const retainedLedgers = 8;
 const followFor: Micros = 3_000 * millisecond;
 const silentMax: Micros = 12_000 * millisecond;
-const excused: readonly string[] = [
+const expectedFaults: readonly string[] = [
   "ledger-fenced",
   "ledger-closed",
   "not-enough-bookies",
@@ -52,25 +52,25 @@ class LedgerService implements SimService {
   readonly roles: SimService["roles"];
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
-  private readonly register: LedgerRegister;
-  private readonly truths: LedgerTruth[] = [];
-  private isOver = false;
+  private readonly register: LedgerRegistry;
+  private readonly oracles: LedgerOracle[] = [];
+  private isFinished = false;
   private drawn = 0;
-  private readonly unread = new Set<LedgerTruth>();
+  private readonly unread = new Set<LedgerOracle>();
   private fault: Error | undefined;
 
   constructor(world: ServiceWorld, { readOnlyOneIn = 0, hasWrongMetadata = false } = {}) {
     this.world = world;
     this.cluster = new LedgerCluster(world);
-    this.register = new LedgerRegister(world, this.cluster);
-    const observer = new RepairWatch(world, this.cluster, this.register);
+    this.register = new LedgerRegistry(world, this.cluster);
+    const observer = new RepairMonitor(world, this.cluster, this.register);
     if (hasWrongMetadata) new MetadataAccidents(world, this.cluster);
     this.roles = {
       // Another bookie may lose its disk only once every entry has its copies again.
       bookie: {
         ...bookies(this.cluster, { readOnlyOneIn, observer }),
         harmedMax: 1,
-        isWhole: (node) => this.cluster.hasReturned(node) && this.lackingCopies() === undefined,
+        isWhole: (node) => this.cluster.hasRejoined(node) && this.underReplicatedEntry() === undefined,
       },
       writer: { createNode: (_, ports) => this.program(ports, (ledgers) => this.write(ledgers, ports)) },
       reader: { createNode: (_, ports) => this.program(ports, (ledgers) => this.read(ledgers, ports)) },
@@ -78,17 +78,17 @@ class LedgerService implements SimService {
   }
 
   get acked(): number {
-    return this.truths.reduce((sum, { acked }) => sum + acked, 0);
+    return this.oracles.reduce((sum, { acked }) => sum + acked, 0);
   }
 
   private program(ports: MachinePorts, turn: (ledgers: Ledgers) => Task<void>): SimNode {
     const { clock, random } = ports;
     let turns = 0;
     const repeat = (ledgers: Ledgers): void => {
-      if (this.isOver) return;
+      if (this.isFinished) return;
       runTask(turn(ledgers), (error) => {
-        if (error !== undefined) this.excuse(error);
-        clock.at(clock.monotonic() + (random.draw("think", turns++) % thinks), () => repeat(ledgers));
+        if (error !== undefined) this.checkExpected(error);
+        clock.at(clock.monotonic() + (random.draw("think", turns++) % thinkTimeMax), () => repeat(ledgers));
       });
     };
     return {
@@ -105,64 +105,71 @@ class LedgerService implements SimService {
   private *write(ledgers: Ledgers, { clock, random }: ClusterPorts): Task<void> {
     const drawn = random.draw("ledger", this.drawn++);
     const writer = yield* wait<LedgerWriter>((done) => ledgers.create(optionsOf(drawn), done));
-    const truth = new LedgerTruth(this.world, this.register, writer.ledgerId);
-    this.truths.push(truth);
-    yield* unlessDeleted(truth, this.fill(writer, truth, drawn, clock));
+    const oracle = new LedgerOracle(this.world, this.register, writer.ledgerId);
+    this.oracles.push(oracle);
+    yield* unlessDeleted(oracle, this.fill(writer, oracle, drawn, clock));
     yield* this.deleteOld(ledgers, drawn >>> 3);
   }
 
-  private *fill(writer: LedgerWriter, truth: LedgerTruth, drawn: number, clock: Clock): Task<void> {
-    for (let burst = (drawn >>> 8) % burstsMax; burst >= 0 && !this.isOver; burst--) {
-      yield* appended(writer, truth, 1 + ((drawn >>> 12) % burstMax));
-      yield* pause(clock, (drawn >>> 16) % thinks);
+  private *fill(writer: LedgerWriter, oracle: LedgerOracle, drawn: number, clock: Clock): Task<void> {
+    for (let burst = (drawn >>> 8) % burstsMax; burst >= 0 && !this.isFinished; burst--) {
+      yield* appendBurst(writer, oracle, 1 + ((drawn >>> 12) % burstMax));
+      yield* pause(clock, (drawn >>> 16) % thinkTimeMax);
     }
     if (drawn % 4 !== 0) return void (yield* wait<number>((done) => writer.close(done)));
-    const comesBack = this.comeBack(writer, truth, clock, (drawn >>> 5) % silentMax);
-    runTask(unlessDeleted(truth, comesBack), (error) => {
-      if (error !== undefined) this.excuse(error);
+    const resumption = this.resumeAfterSilence(writer, oracle, clock, (drawn >>> 5) % silentMax);
+    runTask(unlessDeleted(oracle, resumption), (error) => {
+      if (error !== undefined) this.checkExpected(error);
     });
   }
 
   /** Deletes a random old ledger, as a log with retention would. Some survive for a long time. */
   private *deleteOld(ledgers: Ledgers, drawn: number): Task<void> {
-    const old = this.truths.slice(0, -kept).filter((truth) => !truth.isDeleted && truth.isClosed);
-    const truth = old[drawn % (old.length + 1)];
-    if (truth === undefined || this.isOver) return;
-    truth.isDeleted = true;
-    yield* wait<boolean>((done) => ledgers.remove(truth.ledgerId, done));
+    const old = this.oracles
+      .slice(0, -retainedLedgers)
+      .filter((oracle) => !oracle.isDeleted && oracle.isClosed);
+    const oracle = old[drawn % (old.length + 1)];
+    if (oracle === undefined || this.isFinished) return;
+    oracle.isDeleted = true;
+    yield* wait<boolean>((done) => ledgers.remove(oracle.ledgerId, done));
   }
 
   /**
    * The writer resumes after a long silence. If the ledger was recovered in the meantime, it must be fenced.
    */
-  private *comeBack(writer: LedgerWriter, truth: LedgerTruth, clock: Clock, silent: Micros): Task<void> {
+  private *resumeAfterSilence(
+    writer: LedgerWriter,
+    oracle: LedgerOracle,
+    clock: Clock,
+    silent: Micros,
+  ): Task<void> {
     yield* pause(clock, silent);
-    if (!this.isOver && !truth.isDeleted) yield* appended(writer, truth, 1);
+    if (!this.isFinished && !oracle.isDeleted) yield* appendBurst(writer, oracle, 1);
   }
 
   /** Reads one of the newest ledgers, either after fencing its writer or by tailing it for a while. */
   private *read(ledgers: Ledgers, { random, clock }: ClusterPorts): Task<void> {
     const drawn = random.draw("ledger", this.drawn++);
-    const truth = this.truths[this.truths.length - 1 - (drawn % newest)];
-    if (truth !== undefined) yield* unlessDeleted(truth, this.follow(ledgers, truth, drawn, clock));
+    const oracle = this.oracles[this.oracles.length - 1 - (drawn % readWindow)];
+    if (oracle !== undefined) yield* unlessDeleted(oracle, this.follow(ledgers, oracle, drawn, clock));
   }
 
-  private *follow(ledgers: Ledgers, truth: LedgerTruth, drawn: number, clock: Clock): Task<void> {
+  private *follow(ledgers: Ledgers, oracle: LedgerOracle, drawn: number, clock: Clock): Task<void> {
     const recover = (drawn >>> 4) % 3 === 0;
     const reader = yield* wait<LedgerReader>((done) =>
-      ledgers.open(truth.ledgerId, { password, recover }, done),
+      ledgers.open(oracle.ledgerId, { password, recover }, done),
     );
     const until = clock.monotonic() + followFor;
     clock.at(until, () => reader.close());
-    yield* readAll(reader, truth, () => clock.monotonic() < until && !truth.isDeleted);
+    yield* readAll(reader, oracle, () => clock.monotonic() < until && !oracle.isDeleted);
     reader.close();
   }
 
   /** Fails the run unless the error is one that machine failures can cause. */
-  private excuse(error: Error): void {
+  private checkExpected(error: Error): void {
     if (!(error instanceof LedgerFault)) throw error;
     const { code, message } = error;
-    if (excused.includes(code)) return;
+    if (expectedFaults.includes(code)) return;
     const explanation = `The fault is ${code}, although no disk lost any data.`;
     this.world.fail({ checker: "ledgers-stay-whole", kind: "safety", message, explanation });
   }
@@ -172,38 +179,38 @@ class LedgerService implements SimService {
   }
 
   finish(): void {
-    this.isOver = true;
+    this.isFinished = true;
     this.cluster.heal();
     const host = this.world.client();
     const ledgers = this.cluster.ledgers(host, this.cluster.metadata(host));
-    for (const truth of this.truths) {
-      if (truth.isDeleted) continue;
-      this.unread.add(truth);
-      const look = (): void =>
-        runTask(readBack(ledgers, truth), (error) => {
-          if (error === undefined) return void this.unread.delete(truth);
-          this.excuse(error);
+    for (const oracle of this.oracles) {
+      if (oracle.isDeleted) continue;
+      this.unread.add(oracle);
+      const tryReadBack = (): void =>
+        runTask(readBack(ledgers, oracle), (error) => {
+          if (error === undefined) return void this.unread.delete(oracle);
+          this.checkExpected(error);
           this.fault = error;
-          host.clock.at(host.clock.monotonic() + retryAfter, look);
+          host.clock.at(host.clock.monotonic() + retryAfter, tryReadBack);
         });
-      look();
+      tryReadBack();
     }
   }
 
-  private lackingCopies(): string | undefined {
-    for (const truth of this.truths) {
-      const lacking = truth.isDeleted
+  private underReplicatedEntry(): string | undefined {
+    for (const oracle of this.oracles) {
+      const lacking = oracle.isDeleted
         ? undefined
-        : this.register.lackingCopies(truth.ledgerId, truth.acked - 1);
+        : this.register.underReplicatedEntry(oracle.ledgerId, oracle.acked - 1);
       if (lacking !== undefined) return lacking;
     }
     return undefined;
   }
 
   waitingFor(): string | undefined {
-    const [truth] = this.unread;
-    if (truth === undefined) return this.lackingCopies();
-    return `ledger ${truth.ledgerId} has not been read back: ${this.fault?.message ?? "no response"}`;
+    const [oracle] = this.unread;
+    if (oracle === undefined) return this.underReplicatedEntry();
+    return `ledger ${oracle.ledgerId} has not been read back: ${this.fault?.message ?? "no response"}`;
   }
 }
 
@@ -222,32 +229,32 @@ function optionsOf(drawn: number): CreateLedger {
 }
 
 /** Appends several entries concurrently. */
-function* appended(writer: LedgerWriter, truth: LedgerTruth, count: number): Task<void> {
+function* appendBurst(writer: LedgerWriter, oracle: LedgerOracle, count: number): Task<void> {
   yield* wait<void>((done) => {
     let left = count;
-    const answered: Done<number> = (error, entryId) => {
-      if (error === undefined) truth.ack(entryId);
+    const onStored: Done<number> = (error, entryId) => {
+      if (error === undefined) oracle.ack(entryId);
       left -= 1;
       if (left === 0) done(error, undefined);
     };
     for (let n = 0; n < count; n++) {
       try {
-        writer.append(new TextEncoder().encode(truth.next()), answered);
+        writer.append(new TextEncoder().encode(oracle.next()), onStored);
       } catch (error) {
         // The writer has been fenced since its last entry.
-        answered(error as Error, -1);
+        onStored(error as Error, -1);
       }
     }
   });
 }
 
 /** Ignores `no-such-ledger` for a ledger that another client is deleting. */
-function* unlessDeleted(truth: LedgerTruth, work: Task<void>): Task<void> {
+function* unlessDeleted(oracle: LedgerOracle, work: Task<void>): Task<void> {
   try {
     yield* work;
   } catch (error) {
     const isGone = error instanceof LedgerFault && error.code === "no-such-ledger";
-    if (!isGone || !truth.isDeleted) throw error;
+    if (!isGone || !oracle.isDeleted) throw error;
   }
 }
 
@@ -256,22 +263,22 @@ function* pause(clock: Clock, span: Micros): Task<void> {
 }
 
 /** Reads up to the end of a closed ledger. */
-function* readAll(reader: LedgerReader, truth: LedgerTruth, goesOn: () => boolean): Task<void> {
-  for (let entryId = 0; goesOn(); entryId++) {
+function* readAll(reader: LedgerReader, oracle: LedgerOracle, shouldContinue: () => boolean): Task<void> {
+  for (let entryId = 0; shouldContinue(); entryId++) {
     let entry = yield* reader.awaitEntry(entryId);
-    if (entry === undefined && entryId > reader.lastConfirmed) return;
+    if (entry === undefined && entryId > reader.lastAddConfirmed) return;
     entry ??= yield* wait<Entry>((done) => reader.read(entryId, done));
-    truth.saw(entryId, new TextDecoder().decode(entry.payload));
+    oracle.recordRead(entryId, new TextDecoder().decode(entry.payload));
   }
 }
 
-function* readBack(ledgers: Ledgers, truth: LedgerTruth): Task<void> {
+function* readBack(ledgers: Ledgers, oracle: LedgerOracle): Task<void> {
   const reader = yield* wait<LedgerReader>((done) =>
-    ledgers.open(truth.ledgerId, { password, recover: true }, done),
+    ledgers.open(oracle.ledgerId, { password, recover: true }, done),
   );
-  truth.checkClosed();
-  truth.checkLength();
-  yield* readAll(reader, truth, () => true);
+  oracle.checkClosed();
+  oracle.checkLength();
+  yield* readAll(reader, oracle, () => true);
   reader.close();
 }
 

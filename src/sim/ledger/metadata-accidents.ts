@@ -28,7 +28,7 @@ export class MetadataAccidents {
   constructor(service: ServiceWorld, cluster: LedgerCluster) {
     this.service = service;
     this.cluster = cluster;
-    this.plan(0);
+    this.scheduleAccident(0);
   }
 
   private after(span: Micros, run: () => void): void {
@@ -38,7 +38,7 @@ export class MetadataAccidents {
     });
   }
 
-  private plan(n: number): void {
+  private scheduleAccident(n: number): void {
     const { world, draw } = this.service;
     this.after(second + (draw(`${kind}.pause`, n) % pauseMax), () => {
       const { ensemble, bookieIds } = this.cluster;
@@ -49,14 +49,14 @@ export class MetadataAccidents {
       );
       const wrong = accident === undefined || !haveServed ? undefined : this.wrongMetadata(accident);
       this.backups.push(ensemble.copy());
-      if (wrong === undefined) return this.plan(n + 1);
+      if (wrong === undefined) return this.scheduleAccident(n + 1);
       world.count(`${kind}.${accident}`);
       world.trace.fault("metadata", kind, accident ?? "");
       this.watch(wrong);
       this.cluster.connectBookiesTo(wrong);
       this.after(spanMin + (draw(`${kind}.span`, n) % (spanMax - spanMin)), () => {
         this.cluster.connectBookiesTo(ensemble);
-        this.plan(n + 1);
+        this.scheduleAccident(n + 1);
       });
     });
   }
@@ -86,14 +86,14 @@ export class MetadataAccidents {
   }
 
   private cookieVersion(ensemble: SimEnsemble, bookie: BookieId): number {
-    return ensemble.see(`${this.cluster.root}/cookies/${bookie}`)?.znode.version ?? -1;
+    return ensemble.view(`${this.cluster.root}/cookies/${bookie}`)?.znode.version ?? -1;
   }
 
   private watch(wrong: SimEnsemble): void {
     const { root, bookieIds } = this.cluster;
     wrong.observe((path) => {
       const bookie = bookieIds.find((id) => path === `${root}/available/${id}`);
-      if (bookie === undefined || wrong.see(path) === undefined) return;
+      if (bookie === undefined || wrong.view(path) === undefined) return;
       this.service.fail({
         checker: "no-ledger-on-wrong-metadata",
         kind: "safety",

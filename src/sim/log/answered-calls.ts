@@ -9,7 +9,7 @@ const answeredWithin: Micros = 2_500 * millisecond;
 /** How long to wait for all members to follow one leader. A slower run skips this check. */
 export const followWithin: Micros = 3 * second;
 /** The check is skipped if frames may take longer than this. */
-const nearBy: Micros = 10 * millisecond;
+const checkedLatencyMax: Micros = 10 * millisecond;
 /** How long the workload continues after the burst. */
 export const busyFor: Micros = 400 * millisecond;
 
@@ -21,7 +21,7 @@ export class AnsweredCalls {
   private readonly workload: WorkloadPort;
   private readonly groups: readonly GroupId[];
   private readonly settled: Pick<Settled, "members" | "outsiders">;
-  private readonly isFar: boolean;
+  private readonly isSlowNetwork: boolean;
   private readonly floors = new Map<GroupId, number>();
   /** When the burst began. */
   since: Micros = Number.POSITIVE_INFINITY;
@@ -36,7 +36,7 @@ export class AnsweredCalls {
     settled: Pick<Settled, "members" | "outsiders">,
     latencyMax: Micros = 0,
   ) {
-    this.isFar = latencyMax > nearBy;
+    this.isSlowNetwork = latencyMax > checkedLatencyMax;
     this.workload = workload;
     this.groups = groups;
     this.settled = settled;
@@ -44,7 +44,8 @@ export class AnsweredCalls {
 
   /** @returns whether the burst begins now. */
   begins(now: Micros): boolean {
-    if (this.isFar || this.since <= now || !this.groups.every((group) => this.isWell(group))) return false;
+    if (this.isSlowNetwork || this.since <= now || !this.groups.every((group) => this.isHealthy(group)))
+      return false;
     this.since = now;
     // The last membership change may have removed a node after the faults ended.
     this.workload.avoid?.(this.settled.outsiders);
@@ -53,7 +54,7 @@ export class AnsweredCalls {
   }
 
   /** Frames that a clog delayed before the faults ended may still be in flight to a member. */
-  private isWell(group: GroupId): boolean {
+  private isHealthy(group: GroupId): boolean {
     const members = this.settled.members(group);
     const leader = members.find(({ role }) => role === "leader");
     if (leader === undefined) return false;

@@ -3,9 +3,9 @@ import { kibibyte, millisecond } from "../../core/base/units.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { NodeLimits } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
-import type { Keeping } from "../../core/node/keeping.ts";
 import { Node } from "../../core/node/node.ts";
 import type { NodePorts } from "../../core/node/ports.ts";
+import type { Retention } from "../../core/node/snapshot/retention.ts";
 import type { NodeSpec } from "../scenario.ts";
 
 /**
@@ -52,7 +52,7 @@ export const simulatedLimits: NodeLimits = {
 const simulatedRepairBytesMax = 1 * kibibyte;
 
 /** Retention that takes days in production takes under a second here. */
-function simulatedKeeping(bytesMax: number): Keeping {
+function simulatedRetention(bytesMax: number): Retention {
   return { bytesMax, snapshotBytes: Math.ceil(bytesMax / 4), interval: 100 * millisecond };
 }
 
@@ -77,7 +77,7 @@ export function coreNode(
         forceBootstrap: false,
         ...(spec.joins && { join: true }),
         ...(createProgram !== undefined && { application: createProgram(group) }),
-        ...(spec.keepBytes > 0 && { keeping: simulatedKeeping(spec.keepBytes) }),
+        ...(spec.keepBytes > 0 && { keeping: simulatedRetention(spec.keepBytes) }),
       })),
       readOnly: spec.readOnly,
       limits: {

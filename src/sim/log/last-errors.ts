@@ -5,7 +5,7 @@ import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";
 
 /** Long enough for restarted nodes to reach their leader, and for it to read the entries that they lack. */
-const lasting: Micros = 300 * millisecond;
+const outageDuration: Micros = 300 * millisecond;
 
 /**
  * Fails all reads on running nodes for a moment after the faults end. Lagging nodes need entries that their
@@ -18,7 +18,7 @@ export function failLastReads(world: World<FaultSettings>, cluster: Cluster): vo
   if (world.decisions.decide({ kind, key: kind }, draw) === undefined) return;
   const disks = cluster.nodes.filter((node) => cluster.hasStarted(node)).map((node) => cluster.diskOf(node));
   for (const disk of disks) disk.readsFail = true;
-  world.scheduler.call(world.scheduler.now + lasting, () => {
+  world.scheduler.call(world.scheduler.now + outageDuration, () => {
     for (const disk of disks) disk.readsFail = false;
   });
 }

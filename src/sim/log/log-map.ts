@@ -2,20 +2,20 @@ import type { GroupId } from "../../core/base/brand.ts";
 import { getU32 } from "../../core/base/bytes.ts";
 import { recordHeaderBytes } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { BatchHeader } from "../../core/storage/batch.ts";
-import { batchBytes, batchMagic, decodeBatchHeader, directorySeed } from "../../core/storage/batch.ts";
+import type { BatchHeader } from "../../core/storage/format/batch.ts";
+import { batchBytes, batchMagic, decodeBatchHeader, directorySeed } from "../../core/storage/format/batch.ts";
 import {
   batchHeaderBytes,
   frameAlignmentBytes,
-  placeOf,
   positionOf,
   segmentHeaderBytes,
-} from "../../core/storage/format.ts";
-import { decodeIdentity, identityName } from "../../core/storage/identity.ts";
-import type { MetaRecord } from "../../core/storage/meta.ts";
-import { decodeSlot, lastMark, noCut, slotBytes } from "../../core/storage/meta.ts";
+  toFilePosition,
+} from "../../core/storage/format/format.ts";
+import { decodeIdentity, identityName } from "../../core/storage/format/identity.ts";
+import type { MetaRecord } from "../../core/storage/format/meta.ts";
+import { decodeSlot, latestSyncMarker, noTruncation, slotBytes } from "../../core/storage/format/meta.ts";
+import { segmentName } from "../../core/storage/format/segment.ts";
 import { metaName } from "../../core/storage/meta-file.ts";
-import { segmentName } from "../../core/storage/segment.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";
 import type { SimFile } from "../world/sim-file.ts";
 
@@ -46,7 +46,7 @@ export interface RecordOnDisk {
 }
 
 /** An entry's term, and whether it survives every crash. */
-interface RecordTold {
+interface RecordState {
   readonly term: number;
   readonly settled: boolean;
 }
@@ -66,7 +66,7 @@ export class LogMap {
   readonly meta: SimFile | undefined;
   readonly slots: readonly (MetaRecord | undefined)[];
   /** The number of truncated batches that are still on the disk, until the truncation completes. */
-  private uncutFrames = 0;
+  private leftoverFrames = 0;
   /** The position of the last truncation, and the number of truncations. */
   readonly cut: { readonly position: number; readonly generation: number };
 
@@ -75,14 +75,14 @@ export class LogMap {
   /** The last index that the meta file mentions, or -1. */
   private readonly knownIndex: number;
   /** The segment that is being repaired, or -1. */
-  private readonly mendedSegment: number;
+  private readonly repairSegment: number;
   private readonly seed: number;
   /** The last index that retention deleted, or -1. */
   private readonly startIndex: number;
   /** Where the log begins. */
   private readonly startPosition: number;
   /** That entry, which a snapshot covers. Undefined if nothing was deleted. */
-  readonly before: (RecordTold & { readonly index: number }) | undefined;
+  readonly before: (RecordState & { readonly index: number }) | undefined;
 
   private static readonly parsed = new WeakMap<SimFile, Parsed>();
   private static readonly latest: { readonly file: SimFile; readonly parsed: Parsed }[] = [];
@@ -99,8 +99,8 @@ export class LogMap {
     const identity = find(tree, `${group}/${identityName}`);
     if (identity === undefined) return undefined;
     try {
-      const { incarnation } = decodeIdentity(identity.read(0, identity.length));
-      return new LogMap(tree, group, directorySeed(incarnation), last);
+      const { directoryId } = decodeIdentity(identity.read(0, identity.length));
+      return new LogMap(tree, group, directorySeed(directoryId), last);
     } catch (error) {
       if (error instanceof LogError) return undefined;
       throw error;
@@ -117,16 +117,16 @@ export class LogMap {
     );
     const [first, second] = this.slots;
     const newest = (second?.sequence ?? -1) > (first?.sequence ?? -1) ? second : first;
-    const { place, generation } = newest?.cut ?? noCut;
+    const { place, generation } = newest?.cut ?? noTruncation;
     this.cut = { position: positionOf(place.segment, place.offset), generation };
-    const mark = newest && lastMark(newest);
+    const mark = newest && latestSyncMarker(newest);
     this.marked = mark?.position ?? 0;
     this.knownIndex = Math.max(newest?.cut.previous.index ?? -1, mark?.previous.index ?? -1);
-    this.mendedSegment = newest?.mending?.segment ?? -1;
+    this.repairSegment = newest?.mending?.segment ?? -1;
     const start = newest?.start;
     this.startIndex = start?.previous.index ?? -1;
     this.startPosition = start?.position ?? 0;
-    const firstSegment = start === undefined ? 0 : placeOf(start.position).segment;
+    const firstSegment = start === undefined ? 0 : toFilePosition(start.position).segment;
     const segments: (SimFile | undefined)[] = new Array(firstSegment).fill(undefined);
     const frames: FrameOnDisk[] = [];
     for (let n = firstSegment; ; n++) {
@@ -135,10 +135,12 @@ export class LogMap {
       segments.push(file);
     }
     for (let n = Math.max(firstSegment, segments.length - last); n < segments.length; n++)
-      frames.push(...this.counting(this.framesOf(n, segments[n] as SimFile, seed)));
+      frames.push(...this.liveFrames(this.framesOf(n, segments[n] as SimFile, seed)));
     this.segments = segments;
     this.frames = frames;
-    let proven = this.keeps((record) => lastMark(record)?.position === this.marked) ? this.marked : 0;
+    let proven = this.hasDurableSlot((record) => latestSyncMarker(record)?.position === this.marked)
+      ? this.marked
+      : 0;
     for (const { file, offset, header } of frames) {
       if (header.syncedPosition > proven && file.isClean(offset, offset + batchHeaderBytes))
         proven = header.syncedPosition;
@@ -148,7 +150,7 @@ export class LogMap {
       index: start.previous.index,
       term: start.previous.term,
       settled:
-        this.keeps((record) => record.start?.position === start.position) &&
+        this.hasDurableSlot((record) => record.start?.position === start.position) &&
         hasSnapshot(tree, group, start.previous.index),
     };
   }
@@ -189,13 +191,13 @@ export class LogMap {
   /**
    * The live batches of a segment: excludes truncated ones, and any that lie inside another batch's records.
    */
-  private *counting(frames: readonly FrameOnDisk[]): Generator<FrameOnDisk> {
+  private *liveFrames(frames: readonly FrameOnDisk[]): Generator<FrameOnDisk> {
     let end = 0;
     for (const frame of frames) {
       const { segment, offset, header } = frame;
       const stale =
         positionOf(segment, offset) >= this.cut.position && header.generation < this.cut.generation;
-      if (stale) this.uncutFrames += 1;
+      if (stale) this.leftoverFrames += 1;
       if (stale || offset < end || positionOf(segment, offset) < this.startPosition) continue;
       end = offset + batchBytes(header);
       yield frame;
@@ -203,19 +205,21 @@ export class LogMap {
   }
 
   /** Whether the last truncation survives a crash. */
-  get isCutDurable(): boolean {
-    return this.meta === undefined || this.keeps(({ cut }) => cut.generation === this.cut.generation);
+  get isTruncationDurable(): boolean {
+    return (
+      this.meta === undefined || this.hasDurableSlot(({ cut }) => cut.generation === this.cut.generation)
+    );
   }
 
   /** Whether term and vote are durable in both slots, so that either may be corrupted. */
-  get isMetaTwice(): boolean {
+  get hasTwoMetaCopies(): boolean {
     const [one, other] = this.slots;
     const clean = this.meta?.isClean(0, 2 * slotBytes) === true;
     return clean && one !== undefined && one.sequence === other?.sequence;
   }
 
   /** Whether a matching record survives any crash, because it is in a synced slot. */
-  private keeps(like: (record: MetaRecord) => boolean): boolean {
+  private hasDurableSlot(like: (record: MetaRecord) => boolean): boolean {
     return this.slots.some((record, slot) => {
       const clean = this.meta?.isClean(slot * slotBytes, (slot + 1) * slotBytes) === true;
       return clean && record !== undefined && like(record);
@@ -224,7 +228,7 @@ export class LogMap {
 
   /** Whether any truncated data is still on the disk. */
   get isUncut(): boolean {
-    return this.uncutFrames > 0;
+    return this.leftoverFrames > 0;
   }
 
   /** Whether a frame is provably synced in full, is not dirty, and is not split by the last truncation. */
@@ -251,7 +255,7 @@ export class LogMap {
     const marked = this.proven === this.marked && this.segments[segment]?.isClean(from, to) === true;
     if (positionOf(segment, to) > this.proven && !marked) return undefined;
     // Repaired copies have no header yet, so corrupting them would be undetectable.
-    if (segment === this.mendedSegment && this.reachesGap(positionOf(segment, from), positionOf(segment, to)))
+    if (segment === this.repairSegment && this.reachesGap(positionOf(segment, from), positionOf(segment, to)))
       return undefined;
     const within = this.frames.filter(
       (frame) =>
@@ -286,7 +290,7 @@ export class LogMap {
    * Whether a corrupt byte is irrelevant: padding, space after the log or between batches, or a segment's
    * header page.
    */
-  isIdle(file: SimFile, position: number): boolean {
+  isUnused(file: SimFile, position: number): boolean {
     const segment = this.segments.indexOf(file);
     if (segment === -1) return file !== this.meta;
     if (position < segmentHeaderBytes || positionOf(segment, position) < this.startPosition) return true;
@@ -323,9 +327,9 @@ export class LogMap {
 
   /** Whether the batches before and after a position are consecutive, so that no record lay between them. */
   private nothingMissingAt(position: number): boolean {
-    const behind = this.frames.findIndex(({ segment, offset }) => positionOf(segment, offset) > position);
-    const next = this.frames[behind];
-    const before = this.frames[behind - 1];
+    const nextAt = this.frames.findIndex(({ segment, offset }) => positionOf(segment, offset) > position);
+    const next = this.frames[nextAt];
+    const before = this.frames[nextAt - 1];
     const end = before === undefined ? this.startIndex : before.header.previous.index + before.header.count;
     return next !== undefined && next.header.previous.index === end;
   }
@@ -367,16 +371,16 @@ function find(tree: DirectoryTree, path: string): SimFile | undefined {
  * Whether all corruption on a disk has been overwritten with correct data, or lies where no log reads any
  * more.
  */
-export function isFreeOfRot(tree: DirectoryTree, groups: readonly GroupId[]): boolean {
-  const rotten = tree.files().filter((file) => file.rottenBytes().length > 0);
+export function isFreeOfCorruption(tree: DirectoryTree, groups: readonly GroupId[]): boolean {
+  const corrupt = tree.files().filter((file) => file.corruptPositions().length > 0);
   const maps = groups.flatMap((group) => LogMap.of(tree, group) ?? []);
   if (maps.some((map) => !map.isGapless)) return false;
-  if (rotten.length === 0) return true;
+  if (corrupt.length === 0) return true;
   // A log that cannot be parsed at all may be the corrupt one.
   if (maps.length < groups.length) return false;
   // A crash may undo an unsynced truncation, which would bring the corrupt records back.
-  if (maps.some((map) => !map.isCutDurable)) return false;
-  return rotten.every((file) =>
-    file.rottenBytes().every((position) => maps.every((map) => map.isIdle(file, position))),
+  if (maps.some((map) => !map.isTruncationDurable)) return false;
+  return corrupt.every((file) =>
+    file.corruptPositions().every((position) => maps.every((map) => map.isUnused(file, position))),
   );
 }

@@ -1,5 +1,5 @@
-import type { Member } from "../checker/cluster-model.ts";
-import type { VoterList } from "../checker/voter-lists.ts";
+import type { Member } from "../checker/model/cluster-model.ts";
+import type { VoterList } from "../checker/model/voter-lists.ts";
 import type { Situation } from "./situations.ts";
 
 /**

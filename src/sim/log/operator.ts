@@ -3,7 +3,7 @@ import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";
-import { Standings } from "./standings.ts";
+import { NodeStates } from "./node-states.ts";
 
 const waitMin: Micros = 1 * second;
 const waitMax: Micros = 4 * second;
@@ -31,66 +31,68 @@ export interface OperatorWorld {
  * stops its process, or until the end of the run if the others can work without it.
  */
 export class Operator {
-  readonly standings: Standings;
+  readonly standings: NodeStates;
   private readonly world: World<FaultSettings>;
   private readonly cluster: OperatorWorld;
   private seen = 0;
-  private hurries = false;
-  private left: { readonly node: NodeId; readonly life: number } | undefined;
+  private healed = false;
+  private ignored: { readonly node: NodeId; readonly life: number } | undefined;
 
   constructor(world: World<FaultSettings>, cluster: OperatorWorld) {
     this.world = world;
     this.cluster = cluster;
-    this.standings = new Standings((node) => this.failed(node));
+    this.standings = new NodeStates((node) => this.failed(node));
     world.trace.add(this.standings);
   }
 
   /** The failed node that is being ignored, if any. */
-  get leftAlone(): NodeId | undefined {
-    const { left } = this;
-    return left !== undefined && this.cluster.lifeOf(left.node) === left.life ? left.node : undefined;
+  get ignoredNode(): NodeId | undefined {
+    const { ignored } = this;
+    return ignored !== undefined && this.cluster.lifeOf(ignored.node) === ignored.life
+      ? ignored.node
+      : undefined;
   }
 
   private failed(node: NodeId): void {
-    if (this.leaves(node)) return;
+    if (this.ignores(node)) return;
     const { scheduler, random } = this.world;
     const stream = random.stream("schedule(operator)");
-    const wait = this.hurries ? waitAfterHealing : stream.between(this.seen++, waitMin, waitMax);
+    const wait = this.healed ? waitAfterHealing : stream.between(this.seen++, waitMin, waitMax);
     const life = this.cluster.lifeOf(node);
     scheduler.call(scheduler.now + wait, () => this.cluster.restart(node, life));
   }
 
-  private leaves(node: NodeId): boolean {
+  private ignores(node: NodeId): boolean {
     // The ignored node has failed in another group too.
-    if (this.leftAlone === node) return true;
-    if (this.world.settings["operator.away"] === 0 || this.hurries || this.leftAlone !== undefined)
+    if (this.ignoredNode === node) return true;
+    if (this.world.settings["operator.away"] === 0 || this.healed || this.ignoredNode !== undefined)
       return false;
     const nodes = this.cluster.nodes();
     if (!nodes.includes(node)) return false;
     const others = nodes.filter((other) => other !== node);
     // A group that has not been formed yet waits for all of its nodes.
     if (others.length < nodesMin - 1 || !others.some((other) => this.standings.isMember(other))) return false;
-    this.left = { node, life: this.cluster.lifeOf(node) };
+    this.ignored = { node, life: this.cluster.lifeOf(node) };
     return true;
   }
 
   /**
    * The faults have ended. Restarts all failed nodes now, except an ignored one that the others do not need.
    */
-  hurry(): void {
-    this.hurries = true;
+  onHealed(): void {
+    this.healed = true;
     const nodes = this.cluster.nodes();
-    const left = this.leftAlone;
-    if (left !== undefined && nodes.every((node) => node === left || this.isFit(node))) {
-      this.world.trace.fault(left, "left-alone", "");
-    } else this.left = undefined;
+    const ignored = this.ignoredNode;
+    if (ignored !== undefined && nodes.every((node) => node === ignored || this.isHealthy(node))) {
+      this.world.trace.fault(ignored, "left-alone", "");
+    } else this.ignored = undefined;
     for (const node of this.cluster.machines()) {
-      if (node === this.leftAlone || !this.standings.any(node, "failed")) continue;
+      if (node === this.ignoredNode || !this.standings.any(node, "failed")) continue;
       this.cluster.restart(node, this.cluster.lifeOf(node));
     }
   }
 
-  private isFit(node: NodeId): boolean {
+  private isHealthy(node: NodeId): boolean {
     return this.standings.isMember(node) && this.cluster.isWhole(node);
   }
 }

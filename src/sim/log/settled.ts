@@ -1,6 +1,6 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { NodeAtEnd } from "../checker/checker.ts";
-import type { ClusterModel, Member } from "../checker/cluster-model.ts";
+import type { ClusterModel, Member } from "../checker/model/cluster-model.ts";
 import type { Cluster } from "../cluster.ts";
 
 /** Determines whether all groups have converged after the faults. */
@@ -18,7 +18,7 @@ export class Settled {
   /** The group's current members, except a failed node that is never restarted. */
   members(group: GroupId): readonly Member[] {
     const { lists, members } = this.model.group(group);
-    return members.filter((member) => lists.has(member) && !this.isGivenUp(member));
+    return members.filter((member) => lists.has(member) && !this.isIgnoredFailure(member));
   }
 
   /**
@@ -30,11 +30,11 @@ export class Settled {
       this.model.groups.some(({ lists, members }) =>
         members.some((one) => one.node === node && !lists.has(one)),
       );
-    return nodes.filter((node) => node === operator.leftAlone || isOutside(node));
+    return nodes.filter((node) => node === operator.ignoredNode || isOutside(node));
   }
 
-  isGivenUp({ node, standing }: Member): boolean {
-    return standing === "failed" && node === this.cluster.operator.leftAlone;
+  isIgnoredFailure({ node, standing }: Member): boolean {
+    return standing === "failed" && node === this.cluster.operator.ignoredNode;
   }
 
   nodesAtEnd(): NodeAtEnd[] {
@@ -45,7 +45,7 @@ export class Settled {
         .map((member) => ({
           node: member.node,
           group,
-          live: cluster.isUp(member.node) && !cluster.isPaused(member.node) && !this.isGivenUp(member),
+          live: cluster.isUp(member.node) && !cluster.isPaused(member.node) && !this.isIgnoredFailure(member),
           standing: member.standing,
           commitIndex: member.commitIndex,
         })),
@@ -56,7 +56,7 @@ export class Settled {
    * Whether any member is still starting, failed, being repaired, or waiting for its new directory to get the
    * vote.
    */
-  someoneIsOut(): boolean {
+  anyMemberUnavailable(): boolean {
     return this.groups.some((group) =>
       this.members(group).some((member) => {
         const { node, standing } = member;
@@ -68,7 +68,7 @@ export class Settled {
 
   /** Whether all members have synced, committed and applied the same last index. */
   isSettled(): boolean {
-    if (this.someoneIsOut()) return false;
+    if (this.anyMemberUnavailable()) return false;
     for (const group of this.groups) {
       const members = this.members(group);
       const first = members[0];

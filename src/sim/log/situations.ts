@@ -1,6 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
-import type { ClusterModel, Member } from "../checker/cluster-model.ts";
+import type { ClusterModel, Member } from "../checker/model/cluster-model.ts";
 import type { History, KeyedLog } from "../history/history.ts";
 import type { TraceReader } from "../world/trace-sink.ts";
 import { memberSituations } from "./member-situations.ts";
@@ -112,7 +112,7 @@ export class Situations implements TraceReader {
   private readonly seen = new Map<Member, Seen>();
   private readonly paused = new Set<NodeId | "">();
   /** Leaders that are paused while another node leads. */
-  private readonly deposedAsleep = new Set<NodeId | "">();
+  private readonly deposedWhilePaused = new Set<NodeId | "">();
   private readonly wiped = new Set<NodeId | "">();
 
   constructor(model: ClusterModel) {
@@ -254,7 +254,7 @@ export class Situations implements TraceReader {
     for (const other of member.group.members) {
       if (other === member || this.of(other).leads === 0) continue;
       this.count("two-leaders");
-      if (this.paused.has(other.node)) this.deposedAsleep.add(other.node);
+      if (this.paused.has(other.node)) this.deposedWhilePaused.add(other.node);
     }
     if (seen.intake === "read-only") this.count("read-only-led");
     seen.leads = event.term;
@@ -272,13 +272,13 @@ export class Situations implements TraceReader {
     if (fault === "pause") this.paused.add(node);
     else if (fault === "resume") {
       this.paused.delete(node);
-      if (this.deposedAsleep.delete(node)) this.count("paused-leader-deposed");
+      if (this.deposedWhilePaused.delete(node)) this.count("paused-leader-deposed");
     } else if (fault === "wipe") this.wiped.add(node);
     else if (fault === "left-alone") this.count("failed-left-alone");
     else if (fault === "queue-full") this.count("queue-full");
     else if (fault === "crash") {
       this.paused.delete(node);
-      this.deposedAsleep.delete(node);
+      this.deposedWhilePaused.delete(node);
       for (const [member, seen] of this.seen) {
         if (member.node !== node) continue;
         if (seen.writes) this.count("crash-in-snapshot");

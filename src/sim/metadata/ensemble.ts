@@ -8,7 +8,7 @@ import { Tree } from "../../core/metadata/tree.ts";
 import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import { Watches } from "../../core/metadata/watches.ts";
 import type { Outcome, Write } from "../../core/metadata/write.ts";
-import type { Seen } from "../../core/metadata/znode.ts";
+import type { ZnodeView } from "../../core/metadata/znode.ts";
 import type { World } from "../world/world.ts";
 
 /** The delays and faults that the ensemble's clients experience. */
@@ -20,7 +20,7 @@ export interface EnsembleFaults {
   readonly breakEvery: number;
 }
 
-export const calmEnsemble: EnsembleFaults = {
+export const faultFreeEnsemble: EnsembleFaults = {
   latencyMin: 0.2 * millisecond,
   latencyMax: 2 * millisecond,
   breakEvery: 0,
@@ -40,7 +40,7 @@ const eventNames = new Map<EventType, WatchEvent["type"]>([
   [eventTypes.childrenChanged, "children-changed"],
 ]);
 
-const nobody = [{ scheme: "ip", id: "10.0.0.1" }];
+const anonymous = [{ scheme: "ip", id: "10.0.0.1" }];
 
 /**
  * A ZooKeeper ensemble that never fails as a whole: our own server's znode tree, called directly.
@@ -56,7 +56,7 @@ export class SimEnsemble {
   private zxid = 0;
   private opened = 0n;
 
-  constructor(world: World, faults: EnsembleFaults = calmEnsemble) {
+  constructor(world: World, faults: EnsembleFaults = faultFreeEnsemble) {
     this.world = world;
     this.faults = faults;
   }
@@ -81,22 +81,22 @@ export class SimEnsemble {
     const session: Session = { id: this.opened, timeout, heardAt: this.world.scheduler.now, ended };
     this.sessions.set(session.id, session);
     this.zxid += 1;
-    this.watchOver(session);
+    this.scheduleExpiry(session);
     return session.id;
   }
 
   /** Records a heartbeat. @returns false if the session has ended. */
-  hear(id: bigint): boolean {
+  touch(id: bigint): boolean {
     const session = this.sessions.get(id);
     if (session !== undefined) session.heardAt = this.world.scheduler.now;
     return session !== undefined;
   }
 
-  private watchOver(session: Session): void {
+  private scheduleExpiry(session: Session): void {
     this.world.scheduler.call(session.heardAt + session.timeout, () => {
       if (this.sessions.get(session.id) !== session) return;
       if (this.world.scheduler.now - session.heardAt >= session.timeout) this.end(session.id);
-      else this.watchOver(session);
+      else this.scheduleExpiry(session);
     });
   }
 
@@ -107,25 +107,25 @@ export class SimEnsemble {
     this.sessions.delete(id);
     const transaction = this.begin(id);
     for (const path of [...this.tree.ephemeralsOf(id)].sort()) transaction.remove(path);
-    this.tell(transaction);
+    this.notifyChanges(transaction);
     session.ended();
   }
 
   write(session: bigint, write: Write): Outcome {
     const transaction = this.begin(session);
     const outcome = transaction.run(write);
-    this.tell(transaction);
+    this.notifyChanges(transaction);
     return outcome;
   }
 
-  see(path: string): Seen | undefined {
-    return this.tree.see(path);
+  view(path: string): ZnodeView | undefined {
+    return this.tree.view(path);
   }
 
-  watch(kind: WatchKind, path: string, told: (event: WatchEvent["type"]) => void): Watcher {
+  watch(kind: WatchKind, path: string, onEvent: (event: WatchEvent["type"]) => void): Watcher {
     const watcher: Watcher = {
-      identities: nobody,
-      event: (type) => told(eventNames.get(type) ?? "data-changed"),
+      identities: anonymous,
+      event: (type) => onEvent(eventNames.get(type) ?? "data-changed"),
     };
     this.watches.add(kind, path, watcher);
     return watcher;
@@ -138,7 +138,7 @@ export class SimEnsemble {
   private begin(session: bigint): Transaction {
     this.zxid += 1;
     const time = Math.floor(this.world.scheduler.now / millisecond);
-    return new Transaction(this.tree, { zxid: this.zxid, time, session, identities: nobody });
+    return new Transaction(this.tree, { zxid: this.zxid, time, session, identities: anonymous });
   }
 
   /** For checkers: calls back synchronously for each znode that is created, changed or deleted. */
@@ -146,7 +146,7 @@ export class SimEnsemble {
     this.observers.push(changed);
   }
 
-  private tell({ changes }: Transaction): void {
+  private notifyChanges({ changes }: Transaction): void {
     for (const change of changes) this.watches.changed(change);
     for (const changed of this.observers) for (const { path } of changes) changed(path);
   }

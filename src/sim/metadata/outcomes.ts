@@ -9,7 +9,7 @@ import { MetadataFault } from "../../core/io/metadata.ts";
 import { openAcl } from "../../core/metadata/acl.ts";
 import { createFlags, errors } from "../../core/metadata/codes.ts";
 import type { Outcome, Write } from "../../core/metadata/write.ts";
-import type { Seen } from "../../core/metadata/znode.ts";
+import type { ZnodeView } from "../../core/metadata/znode.ts";
 
 const flags: { readonly [kind in NodeKind]: number } = {
   persistent: createFlags.persistent,
@@ -48,15 +48,15 @@ export function faultOfOutcome(path: string, { err }: Outcome, operation: number
 
 export function resultOf({ type, path }: MetadataOperation, outcome: Outcome): MetadataResult {
   if (type === "create") return { type, path: outcome.path ?? path };
-  if (type === "set") return { type, stat: statOf(outcome.seen as Seen) };
+  if (type === "set") return { type, stat: statOf(outcome.seen as ZnodeView) };
   return { type };
 }
 
-export function dataOf({ znode }: Seen): Uint8Array {
+export function dataOf({ znode }: ZnodeView): Uint8Array {
   return (znode.data ?? new Uint8Array(0)).slice();
 }
 
-export function statOf({ znode, children }: Seen): ZnodeStat {
+export function statOf({ znode, children }: ZnodeView): ZnodeStat {
   return {
     version: znode.version,
     childrenVersion: 2 * znode.created - children,

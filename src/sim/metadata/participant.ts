@@ -16,13 +16,13 @@ import {
   stat,
 } from "../../core/metadata/records.ts";
 import type { ClientHost } from "../scenario.ts";
+import type { Observations } from "./observations.ts";
 import { ownPath, pipelined } from "./pipeline.ts";
-import type { Answer } from "./session-client.ts";
+import type { SessionResponse } from "./session-client.ts";
 import { SessionClient } from "./session-client.ts";
 import type { Lease } from "./sessions.ts";
 import { nameOf } from "./sessions.ts";
-import type { Told } from "./told.ts";
-import { WatchBook, watchOf } from "./watch-book.ts";
+import { WatchChecker, watchOf } from "./watch-checker.ts";
 import type { Value } from "./znodes.ts";
 import {
   counters,
@@ -36,7 +36,7 @@ import {
   readValue,
 } from "./znodes.ts";
 
-const thinks: Micros = 150 * millisecond;
+const thinkTimeMax: Micros = 150 * millisecond;
 const timeoutsMs = [4_000, 6_000, 10_000] as const;
 /** The largest ratio between the rates of any two clocks in a run. */
 const drift = 1.05;
@@ -49,10 +49,10 @@ export class Participant {
   readonly name: string;
   hasEnded = false;
   private readonly host: ClientHost;
-  private readonly told: Told;
+  private readonly observations: Observations;
   private readonly onlyReads: boolean;
   private readonly client: SessionClient;
-  private readonly watches: WatchBook;
+  private readonly watches: WatchChecker;
   private readonly timeout: Micros;
   /** The highest version of each counter that this client has seen. */
   private readonly seen = new Map<string, number>();
@@ -63,7 +63,7 @@ export class Participant {
   private isLeaving = false;
   private isEnding = false;
   /** Counts connections. Work that started on an earlier one is abandoned. */
-  private life = 0;
+  private connectionCount = 0;
   private drawn = 0;
   /** The value of the latest write. */
   private writing = "";
@@ -72,23 +72,23 @@ export class Participant {
    * @param onlyReads never write. Such a client would not notice that its server is partitioned from the
    * others.
    */
-  constructor(host: ClientHost, servers: readonly string[], told: Told, onlyReads: boolean) {
+  constructor(host: ClientHost, servers: readonly string[], observations: Observations, onlyReads: boolean) {
     this.onlyReads = onlyReads;
     this.name = host.name;
     this.host = host;
-    this.told = told;
-    this.watches = new WatchBook(host.name, told.order);
+    this.observations = observations;
+    this.watches = new WatchChecker(host.name, observations.order);
     const timeoutMs = timeoutsMs[this.draw(timeoutsMs.length)] ?? timeoutsMs[0];
     this.timeout = timeoutMs * millisecond;
     this.client = new SessionClient({
       host,
       servers,
       timeoutMs,
-      now: told.now,
+      now: observations.now,
       events: {
         ready: (session, isNew) => this.ready(session, isNew),
-        expired: () => this.over(),
-        heard: (askedAt) => this.heard(askedAt),
+        expired: () => this.sessionEnded(),
+        heard: (sentAt) => this.heard(sentAt),
         event: (event) => this.watches.event(event),
       },
     });
@@ -101,7 +101,7 @@ export class Participant {
   /** Reads everything back, and then stops. */
   end(): void {
     this.isEnding = true;
-    this.client.comeBack();
+    this.client.reconnectNow();
   }
 
   private draw(count: number): number {
@@ -111,94 +111,94 @@ export class Participant {
   // ---- The session
 
   private ready(session: bigint, isNew: boolean): void {
-    this.life += 1;
+    this.connectionCount += 1;
     this.isLeaving = false;
     this.session = session;
     if (isNew) this.hasJoined = false;
-    if (isNew) this.lease = this.told.sessions.opened(this.name, session);
-    this.watches.moved();
-    runTask(this.live(), (error) => {
+    if (isNew) this.lease = this.observations.sessions.opened(this.name, session);
+    this.watches.reconnected();
+    runTask(this.runWorkload(), (error) => {
       if (error !== undefined) throw error;
     });
   }
 
-  private heard(askedAt: Micros): void {
+  private heard(sentAt: Micros): void {
     if (this.lease !== undefined && !this.isLeaving)
-      this.lease.until = Math.max(this.lease.until, askedAt + Math.floor(this.timeout / drift));
+      this.lease.until = Math.max(this.lease.until, sentAt + Math.floor(this.timeout / drift));
   }
 
-  private over(): void {
-    if (this.lease !== undefined) this.told.sessions.expired(this.lease);
+  private sessionEnded(): void {
+    if (this.lease !== undefined) this.observations.sessions.expired(this.lease);
     this.lease = undefined;
     this.watches.clear();
   }
 
-  private *live(): Task<void> {
-    const { zxid } = yield* this.ask(operations.setWatches, (w) =>
+  private *runWorkload(): Task<void> {
+    const { zxid } = yield* this.send(operations.setWatches, (w) =>
       setWatches.put(w, this.watches.request(this.client.lastZxid)),
     );
-    this.told.order.over(this.writing, zxid);
-    if (!this.hasJoined) yield* this.settle();
+    this.observations.order.recordDeadline(this.writing, zxid);
+    if (!this.hasJoined) yield* this.setUp();
     while (!this.isEnding) {
       yield* this.act();
-      yield* this.pause(this.draw(thinks));
+      yield* this.pause(this.draw(thinkTimeMax));
     }
     yield* this.sync();
-    for (const path of counters) yield* this.look(path, this.told.order.versionOf(path));
-    yield* this.lookAround(false);
+    for (const path of counters) yield* this.readCounter(path, this.observations.order.versionOf(path));
+    yield* this.checkMembers(false);
     this.hasEnded = true;
   }
 
-  private *settle(): Task<void> {
+  private *setUp(): Task<void> {
     for (const path of [...counters, ...pair, ...folders, ownPath(this.name)])
       yield* this.create(path, createFlags.persistent);
     const path = `/members/${nameOf(this.session)}`;
     const { err, zxid } = yield* this.create(path, createFlags.ephemeral);
-    if (err === errors.ok) this.told.order.changed(watchOf("children", "/members"), zxid);
-    this.told.sessions.joined(this.session, zxid);
+    if (err === errors.ok) this.observations.order.changed(watchOf("children", "/members"), zxid);
+    this.observations.sessions.joined(this.session, zxid);
     this.hasJoined = true;
   }
 
   // ---- Operations
 
   private *act(): Task<void> {
-    const dice = this.draw(64);
-    const path = counters[dice % counters.length] ?? counters[0];
+    const roll = this.draw(64);
+    const path = counters[roll % counters.length] ?? counters[0];
     if (this.onlyReads) {
-      if (dice < 32) yield* this.look(path, 0);
-      else if (dice < 62) yield* this.lookAround(true);
+      if (roll < 32) yield* this.readCounter(path, 0);
+      else if (roll < 62) yield* this.checkMembers(true);
       else yield* this.ping();
-    } else if (dice < 3) yield* this.pipeline(dice === 0);
-    else if (dice < 20) yield* this.count(path);
-    else if (dice < 32) yield* this.setBoth();
-    else if (dice < 44) yield* this.push();
-    else if (dice < 52) yield* this.take();
-    else if (dice < 60) {
+    } else if (roll < 3) yield* this.pipeline(roll === 0);
+    else if (roll < 20) yield* this.count(path);
+    else if (roll < 32) yield* this.setBoth();
+    else if (roll < 44) yield* this.push();
+    else if (roll < 52) yield* this.take();
+    else if (roll < 60) {
       yield* this.sync();
-      yield* this.lookAround(true);
-    } else if (dice < 62) yield* this.ping();
-    else if (dice < 63) yield* this.leave(this.draw(2 * this.timeout));
+      yield* this.checkMembers(true);
+    } else if (roll < 62) yield* this.ping();
+    else if (roll < 63) yield* this.leave(this.draw(2 * this.timeout));
     else yield* this.close();
   }
 
   /** Reads a value, and writes the next one conditionally on its version. */
   private *count(path: string): Task<void> {
-    const version = yield* this.look(path, 0);
+    const version = yield* this.readCounter(path, 0);
     if (this.draw(3) === 0) return;
-    yield* this.hesitate();
+    yield* this.maybePause();
     const data = this.value();
     const { err, zxid, body } = yield* this.write(operations.setData, (w) =>
       putValue(w, path, version, data),
     );
-    if (err === errors.badVersion) return this.told.order.over(data, 0);
+    if (err === errors.badVersion) return this.observations.order.recordDeadline(data, 0);
     this.expect(err, `write to ${path}`);
     this.wrote(path, stat.get(body), version, data);
-    this.told.order.changed(watchOf("data", path), zxid);
-    this.watches.answered(zxid);
+    this.observations.order.changed(watchOf("data", path), zxid);
+    this.watches.checkResponse(zxid);
   }
 
   private wrote(path: string, { version, mzxid }: Stat, before: number, data: string): void {
-    const { order } = this.told;
+    const { order } = this.observations;
     if (version !== before + 1)
       order.fail(
         "writes-are-conditional",
@@ -210,30 +210,32 @@ export class Participant {
   }
 
   /** @param least the lowest version that it may see, in addition to those that it has seen before. */
-  private *look(path: string, least: number): Task<number> {
+  private *readCounter(path: string, least: number): Task<number> {
     const watch = this.draw(2) === 0;
-    const { err, zxid, body } = yield* this.ask(operations.getData, (w) => pathWatch.put(w, { path, watch }));
+    const { err, zxid, body } = yield* this.send(operations.getData, (w) =>
+      pathWatch.put(w, { path, watch }),
+    );
     this.expect(err, `read of ${path}`);
     const value = readValue(body);
     const { version, mzxid } = value.stat;
-    const { order } = this.told;
+    const { order } = this.observations;
     const past = Math.max(least, this.seen.get(path) ?? 0);
     if (version < past)
       order.fail("reads-go-on", `${this.name} read version ${version} of ${path} after ${past}`);
     this.found(path, value);
     this.seen.set(path, version);
-    this.watches.looked(watchOf("data", path), Number(mzxid));
+    this.watches.checkRead(watchOf("data", path), Number(mzxid));
     if (watch) this.watches.add(watchOf("data", path), zxid);
     return version;
   }
 
   private found(path: string, { data, stat: { version, mzxid } }: Value): void {
-    if (version > 0) this.told.order.value(this.name, path, { version, data, zxid: Number(mzxid) });
+    if (version > 0) this.observations.order.value(this.name, path, { version, data, zxid: Number(mzxid) });
   }
 
   /** Sometimes pauses, so that another client gets there first. */
-  private *hesitate(): Task<void> {
-    if (this.draw(2) === 0) yield* this.pause(this.draw(thinks));
+  private *maybePause(): Task<void> {
+    if (this.draw(2) === 0) yield* this.pause(this.draw(thinkTimeMax));
   }
 
   /**
@@ -241,32 +243,32 @@ export class Participant {
    * first.
    */
   private *setBoth(): Task<void> {
-    const { order, queue } = this.told;
-    const read = yield* this.ask(operations.multiRead, putPairRead);
+    const { order, queue } = this.observations;
+    const read = yield* this.send(operations.multiRead, putPairRead);
     const [left, right] = readPair(read.body);
     if (left.stat.version !== right.stat.version || left.data !== right.data)
       order.fail("multi-is-all-or-nothing", `${this.name} read ${left.data} together with ${right.data}`);
     const { version } = left.stat;
     for (const [at, path] of pair.entries()) this.found(path, at === 0 ? left : right);
-    yield* this.hesitate();
+    yield* this.maybePause();
     const data = this.value();
     const after = queue.highest;
     const { zxid, body } = yield* this.write(operations.multi, (w) => putPairWrite(w, version, data));
     const done = readPairWritten(body);
-    if (done === undefined) return order.over(data, 0);
+    if (done === undefined) return order.recordDeadline(data, 0);
     for (const [at, path] of pair.entries()) this.wrote(path, done.stats[at] as Stat, version, data);
     queue.add(this.name, done.made, { zxid, after });
     order.changed(watchOf("children", "/queue"), zxid);
-    this.watches.answered(zxid);
+    this.watches.checkResponse(zxid);
   }
 
   private *push(): Task<void> {
-    const after = this.told.queue.highest;
+    const after = this.observations.queue.highest;
     const { err, zxid, body } = yield* this.create("/queue/q-", createFlags.persistentSequential);
     this.expect(err, "push");
-    this.told.queue.add(this.name, ustring.get(body) ?? "", { zxid, after });
-    this.told.order.changed(watchOf("children", "/queue"), zxid);
-    this.watches.answered(zxid);
+    this.observations.queue.add(this.name, ustring.get(body) ?? "", { zxid, after });
+    this.observations.order.changed(watchOf("children", "/queue"), zxid);
+    this.watches.checkResponse(zxid);
   }
 
   /**
@@ -274,7 +276,7 @@ export class Participant {
    * reuse them.
    */
   private *take(): Task<void> {
-    const { queue, order } = this.told;
+    const { queue, order } = this.observations;
     const names = [...(yield* this.children("/queue"))].sort();
     for (const path of names.slice(this.draw(names.length + 1))) {
       queue.remove(path);
@@ -288,33 +290,33 @@ export class Participant {
 
   private *children(path: string): Task<ReadonlySet<string>> {
     const watch = this.draw(2) === 0;
-    const { err, zxid, body } = yield* this.ask(operations.getChildren2, (w) =>
+    const { err, zxid, body } = yield* this.send(operations.getChildren2, (w) =>
       pathWatch.put(w, { path, watch }),
     );
     this.expect(err, `list of ${path}`);
     const names = new Set((paths.get(body) ?? []).map((name) => `${path}/${name}`));
-    this.watches.looked(watchOf("children", path), Number(stat.get(body).pzxid));
+    this.watches.checkRead(watchOf("children", path), Number(stat.get(body).pzxid));
     if (watch) this.watches.add(watchOf("children", path), zxid);
-    if (path === "/queue") this.told.queue.saw(this.name, names, zxid);
+    if (path === "/queue") this.observations.queue.checkListing(this.name, names, zxid);
     return names;
   }
 
   /** After a sync, the ephemeral znodes of ended sessions must be gone, and all others present. */
-  private *lookAround(all: boolean): Task<void> {
+  private *checkMembers(all: boolean): Task<void> {
     const since = this.syncedAt;
     const members = yield* this.children("/members");
     const names = new Set([...members].map((path) => path.slice("/members/".length)));
-    this.told.sessions.saw(this.name, names, { zxid: this.client.lastZxid, since });
+    this.observations.sessions.checkListing(this.name, names, { zxid: this.client.lastZxid, since });
     if (all) yield* this.children("/queue");
   }
   private syncedAt: Micros = 0;
 
   private *sync(): Task<void> {
-    const { latest } = this.told.order;
-    const since = this.told.now();
-    const { zxid } = yield* this.ask(operations.sync, (w) => ustring.put(w, "/"));
+    const { latest } = this.observations.order;
+    const since = this.observations.now();
+    const { zxid } = yield* this.send(operations.sync, (w) => ustring.put(w, "/"));
     if (zxid < latest)
-      this.told.order.fail(
+      this.observations.order.fail(
         "reads-go-on",
         `${this.name} is at transaction ${zxid} after a sync, but ${latest} was already acknowledged`,
       );
@@ -324,16 +326,23 @@ export class Participant {
   /** @param stalls after half of the session timeout, a follower holds responses until the leader hears of the client. */
   private *pipeline(stalls: boolean): Task<void> {
     if (stalls) yield* this.pause(Math.floor(this.timeout * 0.7));
-    const { name, client, told } = this;
-    const answered = (answer: Answer): void => this.answered(answer, client.lastZxid);
-    yield* pipelined({ name, client, order: told.order, tag: `${this.drawn}`, answered });
+    const { name, client, observations } = this;
+    const recordResponse = (response: SessionResponse): void =>
+      this.recordResponse(response, client.lastZxid);
+    yield* pipelined({
+      name,
+      client,
+      order: observations.order,
+      tag: `${this.drawn}`,
+      onResponse: recordResponse,
+    });
   }
 
   /** Sends only pings, for longer than its session timeout. */
   private *ping(): Task<void> {
     for (let n = 0; n < 5 && !this.isEnding; n++) {
       yield* this.pause(Math.floor(this.timeout / 3));
-      yield* this.ask(operations.ping, () => undefined);
+      yield* this.send(operations.ping, () => undefined);
     }
   }
 
@@ -341,10 +350,10 @@ export class Participant {
     const { lease } = this;
     if (lease === undefined) return;
     this.isLeaving = true;
-    lease.until = this.told.now();
+    lease.until = this.observations.now();
     const { zxid } = yield* this.write(operations.closeSession, () => undefined);
-    this.told.order.changed(watchOf("children", "/members"), zxid);
-    this.over();
+    this.observations.order.changed(watchOf("children", "/members"), zxid);
+    this.sessionEnded();
     yield* this.leave(this.draw(second));
   }
 
@@ -362,44 +371,47 @@ export class Participant {
 
   private expect(err: number, what: string): void {
     if (err !== errors.ok)
-      this.told.order.fail("requests-work", `${this.name}: a ${what} failed with ${err}`);
+      this.observations.order.fail("requests-work", `${this.name}: a ${what} failed with ${err}`);
   }
 
-  private create(path: string, flags: number): Task<Answer> {
+  private create(path: string, flags: number): Task<SessionResponse> {
     const request = { path, data: new Uint8Array(0), acl: openAcl, flags };
     return this.write(operations.create, (w) => createRequest.put(w, request));
   }
 
-  private *write(type: number, put: (w: ByteWriter) => void): Task<Answer> {
-    const { order } = this.told;
+  private *write(type: number, put: (w: ByteWriter) => void): Task<SessionResponse> {
+    const { order } = this.observations;
     const { latest } = order;
-    const answer = yield* this.ask(type, put);
-    order.wrote(this.name, answer.zxid, latest);
-    return answer;
+    const response = yield* this.send(type, put);
+    order.wrote(this.name, response.zxid, latest);
+    return response;
   }
 
-  private *ask(type: number, put: (w: ByteWriter) => void): Task<Answer> {
+  private *send(type: number, put: (w: ByteWriter) => void): Task<SessionResponse> {
     const before = this.client.lastZxid;
-    const answer = yield* wait<Answer>((done) =>
-      this.client.ask(type, put, (given) => done(undefined, given)),
+    const response = yield* wait<SessionResponse>((done) =>
+      this.client.sendRequest(type, put, (given) => done(undefined, given)),
     );
-    this.answered(answer, before);
-    return answer;
+    this.recordResponse(response, before);
+    return response;
   }
 
-  private answered({ zxid }: Answer, before: number): void {
+  private recordResponse({ zxid }: SessionResponse, before: number): void {
     if (zxid < before)
-      this.told.order.fail("reads-go-on", `${this.name} went back from transaction ${before} to ${zxid}`);
+      this.observations.order.fail(
+        "reads-go-on",
+        `${this.name} went back from transaction ${before} to ${zxid}`,
+      );
     this.client.lastZxid = zxid;
-    this.watches.answered(zxid);
+    this.watches.checkResponse(zxid);
   }
 
   private *pause(span: Micros): Task<void> {
     const { clock } = this.host;
-    const { life } = this;
+    const { connectionCount } = this;
     yield* wait<void>((done) => {
       clock.at(clock.monotonic() + span, () => {
-        if (life === this.life) done(undefined, undefined);
+        if (connectionCount === this.connectionCount) done(undefined, undefined);
       });
     });
   }

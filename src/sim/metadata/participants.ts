@@ -5,17 +5,17 @@ import { clientAddress, metadataServers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
 import { WriteOrder } from "./write-order.ts";
 
-const clientsUsual = 5;
+const clientsDefault = 5;
 
 /** Metadata servers with ZooKeeper clients, which cross-check all of their responses. */
 export const metadataClients: CreateService = (world): SimService => {
   const order = new WriteOrder(world);
   const now = (): number => world.now();
-  const told = { order, sessions: new Sessions(world, order), queue: new QueueNames(order), now };
+  const observations = { order, sessions: new Sessions(world, order), queue: new QueueNames(order), now };
   const servers = (world.machines["server"] ?? []).map(({ address }) => clientAddress(address));
   const all = Array.from(
-    { length: world.clients || clientsUsual },
-    (_, at) => new Participant(world.client(), servers, told, at === 0),
+    { length: world.clients || clientsDefault },
+    (_, at) => new Participant(world.client(), servers, observations, at === 0),
   );
   return {
     roles: { server: metadataServers },

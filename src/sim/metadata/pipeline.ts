@@ -3,7 +3,7 @@ import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import { errors, operations } from "../../core/metadata/codes.ts";
 import { pathWatch } from "../../core/metadata/records.ts";
-import type { Answer, SessionClient } from "./session-client.ts";
+import type { SessionClient, SessionResponse } from "./session-client.ts";
 import type { WriteOrder } from "./write-order.ts";
 import { putValue, readValue } from "./znodes.ts";
 
@@ -19,33 +19,33 @@ export interface Pipeline {
   /** Makes the values of this pipeline differ from those of the client's other pipelines. */
   readonly tag: string;
   /** Receives each response as it arrives. */
-  answered(answer: Answer): void;
+  onResponse(response: SessionResponse): void;
 }
 
 /**
  * Sends read, write, read, write, read without waiting. The requests of a session take effect in their order, so each
  * read sees the write before it and not the write after it.
  */
-export function* pipelined({ name, client, order, tag, answered }: Pipeline): Task<void> {
+export function* pipelined({ name, client, order, tag, onResponse }: Pipeline): Task<void> {
   const path = ownPath(name);
   const values = [`${tag}.1`, `${tag}.2`];
   const putRead = (w: ByteWriter): void => pathWatch.put(w, { path, watch: false });
-  const check = (writesBefore: number, answer: Answer): void => {
-    answered(answer);
-    if (answer.err !== errors.ok)
-      return order.fail("requests-work", `${name}: a read of ${path} failed with ${answer.err}`);
-    const writesSeen = values.indexOf(readValue(answer.body).data) + 1;
+  const check = (writesBefore: number, response: SessionResponse): void => {
+    onResponse(response);
+    if (response.err !== errors.ok)
+      return order.fail("requests-work", `${name}: a read of ${path} failed with ${response.err}`);
+    const writesSeen = values.indexOf(readValue(response.body).data) + 1;
     if (writesSeen === writesBefore) return;
     const text = `${name} pipelined a read of ${path} after ${writesBefore} of its writes, and it saw ${writesSeen}`;
     order.fail("session-requests-are-ordered", text);
   };
   yield* wait<void>((done) => {
     for (const [at, value] of values.entries()) {
-      client.ask(operations.getData, putRead, (answer) => check(at, answer));
-      client.ask(operations.setData, (w) => putValue(w, path, -1, value), answered);
+      client.sendRequest(operations.getData, putRead, (response) => check(at, response));
+      client.sendRequest(operations.setData, (w) => putValue(w, path, -1, value), onResponse);
     }
-    client.ask(operations.getData, putRead, (answer) => {
-      check(values.length, answer);
+    client.sendRequest(operations.getData, putRead, (response) => {
+      check(values.length, response);
       done(undefined, undefined);
     });
   });

@@ -2,7 +2,7 @@ import { groupId } from "../../core/base/brand.ts";
 import type { Address } from "../../core/io/network.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
-import { OwnNetwork } from "../../core/node/own-network.ts";
+import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { coreNode } from "../log/core-node.ts";
 import type { CreateNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
@@ -16,7 +16,7 @@ export function clientAddress(address: Address): Address {
 
 const createNode: CreateNode = (spec, ports) => {
   const { clock, random, wire } = ports;
-  const network = new OwnNetwork(spec.address, clock, ports.network);
+  const network = new InProcessNetwork(spec.address, clock, ports.network);
   let secrets = 0;
   const service = new MetadataService({
     self: spec.node,
@@ -24,7 +24,7 @@ const createNode: CreateNode = (spec, ports) => {
     peers: spec.peers,
     own: () => node.groups.get(group),
     ports: { clock, network, random },
-    doors: [{ wires: wire, address: clientAddress(spec.address) }],
+    listeners: [{ wires: wire, address: clientAddress(spec.address) }],
     secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),
     serverId: spec.peers.findIndex(({ node }) => node === spec.node) + 1,
     extendedTypes: false,

@@ -3,18 +3,18 @@ import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Timer } from "../../core/io/clock.ts";
 import type { Address } from "../../core/io/network.ts";
-import type { DialledWire } from "../../core/io/wire.ts";
+import type { OutboundWire } from "../../core/io/wire.ts";
 import { operations, reservedXids, zookeeperProtocol } from "../../core/metadata/codes.ts";
 import type { ConnectResponse, WatcherEvent } from "../../core/metadata/records.ts";
 import { connectRequest, connectResponse, replyHeader, watcherEvent } from "../../core/metadata/records.ts";
 import type { ClientHost } from "../scenario.ts";
 
-const answerWithin: Micros = 3 * second;
-const redialAfter: Micros = 100 * millisecond;
+const responseTimeout: Micros = 3 * second;
+const reconnectDelay: Micros = 100 * millisecond;
 const fresh = { sessionId: 0n, passwd: new Uint8Array(16) };
 
 /** A server's response. */
-export interface Answer {
+export interface SessionResponse {
   /** One of ZooKeeper's error codes; 0 for success. */
   readonly err: number;
   /** The last transaction that the server had applied; for a write, the write's own. */
@@ -30,7 +30,7 @@ export interface SessionEvents {
   /**
    * A server responded to a request sent at `sentAt`, so the session is valid for a full timeout from then.
    */
-  heard(askedAt: Micros): void;
+  heard(sentAt: Micros): void;
   event(event: WatcherEvent): void;
 }
 
@@ -50,10 +50,10 @@ export class SessionClient {
   private readonly now: () => Micros;
   private readonly events: SessionEvents;
   private session: Pick<ConnectResponse, "sessionId" | "passwd"> = fresh;
-  private wire: DialledWire | undefined;
+  private wire: OutboundWire | undefined;
   /** One for each request without a response, oldest first. */
-  private unanswered: ((r: ByteReader) => void)[] = [];
-  private away: Timer | undefined;
+  private pending: ((r: ByteReader) => void)[] = [];
+  private reconnectTimer: Timer | undefined;
   private xid = 0;
   private dials = 0;
   /** Whether the current connection has a session. */
@@ -78,18 +78,18 @@ export class SessionClient {
     const at = this.host.random.draw("server", this.dials++) % this.servers.length;
     const wire = this.host.wire.connect(this.servers[at] ?? "", zookeeperProtocol, {
       opened: () => {
-        if (wire === this.wire) this.greet();
+        if (wire === this.wire) this.handshake();
       },
       frame: (frame) => {
         if (wire === this.wire) this.frame(frame);
       },
       drained: () => undefined,
-      closed: () => this.lose(wire, redialAfter),
+      closed: () => this.lose(wire, reconnectDelay),
     });
     this.wire = wire;
     this.isOpen = false;
-    this.unanswered = [];
-    this.limit(wire, () => !this.isOpen && this.unanswered.length === 0);
+    this.pending = [];
+    this.armTimeout(wire, () => !this.isOpen && this.pending.length === 0);
   }
 
   /** Breaks the connection, and reconnects after `span`. */
@@ -102,17 +102,17 @@ export class SessionClient {
 
   private frame(frame: Uint8Array): void {
     const isEvent = this.isOpen && (new ByteReader(frame).u32() | 0) === reservedXids.event;
-    if (!isEvent) return this.unanswered.shift()?.(new ByteReader(frame));
+    if (!isEvent) return this.pending.shift()?.(new ByteReader(frame));
     const r = new ByteReader(frame);
     replyHeader.get(r);
     this.events.event(watcherEvent.get(r));
   }
 
   /** Sends a request. Call it after `ready` or a response. */
-  ask(type: number, put: (w: ByteWriter) => void, done: (answer: Answer) => void): void {
+  sendRequest(type: number, put: (w: ByteWriter) => void, done: (response: SessionResponse) => void): void {
     if (!this.isOpen) return;
     this.xid += 1;
-    const askedAt = this.now();
+    const sentAt = this.now();
     this.send(
       (w) => {
         w.u32(type === operations.ping ? reservedXids.ping : this.xid).u32(type);
@@ -120,17 +120,17 @@ export class SessionClient {
       },
       (body) => {
         const { err, zxid } = replyHeader.get(body);
-        this.events.heard(askedAt);
+        this.events.heard(sentAt);
         if (type === operations.closeSession) this.session = fresh;
         done({ err, zxid: Number(zxid), body });
       },
     );
   }
 
-  private greet(): void {
+  private handshake(): void {
     const asked = { protocolVersion: 0, lastZxidSeen: BigInt(this.lastZxid), timeOut: this.timeoutMs };
     const isNew = this.session === fresh;
-    const askedAt = this.now();
+    const sentAt = this.now();
     this.send(
       (w) => connectRequest.put(w, { ...asked, ...this.session }),
       (r) => {
@@ -143,41 +143,41 @@ export class SessionClient {
         this.session = { sessionId, passwd };
         this.isOpen = true;
         this.events.ready(sessionId, isNew);
-        this.events.heard(askedAt);
+        this.events.heard(sentAt);
       },
     );
   }
 
-  private send(put: (w: ByteWriter) => void, answered: (r: ByteReader) => void): void {
+  private send(put: (w: ByteWriter) => void, onResponse: (r: ByteReader) => void): void {
     const { wire } = this;
     if (wire === undefined) return;
     const w = new ByteWriter();
     put(w);
-    this.unanswered.push(answered);
+    this.pending.push(onResponse);
     wire.send(w.finish());
-    this.limit(wire, () => this.unanswered.includes(answered));
+    this.armTimeout(wire, () => this.pending.includes(onResponse));
   }
 
   /** Disconnects from a server that does not respond in time. */
-  private limit(wire: DialledWire, isWaiting: () => boolean): void {
+  private armTimeout(wire: OutboundWire, isWaiting: () => boolean): void {
     const { clock } = this.host;
-    clock.at(clock.monotonic() + answerWithin, () => {
-      if (wire === this.wire && isWaiting()) this.leave(redialAfter);
+    clock.at(clock.monotonic() + responseTimeout, () => {
+      if (wire === this.wire && isWaiting()) this.leave(reconnectDelay);
     });
   }
 
-  private lose(wire: DialledWire, span: Micros): void {
+  private lose(wire: OutboundWire, span: Micros): void {
     if (wire !== this.wire) return;
     this.wire = undefined;
     this.isOpen = false;
     const { clock } = this.host;
-    this.away = clock.at(clock.monotonic() + span, () => this.connect());
+    this.reconnectTimer = clock.at(clock.monotonic() + span, () => this.connect());
   }
 
   /** Reconnects immediately, if disconnected. */
-  comeBack(): void {
+  reconnectNow(): void {
     if (this.wire !== undefined) return;
-    this.away?.cancel();
+    this.reconnectTimer?.cancel();
     this.connect();
   }
 }

@@ -8,7 +8,7 @@ export interface Lease {
   /** The session must not expire before this time. */
   until: Micros;
   /** When the client learned that the session had expired. */
-  overAt: Micros | undefined;
+  expiredAt: Micros | undefined;
 }
 
 /**
@@ -30,7 +30,7 @@ export class Sessions {
     const name = nameOf(session);
     if (this.leases.has(name))
       this.order.fail("sessions-last", `${client} got session ${name}, which belongs to another client`);
-    const lease: Lease = { client, until: this.world.now(), overAt: undefined };
+    const lease: Lease = { client, until: this.world.now(), expiredAt: undefined };
     this.leases.set(name, lease);
     return lease;
   }
@@ -43,7 +43,7 @@ export class Sessions {
         "sessions-last",
         `the session of ${lease.client} ended ${lease.until - now} µs too early`,
       );
-    lease.overAt = now;
+    lease.expiredAt = now;
   }
 
   joined(session: bigint, zxid: number): void {
@@ -51,23 +51,23 @@ export class Sessions {
   }
 
   /** @param since when the client requested the sync that preceded this read. */
-  saw(
+  checkListing(
     by: string,
     names: ReadonlySet<string>,
     { zxid, since }: { readonly zxid: number; readonly since: Micros },
   ): void {
     const now = this.world.now();
-    for (const [name, madeBy] of this.members) {
+    for (const [name, createdZxid] of this.members) {
       const lease = this.leases.get(name);
       if (lease === undefined) continue;
-      const { client, until, overAt } = lease;
+      const { client, until, expiredAt } = lease;
       if (names.has(name)) {
-        if (overAt !== undefined && overAt < since)
+        if (expiredAt !== undefined && expiredAt < since)
           this.order.fail(
             "ephemerals-end",
             `${by} still sees the ephemeral znode of ${client}, whose session has ended`,
           );
-      } else if (madeBy <= zxid && now < until)
+      } else if (createdZxid <= zxid && now < until)
         this.order.fail(
           "ephemerals-last",
           `${by} does not see the ephemeral znode of ${client}, whose session is alive`,

@@ -18,20 +18,20 @@ import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../core/io
 import { isPath } from "../../core/io/znode-path.ts";
 import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
-import { Conversation } from "./conversation.ts";
 import type { SimEnsemble } from "./ensemble.ts";
 import { isRefused } from "./ensemble.ts";
 import { dataOf, faultOfOutcome, resultOf, statOf, writeOf } from "./outcomes.ts";
+import { SimConnection } from "./sim-connection.ts";
 
-const usualTimeout: Micros = 6 * second;
+const defaultTimeout: Micros = 6 * second;
 
 /** The ensemble's response: a value or a fault. */
-type Answer<T> = { readonly value: T } | { readonly fault: MetadataFault };
+type CallResult<T> = { readonly value: T } | { readonly fault: MetadataFault };
 
 interface Call {
   readonly path: string;
-  readonly begun: Micros;
-  readonly late: Timer;
+  readonly startedAt: Micros;
+  readonly timer: Timer;
   /** Sends the call over the current connection. */
   readonly send: () => void;
   readonly fail: (code: MetadataFaultCode) => void;
@@ -61,16 +61,16 @@ export class SimMetadata implements Metadata {
   /** In call order. */
   private readonly calls = new Set<Call>();
   private readonly watching = new Set<Watching>();
-  private conversation: Conversation;
+  private connection: SimConnection;
   private session: bigint | undefined;
   private connected = false;
   private closed = false;
   private heardAt: Micros;
   private requests = 0;
   private dials = 0;
-  private isCut = false;
+  private isPartitioned = false;
 
-  constructor(ensemble: SimEnsemble, process: SimProcess, clock: Clock, timeout: Micros = usualTimeout) {
+  constructor(ensemble: SimEnsemble, process: SimProcess, clock: Clock, timeout: Micros = defaultTimeout) {
     this.ensemble = ensemble;
     this.target = ensemble;
     this.process = process;
@@ -78,7 +78,7 @@ export class SimMetadata implements Metadata {
     this.timeout = timeout;
     this.name = `${process.id}@${process.life}`;
     this.heardAt = clock.monotonic() - timeout;
-    this.conversation = this.dial();
+    this.connection = this.dial();
     this.ping();
   }
 
@@ -86,9 +86,9 @@ export class SimMetadata implements Metadata {
    * During a partition, messages between this process and the ensemble are dropped silently. A connection
    * that lost a message breaks afterwards, because TCP never skips data.
    */
-  set cut(isCut: boolean) {
-    this.isCut = isCut;
-    if (!isCut && this.conversation.hasLost) this.clock.soon(() => this.breakOff());
+  set partitioned(isPartitioned: boolean) {
+    this.isPartitioned = isPartitioned;
+    if (!isPartitioned && this.connection.hasLost) this.clock.soon(() => this.breakConnection());
   }
 
   /** Switches to other servers at the same address. The session expires. */
@@ -103,37 +103,37 @@ export class SimMetadata implements Metadata {
 
   // ---- Session
 
-  private dial(): Conversation {
+  private dial(): SimConnection {
     this.dials += 1;
-    const conversation = new Conversation(
+    const connection = new SimConnection(
       this.ensemble,
       this.process,
       `${this.name}#${this.dials}`,
-      () => this.isCut,
+      () => this.isPartitioned,
     );
-    const begun = this.clock.monotonic();
-    conversation.toServer(() => {
-      const lives = this.session !== undefined && this.ensemble.hear(this.session);
-      if (this.session !== undefined && !lives) return conversation.toClient(() => this.expired());
-      const id = lives ? this.session : this.ensemble.open(this.timeout, () => undefined);
-      conversation.toClient(() => this.greeted(id, begun));
+    const startedAt = this.clock.monotonic();
+    connection.toServer(() => {
+      const isAlive = this.session !== undefined && this.ensemble.touch(this.session);
+      if (this.session !== undefined && !isAlive) return connection.toClient(() => this.expired());
+      const id = isAlive ? this.session : this.ensemble.open(this.timeout, () => undefined);
+      connection.toClient(() => this.sessionEstablished(id, startedAt));
     });
-    return conversation;
+    return connection;
   }
 
-  private greeted(session: bigint | undefined, begun: Micros): void {
+  private sessionEstablished(session: bigint | undefined, startedAt: Micros): void {
     this.session = session;
     this.connected = true;
-    this.heardAt = Math.max(this.heardAt, begun);
+    this.heardAt = Math.max(this.heardAt, startedAt);
     // Redeliver the events that were in flight on the broken connection.
-    for (const watching of this.watching) this.happened(watching);
+    for (const watching of this.watching) this.deliverEvent(watching);
     for (const call of this.calls) call.send();
-    this.tell("connected");
+    this.notifySession("connected");
   }
 
   private expired(): void {
     this.session = undefined;
-    this.conversation.break();
+    this.connection.break();
     for (const call of [...this.calls]) call.fail("session-expired");
     const ended = [...this.watching];
     this.watching.clear();
@@ -142,18 +142,18 @@ export class SimMetadata implements Metadata {
       watch({ type: "session-ended", path });
     }
     this.ensemble = this.target;
-    this.tell("expired");
-    if (!this.closed) this.conversation = this.dial();
+    this.notifySession("expired");
+    if (!this.closed) this.connection = this.dial();
   }
 
   /** Breaks the connection. Requests in flight may or may not have taken effect. */
-  breakOff(): void {
+  breakConnection(): void {
     const { connected } = this;
     this.connected = false;
-    this.conversation.break();
+    this.connection.break();
     for (const call of [...this.calls]) call.fail("connection-lost");
-    if (connected) this.tell("suspended");
-    if (!this.closed) this.conversation = this.dial();
+    if (connected) this.notifySession("suspended");
+    if (!this.closed) this.connection = this.dial();
   }
 
   private ping(): void {
@@ -162,25 +162,25 @@ export class SimMetadata implements Metadata {
     this.clock.at(now + Math.floor(this.timeout / 6), () => {
       if (this.closed) return;
       const silence = this.clock.monotonic() - this.heardAt;
-      if (silence > (this.timeout * 2) / 3) this.breakOff();
-      else if (this.connected) this.heard();
+      if (silence > (this.timeout * 2) / 3) this.breakConnection();
+      else if (this.connected) this.sendHeartbeat();
       this.ping();
     });
   }
 
-  private heard(): void {
-    const begun = this.clock.monotonic();
-    const { conversation, session } = this;
-    conversation.toServer(() => {
-      if (session !== undefined && this.ensemble.hear(session))
-        conversation.toClient(() => {
-          this.heardAt = Math.max(this.heardAt, begun);
+  private sendHeartbeat(): void {
+    const startedAt = this.clock.monotonic();
+    const { connection, session } = this;
+    connection.toServer(() => {
+      if (session !== undefined && this.ensemble.touch(session))
+        connection.toClient(() => {
+          this.heardAt = Math.max(this.heardAt, startedAt);
         });
-      else conversation.toClient(() => this.expired());
+      else connection.toClient(() => this.expired());
     });
   }
 
-  private tell(state: SessionState): void {
+  private notifySession(state: SessionState): void {
     for (const listener of [...this.listeners]) this.clock.soon(() => listener(state));
   }
 
@@ -198,15 +198,15 @@ export class SimMetadata implements Metadata {
     this.closed = true;
     for (const call of [...this.calls]) call.fail("closed");
     const end = (): void => {
-      this.conversation.break();
+      this.connection.break();
       done(undefined, undefined);
     };
     if (session === undefined || !this.connected) return this.clock.soon(end);
-    const late = this.clock.at(this.clock.monotonic() + Math.floor(this.timeout / 3), end);
-    this.conversation.toServer(() => {
+    const timer = this.clock.at(this.clock.monotonic() + Math.floor(this.timeout / 3), end);
+    this.connection.toServer(() => {
       this.ensemble.end(session);
-      this.conversation.toClient(() => {
-        late.cancel();
+      this.connection.toClient(() => {
+        timer.cancel();
         end();
       });
     });
@@ -214,25 +214,30 @@ export class SimMetadata implements Metadata {
 
   // ---- Calls
 
-  private call<T>(path: string, bytes: number, ask: (session: bigint) => Answer<T>, done: Done<T>): void {
+  private call<T>(
+    path: string,
+    bytes: number,
+    execute: (session: bigint) => CallResult<T>,
+    done: Done<T>,
+  ): void {
     const refuse = (code: MetadataFaultCode): void =>
       this.clock.soon(() => done(new MetadataFault(code, path), undefined as never));
     if (this.closed) return refuse("closed");
     if (this.calls.size >= metadataCallsMax) return refuse("busy");
     if (bytes > metadataBytesMax) return refuse("too-large");
     if (!isPath(path)) return refuse("bad-arguments");
-    const begun = this.clock.monotonic();
-    const settle = (answer: Answer<T>): void => {
+    const startedAt = this.clock.monotonic();
+    const settle = (result: CallResult<T>): void => {
       if (!this.calls.delete(call)) return;
-      call.late.cancel();
-      if ("fault" in answer) done(answer.fault, undefined as never);
-      else done(undefined, answer.value);
+      call.timer.cancel();
+      if ("fault" in result) done(result.fault, undefined as never);
+      else done(undefined, result.value);
     };
     const call: Call = {
       path,
-      begun,
-      late: this.clock.at(begun + this.timeout, () => call.fail("connection-lost")),
-      send: () => this.send(begun, ask, settle),
+      startedAt,
+      timer: this.clock.at(startedAt + this.timeout, () => call.fail("connection-lost")),
+      send: () => this.send(startedAt, execute, settle),
       // Fail asynchronously, because this may run inside one of the caller's own calls.
       fail: (code) => this.clock.soon(() => settle({ fault: new MetadataFault(code, path) })),
     };
@@ -241,28 +246,28 @@ export class SimMetadata implements Metadata {
   }
 
   private send<T>(
-    begun: Micros,
-    ask: (session: bigint) => Answer<T>,
-    settle: (answer: Answer<T>) => void,
+    startedAt: Micros,
+    execute: (session: bigint) => CallResult<T>,
+    settle: (result: CallResult<T>) => void,
   ): void {
-    const { conversation, session } = this;
+    const { connection, session } = this;
     this.requests += 1;
-    const fate = this.fateOf(this.requests);
-    conversation.toServer(() => {
-      if (session === undefined || !this.ensemble.hear(session))
-        return conversation.toClient(() => this.expired());
-      if (fate === "before") return conversation.toClient(() => this.breakOff());
-      const answer = ask(session);
-      if (fate === "after") return conversation.toClient(() => this.breakOff());
-      conversation.toClient(() => {
-        this.heardAt = Math.max(this.heardAt, begun);
-        settle(answer);
+    const breakPoint = this.breakPointOf(this.requests);
+    connection.toServer(() => {
+      if (session === undefined || !this.ensemble.touch(session))
+        return connection.toClient(() => this.expired());
+      if (breakPoint === "before") return connection.toClient(() => this.breakConnection());
+      const result = execute(session);
+      if (breakPoint === "after") return connection.toClient(() => this.breakConnection());
+      connection.toClient(() => {
+        this.heardAt = Math.max(this.heardAt, startedAt);
+        settle(result);
       });
     });
   }
 
   /** Whether the connection breaks at this request: before it takes effect, or after. */
-  private fateOf(request: number): string | undefined {
+  private breakPointOf(request: number): string | undefined {
     const { faults, world } = this.ensemble;
     const kind = "metadata.break";
     return world.decisions.decide({ kind, key: `${this.name}#${request}` }, () => {
@@ -282,46 +287,46 @@ export class SimMetadata implements Metadata {
     if (watch === undefined) return;
     const watcher = this.ensemble.watch(kind, path, (type) => {
       watching.event = type;
-      this.happened(watching);
+      this.deliverEvent(watching);
     });
     const watching: Watching = { path, watch, watcher, event: undefined };
     this.watching.add(watching);
   }
 
-  private happened(watching: Watching): void {
+  private deliverEvent(watching: Watching): void {
     const { event, path, watch } = watching;
     if (event === undefined) return;
-    this.conversation.toClient(() => {
+    this.connection.toClient(() => {
       if (this.watching.delete(watching)) watch({ type: event, path });
     });
   }
 
   get(path: string, done: Done<Znode>, watch?: Watch): void {
-    const ask = (): Answer<Znode> => {
-      const seen = this.ensemble.see(path);
+    const execute = (): CallResult<Znode> => {
+      const seen = this.ensemble.view(path);
       if (seen === undefined) return { fault: new MetadataFault("no-node", path) };
       this.watch("data", path, watch);
       return { value: { data: dataOf(seen), stat: statOf(seen) } };
     };
-    this.call(path, 0, ask, done);
+    this.call(path, 0, execute, done);
   }
 
   exists(path: string, done: Done<ZnodeStat | undefined>, watch?: Watch): void {
-    const ask = (): Answer<ZnodeStat | undefined> => {
-      const seen = this.ensemble.see(path);
+    const execute = (): CallResult<ZnodeStat | undefined> => {
+      const seen = this.ensemble.view(path);
       this.watch("data", path, watch);
       return { value: seen === undefined ? undefined : statOf(seen) };
     };
-    this.call(path, 0, ask, done);
+    this.call(path, 0, execute, done);
   }
 
   children(path: string, done: Done<readonly string[]>, watch?: Watch): void {
-    const ask = (): Answer<readonly string[]> => {
-      if (this.ensemble.see(path) === undefined) return { fault: new MetadataFault("no-node", path) };
+    const execute = (): CallResult<readonly string[]> => {
+      if (this.ensemble.view(path) === undefined) return { fault: new MetadataFault("no-node", path) };
       this.watch("children", path, watch);
       return { value: [...this.ensemble.tree.childrenOf(path)].sort() };
     };
-    this.call(path, 0, ask, done);
+    this.call(path, 0, execute, done);
   }
 
   private write<T>(
@@ -330,12 +335,12 @@ export class SimMetadata implements Metadata {
     done: Done<T>,
   ): void {
     const bytes = "data" in operation ? operation.data.length : 0;
-    const ask = (session: bigint): Answer<T> => {
+    const execute = (session: bigint): CallResult<T> => {
       const outcome = this.ensemble.write(session, writeOf(operation));
       if (isRefused(outcome)) return { fault: faultOfOutcome(operation.path, outcome, -1) };
       return { value: valueFrom(resultOf(operation, outcome)) };
     };
-    this.call(operation.path, bytes, ask, done);
+    this.call(operation.path, bytes, execute, done);
   }
 
   create(path: string, data: Uint8Array, kind: NodeKind, done: Done<string>): void {
@@ -357,7 +362,7 @@ export class SimMetadata implements Metadata {
     if (first === undefined) return this.clock.soon(() => done(undefined, []));
     let bytes = 0;
     for (const one of operations) bytes += one.path.length + ("data" in one ? one.data.length : 0);
-    const ask = (session: bigint): Answer<readonly MetadataResult[]> => {
+    const execute = (session: bigint): CallResult<readonly MetadataResult[]> => {
       const outcome = this.ensemble.write(session, { op: "multi", parts: operations.map(writeOf) });
       const { parts = [] } = outcome;
       const refused = parts.findIndex(({ err }) => err !== 0);
@@ -366,7 +371,7 @@ export class SimMetadata implements Metadata {
         return { fault: faultOfOutcome(operations[refused]?.path ?? "", part, refused) };
       return { value: operations.map((one, at) => resultOf(one, parts[at] ?? outcome)) };
     };
-    this.call(first.path, bytes, ask, done);
+    this.call(first.path, bytes, execute, done);
   }
 
   sync(path: string, done: Done<void>): void {

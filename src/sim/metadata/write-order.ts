@@ -14,7 +14,7 @@ export class WriteOrder {
   /** For each watch key, the transactions that changed it. */
   private readonly changes = new Map<string, number[]>();
   /** For a failed write, identified by its data: the zxid after which it must not take effect. */
-  private readonly ended = new Map<string, number>();
+  private readonly deadlines = new Map<string, number>();
   /** The highest version of each znode whose write was acknowledged. */
   private readonly versions = new Map<string, number>();
 
@@ -46,23 +46,23 @@ export class WriteOrder {
   }
 
   /** Records an acknowledged change to something that clients may watch. */
-  changed(what: string, zxid: number): void {
-    const known = this.changes.get(what) ?? [];
+  changed(watchKey: string, zxid: number): void {
+    const known = this.changes.get(watchKey) ?? [];
     known.push(zxid);
-    this.changes.set(what, known);
+    this.changes.set(watchKey, known);
   }
 
   /** @returns an acknowledged change in the range (after, upTo]. */
-  changeWithin(what: string, after: number, upTo: number): number | undefined {
-    return this.changes.get(what)?.find((zxid) => zxid > after && zxid <= upTo);
+  changeWithin(watchKey: string, after: number, upTo: number): number | undefined {
+    return this.changes.get(watchKey)?.find((zxid) => zxid > after && zxid <= upTo);
   }
 
   /**
    * The write was refused, or its connection was lost. Either it has taken effect by `zxid`, or it never
    * will.
    */
-  over(data: string, zxid: number): void {
-    this.ended.set(data, zxid);
+  recordDeadline(data: string, zxid: number): void {
+    this.deadlines.set(data, zxid);
   }
 
   /** A client wrote or read this version, which transaction `zxid` created. */
@@ -71,7 +71,7 @@ export class WriteOrder {
     path: string,
     { version, data, zxid }: { readonly version: number; readonly data: string; readonly zxid: number },
   ): void {
-    if (zxid > (this.ended.get(data) ?? zxid))
+    if (zxid > (this.deadlines.get(data) ?? zxid))
       this.fail(
         "what-is-refused-never-happens",
         `${by} found "${data}" at ${path}, but that write should never have taken effect`,

@@ -1,8 +1,8 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { nodeNamed, pick, within } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { nodeNamed, pick, within } from "./helpers.ts";
 
 /**
  * The points at which a crash is most dangerous:
@@ -13,9 +13,15 @@ import { nodeNamed, pick, within } from "./names.ts";
  * - `truncation`: a node is truncating its log.
  * - `transfer`: a leadership transfer is in progress.
  */
-export type Danger = "campaign" | "first-append" | "acknowledged" | "committed" | "truncation" | "transfer";
+export type CrashPoint =
+  | "campaign"
+  | "first-append"
+  | "acknowledged"
+  | "committed"
+  | "truncation"
+  | "transfer";
 
-const dangerNames: readonly Danger[] = [
+const crashPoints: readonly CrashPoint[] = [
   "campaign",
   "first-append",
   "acknowledged",
@@ -24,7 +30,7 @@ const dangerNames: readonly Danger[] = [
   "transfer",
 ];
 
-const kindsOf: { readonly [danger in Danger]: readonly TraceKind[] } = {
+const kindsOf: { readonly [danger in CrashPoint]: readonly TraceKind[] } = {
   campaign: ["role"],
   "first-append": ["append"],
   acknowledged: ["match"],
@@ -36,7 +42,7 @@ const kindsOf: { readonly [danger in Danger]: readonly TraceKind[] } = {
 /** The crash occurs within this many turns of the process after the crash point. */
 const turnsMax = 8;
 /** After half of the crashes the node restarts quickly, before the others have moved on without it. */
-const soonDownMax = 100_000;
+const quickRestartMax = 100_000;
 
 /**
  * Crashes nodes at dangerous points and restarts them. `every` sets how often a random crash point is armed.
@@ -44,9 +50,9 @@ const soonDownMax = 100_000;
 export function aimedCrash(
   world: FaultControls,
   every: Every,
-  { dangers = dangerNames }: { readonly dangers?: readonly Danger[] },
+  { dangers = crashPoints }: { readonly dangers?: readonly CrashPoint[] },
 ): void {
-  let wanted: { readonly danger: Danger; readonly n: number } | undefined;
+  let wanted: { readonly danger: CrashPoint; readonly n: number } | undefined;
   world.repeat("aim", every, (n) => {
     const danger = pick(world, { stream: "aim.danger", key: n }, dangers);
     wanted = danger === undefined ? undefined : { danger, n };
@@ -58,7 +64,7 @@ export function aimedCrash(
     if (victim === undefined) return;
     const { n } = wanted;
     wanted = undefined;
-    strike(world, victim, n);
+    inject(world, victim, n);
   });
 }
 
@@ -66,7 +72,7 @@ export function aimedCrash(
 function victimOf(
   world: FaultControls,
   event: TraceEvent,
-  { danger, n }: { readonly danger: Danger; readonly n: number },
+  { danger, n }: { readonly danger: CrashPoint; readonly n: number },
 ): NodeId | undefined {
   switch (danger) {
     case "campaign":
@@ -87,7 +93,7 @@ function victimOf(
   }
 }
 
-function strike(world: FaultControls, victim: NodeId, n: number): void {
+function inject(world: FaultControls, victim: NodeId, n: number): void {
   const value = world.decide({ kind: "aimed-crash", key: `aimed-crash#${n}` }, () => {
     if (!world.isUp(victim)) return undefined;
     const how = world.draw("aim.how", n) % 2 === 0 ? "power" : "kill";
@@ -99,7 +105,7 @@ function strike(world: FaultControls, victim: NodeId, n: number): void {
   const { settings } = world;
   const range =
     world.draw("aim.soon", n) % 2 === 0
-      ? { low: 0, high: soonDownMax }
+      ? { low: 0, high: quickRestartMax }
       : { low: settings["process.downMin"], high: settings["process.downMax"] };
   world.crash(node, {
     how: how === "power" ? "power" : "kill",

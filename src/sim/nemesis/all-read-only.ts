@@ -1,14 +1,18 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every, Lasting } from "./names.ts";
-import { lasting, lastsFor, within } from "./names.ts";
+import type { DurationOption, Every } from "./helpers.ts";
+import { defaultDuration, durationOf, within } from "./helpers.ts";
 
 /** Makes every node read-only, one after another. One of them must still lead, to serve reads. */
-export function allReadOnly(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
+export function allReadOnly(
+  world: FaultControls,
+  every: Every,
+  { last = defaultDuration }: DurationOption,
+): void {
   const name = "all-read-only";
   world.repeat(name, every, (n) => {
     if (world.decide({ kind: name, key: `${name}#${n}` }, () => "all") === undefined) return;
-    const whole = lastsFor(world, name, n, last);
+    const duration = durationOf(world, name, n, last);
     world.nodes.forEach((node, i) => {
       const at = within(
         world,
@@ -16,7 +20,7 @@ export function allReadOnly(world: FaultControls, every: Every, { last = lasting
         { low: 0, high: 500 * millisecond },
       );
       world.after(at, () => world.readOnly(node, true));
-      world.after(at + whole, () => world.readOnly(node, false));
+      world.after(at + duration, () => world.readOnly(node, false));
     });
   });
 }

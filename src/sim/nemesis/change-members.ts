@@ -1,8 +1,8 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { pick } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { pick } from "./helpers.ts";
 
 /**
  * Grows a group to all nodes and shrinks it back to its initial size, not always with the same members. The
@@ -15,7 +15,7 @@ export function changeMembers(world: FaultControls, every: Every, first: number)
   const members = new Map<GroupId, readonly NodeId[]>();
   const growing = new Map<GroupId, boolean>();
   /** Requested changes that are not known to have completed. They are retried before any other change. */
-  const asked = new Map<GroupId, string>();
+  const pending = new Map<GroupId, string>();
   const busy = new Set<GroupId>();
   world.repeat(name, every, (n) => {
     const group = pick(world, { stream: `${name}.group`, key: n }, world.groups);
@@ -24,7 +24,7 @@ export function changeMembers(world: FaultControls, every: Every, first: number)
     if (now.length === nodes.length) growing.set(group, false);
     else if (now.length <= first) growing.set(group, true);
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
-      const again = asked.get(group);
+      const again = pending.get(group);
       if (again !== undefined) return again;
       const grows = growing.get(group) === true;
       const others = nodes.filter((one) => now.includes(one) !== grows);
@@ -34,14 +34,14 @@ export function changeMembers(world: FaultControls, every: Every, first: number)
     const [kind, which] = value?.split(" ") ?? [];
     const node = nodes.find((one) => one === which);
     if (value === undefined || node === undefined) return;
-    asked.set(group, value);
+    pending.set(group, value);
     busy.add(group);
     const change: MembersChange =
       kind === "add" ? { kind: "add", node, address: world.addressOf(node) } : { kind: "remove", node };
     world.changeMembers(group, change, (known) => {
       busy.delete(group);
       if (known === undefined) return;
-      asked.delete(group);
+      pending.delete(group);
       members.set(group, known);
     });
   });

@@ -1,9 +1,9 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every, Lasting } from "./names.ts";
-import { lasting, lastsFor, nodeNamed, shuffled } from "./names.ts";
+import type { DurationOption, Every } from "./helpers.ts";
+import { defaultDuration, durationOf, nodeNamed, shuffled } from "./helpers.ts";
 
 /** Delays all frames in one direction between two nodes for a while. Nothing is lost. */
-export function clog(world: FaultControls, every: Every, { last = lasting }: Lasting): void {
+export function clog(world: FaultControls, every: Every, { last = defaultDuration }: DurationOption): void {
   const name = "clog";
   world.repeat(name, every, (n) => {
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () =>
@@ -11,7 +11,7 @@ export function clog(world: FaultControls, every: Every, { last = lasting }: Las
     );
     const [from, to] = (value ?? "").split(">").map((id) => nodeNamed(world, id));
     if (from === undefined || to === undefined) return;
-    const lasts = lastsFor(world, name, n, last);
+    const lasts = durationOf(world, name, n, last);
     world.clog(from, to, world.now() + lasts);
   });
 }

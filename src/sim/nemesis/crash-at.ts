@@ -1,6 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import { nodeNamed, within } from "./names.ts";
+import { nodeNamed, within } from "./helpers.ts";
 
 const downMax = 100_000;
 

@@ -1,6 +1,6 @@
 import { crashRepeatedly } from "./crash.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
+import type { Every } from "./helpers.ts";
 
 const name = "crash-leader";
 

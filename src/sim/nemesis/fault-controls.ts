@@ -3,10 +3,9 @@ import type { Micros } from "../../core/base/units.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
-import type { HarmKind } from "../log/harm.ts";
-import type { Burst } from "../scenario.ts";
+import type { CorruptionKind } from "../log/corruption.ts";
 import type { FaultSettings } from "../settings.ts";
-import type { Work } from "../world/disk-work.ts";
+import type { DiskOperation } from "../world/disk-operation.ts";
 
 /**
  * The actions that a nemesis can take on the cluster, and what it can observe to time them. Random values are
@@ -125,11 +124,11 @@ export interface FaultControls {
    * in some file, whatever `kind` is.
    * @returns whether the budget allowed it and there was data to corrupt.
    */
-  damage(node: NodeId, kind: HarmKind, value: number): boolean;
+  damage(node: NodeId, kind: CorruptionKind, value: number): boolean;
   /**
    * Like `damage`, but only reads are affected: the data stays intact and is readable again after `lasting`.
    */
-  hide(node: NodeId, kind: HarmKind, value: number, lasting: Micros): boolean;
+  hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean;
   /** The address of a log node. */
   addressOf(node: NodeId): Address;
   /**
@@ -142,14 +141,18 @@ export interface FaultControls {
     done: (members: readonly NodeId[] | undefined) => void,
   ): void;
   /** Connects more new clients to a group than the nodes retain sessions for. */
+  sessionStorm(group: GroupId): void;
+  /** An alias of `sessionStorm`. */
   crowd(group: GroupId): void;
   /** Every client issues a burst of reads or large appends. */
   burst(what: Burst): void;
   /** The next operation of this kind on the node's disk fails with an I/O error. */
-  failDisk(node: NodeId, work: Work): void;
+  failDisk(node: NodeId, work: DiskOperation): void;
   /** Makes all of the node's reads fail, or succeed again. */
   failReads(node: NodeId, fail: boolean): void;
   /** The log's clients make no new calls for this long. */
+  pauseClients(lasting: Micros): void;
+  /** An alias of `pauseClients`. */
   hush(lasting: Micros): void;
   /** The next sync of this file on the node fails. */
   failSyncOf(node: NodeId, path: string): void;
@@ -164,3 +167,9 @@ export type PeerLane = "control" | "bulk";
 export interface Cut {
   heal(): void;
 }
+
+/** The kind of request that all clients send together, in numbers that overflow the nodes' queues. */
+export type Burst = "reads" | "appends";
+
+/** The trace's `detail` for a process that exited without being killed. */
+export const gracefulStop = "stopped in good order";

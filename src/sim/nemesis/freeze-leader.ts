@@ -1,7 +1,7 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { cutOff, runningLeader, within } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { isolate, runningLeader, within } from "./helpers.ts";
 
 /** Long enough for the others to elect a new leader and to acknowledge something. */
 const frozenMin = 500 * millisecond;
@@ -19,7 +19,7 @@ export function freezeLeader(world: FaultControls, every: Every): void {
   world.repeat(name, every, (n) => {
     const leader = runningLeader(world, name, n);
     if (leader === undefined) return;
-    const heal = cutOff(world, leader);
+    const heal = isolate(world, leader);
     world.pause(leader);
     const frozen = within(world, { stream: `${name}.for`, key: n }, { low: frozenMin, high: frozenMax });
     const deaf = within(world, { stream: `${name}.deaf`, key: n }, { low: deafMin, high: deafMax });

@@ -1,6 +1,6 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { dueOf, nodeNamed } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { dueOf, nodeNamed } from "./helpers.ts";
 
 /**
  * Fails the leader's next read just as a follower rejoins, so the first attempt to load the missed entries

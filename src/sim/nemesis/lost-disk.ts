@@ -3,8 +3,8 @@ import type { Entry } from "../../core/base/entry.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { nodeNamed, pick, within } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { nodeNamed, pick, within } from "./helpers.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 1_500 * millisecond;
@@ -52,7 +52,7 @@ const cutMax = 2_500 * millisecond;
  * Injects a fault just after a leader appends a membership entry. The leader either crashes within its next
  * turns, possibly after the entry commits, or is partitioned from all other nodes or from one of them.
  */
-export function strikeBetweenLists(world: FaultControls): void {
+export function faultDuringMembershipChange(world: FaultControls): void {
   const name = "betweenLists";
   let seen = 0;
   world.watch(["append"], (event) => {

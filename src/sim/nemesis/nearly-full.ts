@@ -1,14 +1,14 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { drawsOf, dueOf, nodeNamed } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { drawsOf, dueOf, nodeNamed } from "./helpers.ts";
 
 /**
  * The next segment is preallocated as soon as one comes into use, so the current one is almost empty at that
  * point.
  */
 const nextSegment = /\/segment-\d+\.new$/;
-const roomMax = 8 * 1_024;
+const freeBytesMax = 8 * 1_024;
 const burstMin = 20 * millisecond;
 const burstMax = 200 * millisecond;
 const fullMin = 500 * millisecond;
@@ -31,7 +31,7 @@ export function nearlyFull(world: FaultControls, every: Every): void {
     );
     if (leader === undefined || world.isFull(leader)) return;
     const draw = drawsOf(world, name, n);
-    world.fillDisk(leader, draw("room", 0, roomMax));
+    world.fillDisk(leader, draw("room", 0, freeBytesMax));
     world.after(draw("burst", burstMin, burstMax), () => world.burst("appends"));
     world.after(draw("for", fullMin, fullMax), () => world.fillDisk(leader, Number.POSITIVE_INFINITY));
   });

@@ -6,14 +6,14 @@ import type { MembersChange } from "../../core/raft/members.ts";
 import type { Cluster } from "../cluster.ts";
 import type { DiskBudget } from "../fault-budget.ts";
 import { Administrators } from "../log/administrators.ts";
-import type { HarmKind } from "../log/harm.ts";
+import type { CorruptionKind } from "../log/corruption.ts";
 import type { CrashKind } from "../machines.ts";
-import type { Burst, WorkloadPort } from "../scenario.ts";
+import type { WorkloadPort } from "../scenario.ts";
 import type { FaultSettings } from "../settings.ts";
-import type { Work } from "../world/disk-work.ts";
+import type { DiskOperation } from "../world/disk-operation.ts";
 import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
-import type { Cut, FaultControls, PeerLane } from "./fault-controls.ts";
+import type { Burst, Cut, FaultControls, PeerLane } from "./fault-controls.ts";
 
 /** Tracks a group's leader from the trace: the leader with the highest term that has not stepped down. */
 class LeaderWatch implements TraceReader {
@@ -66,7 +66,7 @@ export class Nemesis implements FaultControls {
    * When clients resume, or Infinity if the run resumes them itself. It is an object so that the per-fault
    * views, which use this instance as their prototype, share it.
    */
-  private readonly hushed: { until: Micros } = { until: 0 };
+  private readonly clientsPaused: { until: Micros } = { until: 0 };
   /** Set by the owner of the workload. */
   clients: Pick<WorkloadPort, "burst" | "crowd" | "pause"> | undefined;
 
@@ -89,7 +89,7 @@ export class Nemesis implements FaultControls {
 
   /** Ends the faults: nothing repeats, and actions that are still scheduled do nothing. */
   end(): void {
-    const { until } = this.hushed;
+    const { until } = this.clientsPaused;
     if (this.now() < until && until < Number.POSITIVE_INFINITY) this.clients?.pause?.(false);
     this.ended = true;
     this.administrators?.end();
@@ -284,7 +284,7 @@ export class Nemesis implements FaultControls {
   startSecond(node: NodeId, disk: "empty" | "former", reachedBy: readonly NodeId[]): boolean {
     const budget = this.budgetOf(node);
     // The group still counts on the former disk, so it would be the voter and not a duplicate.
-    if (disk === "former" && budget.isHarmed(node)) return false;
+    if (disk === "former" && budget.hasLostData(node)) return false;
     // The leader may mistake one process for the other and revoke the node's vote.
     if (this.ended || !budget.mayLose(node)) return false;
     return this.cluster.seconds.begin(node, disk, reachedBy);
@@ -302,14 +302,14 @@ export class Nemesis implements FaultControls {
     return this.cluster.isMember(node);
   }
 
-  damage(node: NodeId, kind: HarmKind, value: number): boolean {
+  damage(node: NodeId, kind: CorruptionKind, value: number): boolean {
     if (this.ended) return false;
-    const decay = this.cluster.decayOf(node);
-    if (decay !== undefined) return decay.harm(node, kind, value);
+    const corruption = this.cluster.decayOf(node);
+    if (corruption !== undefined) return corruption.harm(node, kind, value);
     return this.budgetOf(node).mayLose(node) && this.cluster.flipBit(node, value);
   }
 
-  hide(node: NodeId, kind: HarmKind, value: number, lasting: Micros): boolean {
+  hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean {
     return !this.ended && this.cluster.decayOf(node)?.hide(node, kind, value, lasting) === true;
   }
 
@@ -329,6 +329,10 @@ export class Nemesis implements FaultControls {
   }
 
   crowd(group: GroupId): void {
+    this.sessionStorm(group);
+  }
+
+  sessionStorm(group: GroupId): void {
     if (this.ended) return;
     this.world.count("crowd");
     this.world.trace.fault("", "crowd", group);
@@ -339,7 +343,7 @@ export class Nemesis implements FaultControls {
     if (!this.ended) this.clients?.burst?.(what);
   }
 
-  failDisk(node: NodeId, work: Work): void {
+  failDisk(node: NodeId, work: DiskOperation): void {
     if (!this.ended) this.cluster.diskOf(node).failNext = work;
   }
 
@@ -352,19 +356,23 @@ export class Nemesis implements FaultControls {
   }
 
   hush(lasting: Micros): void {
+    this.pauseClients(lasting);
+  }
+
+  pauseClients(lasting: Micros): void {
     if (this.ended) return;
     const until = this.now() + lasting;
     this.world.count("lull");
     this.world.trace.fault("", "lull", `until ${until}`);
-    this.hushed.until = Math.max(this.hushed.until, until);
+    this.clientsPaused.until = Math.max(this.clientsPaused.until, until);
     this.clients?.pause?.(true);
     this.after(lasting, () => {
-      if (!this.ended && this.now() >= this.hushed.until) this.clients?.pause?.(false);
+      if (!this.ended && this.now() >= this.clientsPaused.until) this.clients?.pause?.(false);
     });
   }
 
-  silence(): void {
-    this.hushed.until = Number.POSITIVE_INFINITY;
+  pauseClientsIndefinitely(): void {
+    this.clientsPaused.until = Number.POSITIVE_INFINITY;
     this.clients?.pause?.(true);
   }
 

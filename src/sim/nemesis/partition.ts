@@ -1,8 +1,8 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { majority } from "../../core/base/quorum.ts";
 import type { Cut, FaultControls } from "./fault-controls.ts";
-import type { Every, Span } from "./names.ts";
-import { lasting, lastsFor, nodeNamed, pick, shuffled, within } from "./names.ts";
+import type { Every, Span } from "./helpers.ts";
+import { defaultDuration, durationOf, nodeNamed, pick, shuffled, within } from "./helpers.ts";
 
 /**
  * - `halves`: two sides that cannot communicate. One is a majority, if the group size allows.
@@ -21,7 +21,7 @@ export function partition(
   world: FaultControls,
   every: Every,
   {
-    last = lasting,
+    last = defaultDuration,
     kinds = partitionKinds,
   }: { readonly last?: Span; readonly kinds?: readonly PartitionKind[] },
 ): void {
@@ -33,7 +33,7 @@ export function partition(
     });
     if (value === undefined) return;
     const cuts = apply(world, value);
-    const lasts = lastsFor(world, name, n, last);
+    const lasts = durationOf(world, name, n, last);
     world.after(lasts, () => {
       for (const cut of cuts) cut.heal();
     });
@@ -45,8 +45,8 @@ function describe(world: FaultControls, kind: PartitionKind, n: number): string 
   const order = shuffled(world, { stream: "partition", key: n }, world.machines);
   if (kind === "ring") return `ring ${order.join(",")}`;
   const leader = world.leader({ stream: "partition", key: n });
-  const aim = kind === "old-leader" || world.draw("partition.aim", n) % 2 === 0;
-  if (aim && leader !== undefined) {
+  const targetsLeader = kind === "old-leader" || world.draw("partition.aim", n) % 2 === 0;
+  if (targetsLeader && leader !== undefined) {
     order.splice(order.indexOf(leader), 1);
     order.unshift(leader);
   }

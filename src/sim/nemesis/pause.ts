@@ -1,16 +1,16 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { nodeNamed, pick, within } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { nodeNamed, pick, within } from "./helpers.ts";
 
 /** Pauses a process, which is the leader half of the time. It runs nothing, and its input queues up. */
 export function pause(world: FaultControls, every: Every): void {
   const name = "pause";
   world.repeat(name, every, (n) => {
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
-      const anyone = pick(world, { stream: `${name}.who`, key: n }, world.machines);
-      const led = world.draw(`${name}.leader`, n) % 2 === 0;
-      const node = (led ? world.leader({ stream: name, key: n }) : undefined) ?? anyone;
+      const randomNode = pick(world, { stream: `${name}.who`, key: n }, world.machines);
+      const targetsLeader = world.draw(`${name}.leader`, n) % 2 === 0;
+      const node = (targetsLeader ? world.leader({ stream: name, key: n }) : undefined) ?? randomNode;
       return node !== undefined && world.isUp(node) ? node : undefined;
     });
     const node = nodeNamed(world, value);

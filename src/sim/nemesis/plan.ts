@@ -1,40 +1,41 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { SeededRandom } from "../world/random.ts";
-import type { Danger } from "./aimed-crash.ts";
+import type { CrashPoint } from "./aimed-crash.ts";
 import { aimedCrash } from "./aimed-crash.ts";
 import { allReadOnly } from "./all-read-only.ts";
+import type { Disturbance } from "./catalogue.ts";
+import { faultNames, isApplicable } from "./catalogue.ts";
 import { clockJump } from "./clock-jump.ts";
 import { clog } from "./clog.ts";
-import { closedRot } from "./closed-rot.ts";
+import { corruptAfterShutdown } from "./corrupt-after-shutdown.ts";
+import { corruptLog } from "./corrupt-log.ts";
+import { corruptSuffix } from "./corrupt-suffix.ts";
+import { crashDuringBootstrap } from "./crash-during-bootstrap.ts";
+import { crashDuringTruncation } from "./crash-during-truncation.ts";
 import { crashLeader } from "./crash-leader.ts";
 import { crashNode } from "./crash-node.ts";
-import { crowd } from "./crowd.ts";
-import { cutTail } from "./cut-tail.ts";
+import { delayHeartbeatResponses } from "./delay-heartbeat-responses.ts";
+import { delayVoteRequests } from "./delay-vote-requests.ts";
 import { diskError } from "./disk-error.ts";
-import type { Disturbance } from "./disturbances.ts";
-import { disturbanceNames, hasPartFor } from "./disturbances.ts";
+import { divergentSuffixes } from "./divergent-suffixes.ts";
+import { duplicateProcess } from "./duplicate-process.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import { firstEntriesLag } from "./first-entries-lag.ts";
-import { formerAnswers } from "./former-answers.ts";
-import { foundingCrash } from "./founding-crash.ts";
 import { freezeLeader } from "./freeze-leader.ts";
 import { fullDisk } from "./full-disk.ts";
-import { heldAnswers } from "./held-answers.ts";
+import { gracefulRestart } from "./graceful-restart.ts";
+import type { DurationOption, Every } from "./helpers.ts";
 import { hungDisk } from "./hung-disk.ts";
+import { idleClients } from "./idle-clients.ts";
+import { isolateTransferee } from "./isolate-transferee.ts";
 import { laneLag } from "./lane-lag.ts";
 import { lateTransfer } from "./late-transfer.ts";
 import { loadError } from "./load-error.ts";
 import { loneAppend } from "./lone-append.ts";
-import { lostCut } from "./lost-cut.ts";
-import { lostMending } from "./lost-mending.ts";
-import { lull } from "./lull.ts";
-import { mendingError } from "./mending-error.ts";
-import { muteHeir } from "./mute-heir.ts";
-import type { Every, Lasting } from "./names.ts";
+import { loseRepair } from "./lose-repair.ts";
+import { loseTruncation } from "./lose-truncation.ts";
 import { nearlyFull } from "./nearly-full.ts";
-import { orderlyRestart } from "./orderly-restart.ts";
-import { outrun } from "./outrun.ts";
 import type { PartitionKind } from "./partition.ts";
 import { partition } from "./partition.ts";
 import { pause } from "./pause.ts";
@@ -42,13 +43,12 @@ import { powerLoss } from "./power-loss.ts";
 import { readOnly } from "./read-only.ts";
 import { readOutage } from "./read-outage.ts";
 import { removalCrash } from "./removal-crash.ts";
-import { rivalTails } from "./rival-tails.ts";
+import { repairError } from "./repair-error.ts";
 import { rollCrash } from "./roll-crash.ts";
-import { rot } from "./rot.ts";
-import { rotTail } from "./rot-tail.ts";
-import { secondProcess } from "./second-process.ts";
+import { sessionStorm } from "./session-storm.ts";
 import { slowDisk } from "./slow-disk.ts";
 import { snapshotCrash } from "./snapshot-crash.ts";
+import { staleTermResponses } from "./stale-term-responses.ts";
 import { wipe } from "./wipe.ts";
 
 /** Enabled in about half of the runs, with a mean interval between half and twice `about`. */
@@ -63,12 +63,12 @@ export type Pace = Every | Sometimes;
 /** Options of a fault besides its schedule. An omitted option varies as widely as possible. */
 interface Details {
   readonly crashLeader: { readonly once?: boolean };
-  readonly aimedCrash: { readonly dangers?: readonly Danger[] };
-  readonly partition: Lasting & { readonly kinds?: readonly PartitionKind[] };
-  readonly clog: Lasting;
-  readonly readOnly: Lasting;
-  readonly allReadOnly: Lasting;
-  readonly fullDisk: Lasting;
+  readonly aimedCrash: { readonly dangers?: readonly CrashPoint[] };
+  readonly partition: DurationOption & { readonly kinds?: readonly PartitionKind[] };
+  readonly clog: DurationOption;
+  readonly readOnly: DurationOption;
+  readonly allReadOnly: DurationOption;
+  readonly fullDisk: DurationOption;
 }
 
 type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[Name] : object;
@@ -81,7 +81,7 @@ type Start<Name extends Disturbance> = (world: FaultControls, every: Every, deta
 const starts: { readonly [name in Disturbance]: Start<name> } = {
   crashLeader,
   crashNode,
-  orderlyRestart,
+  orderlyRestart: gracefulRestart,
   powerLoss,
   aimedCrash,
   partition,
@@ -92,42 +92,42 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   pause,
   slowDisk,
   diskError,
-  rot,
+  rot: corruptLog,
   wipe,
   clockJump,
   readOnly,
   allReadOnly,
   fullDisk,
-  outrun,
-  mendingError,
-  cutTail,
+  outrun: delayVoteRequests,
+  mendingError: repairError,
+  cutTail: crashDuringTruncation,
   rollCrash,
-  rotTail,
+  rotTail: corruptSuffix,
   laneLag,
   firstEntriesLag,
-  closedRot,
-  heldAnswers,
-  formerAnswers,
-  crowd,
-  lostMending,
-  rivalTails,
-  lostCut,
+  closedRot: corruptAfterShutdown,
+  heldAnswers: delayHeartbeatResponses,
+  formerAnswers: staleTermResponses,
+  crowd: sessionStorm,
+  lostMending: loseRepair,
+  rivalTails: divergentSuffixes,
+  lostCut: loseTruncation,
   removalCrash,
   loadError,
   hungDisk,
   snapshotCrash,
-  foundingCrash,
-  muteHeir,
+  foundingCrash: crashDuringBootstrap,
+  muteHeir: isolateTransferee,
   readOutage,
   nearlyFull,
-  lull,
-  secondProcess,
+  lull: idleClients,
+  secondProcess: duplicateProcess,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */
-export function drawPaces(plan: NemesisPlan, random: SeededRandom): Partial<FaultSettings> {
+export function drawIntervals(plan: NemesisPlan, random: SeededRandom): Partial<FaultSettings> {
   const paces: Partial<FaultSettings> = {};
-  disturbanceNames.forEach((name, i) => {
+  faultNames.forEach((name, i) => {
     const pace = plan[name];
     if (pace === undefined) return;
     paces[`nemesis.${name}`] =
@@ -146,21 +146,21 @@ function drawMean(about: Micros, draw: number): Micros {
  * Starts every fault whose knob is nonzero: first the plan's, in order, then those that an override adds.
  * @param struck called for each injection.
  */
-export function startDisturbances(
+export function startFaults(
   world: FaultControls,
   plan: NemesisPlan,
   struck: (name: Disturbance) => void,
 ): void {
-  for (const name of new Set([...(Object.keys(plan) as Disturbance[]), ...disturbanceNames]))
+  for (const name of new Set([...(Object.keys(plan) as Disturbance[]), ...faultNames]))
     startOne(
-      telling(world, () => struck(name)),
+      withInjectionCount(world, () => struck(name)),
       name,
       plan[name],
     );
 }
 
 /** A view of the controls for one fault, which reports that fault's injections. */
-function telling(world: FaultControls, struck: () => void): FaultControls {
+function withInjectionCount(world: FaultControls, struck: () => void): FaultControls {
   const own: FaultControls = Object.create(world);
   own.struck = struck;
   own.decide = (fault, draw) => {
@@ -177,7 +177,7 @@ function startOne<Name extends Disturbance>(
   planned: NemesisPlan[Name],
 ): void {
   const mean = world.settings[`nemesis.${name}`];
-  if (mean === 0 || !hasPartFor(name, world.nodes.length, world.machines.length)) return;
+  if (mean === 0 || !isApplicable(name, world.nodes.length, world.machines.length)) return;
   const start: Start<Name> = starts[name];
   start(world, everyOf(planned ?? { about: mean }, mean), planned ?? ({} as DetailsOf<Name>));
 }

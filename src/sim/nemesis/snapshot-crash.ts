@@ -1,8 +1,8 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { crashAt } from "./crash-at.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { dueOf } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { dueOf } from "./helpers.ts";
 
 /**
  * Covers writing, syncing and renaming a small snapshot. Deleting the segments before it takes about as many
@@ -21,8 +21,8 @@ export function snapshotCrash(world: FaultControls, every: Every): void {
   const name = "snapshot-crash";
   const takeDue = dueOf(world, name, every);
   /** By fetching node: the crashes that wait for the snapshot to be renamed. */
-  const named = new Map<NodeId, number>();
-  const strike = (node: NodeId, n: number, high = turnsMax): void => {
+  const awaitingRename = new Map<NodeId, number>();
+  const inject = (node: NodeId, n: number, high = turnsMax): void => {
     const how = world.draw(`${name}.how`, n) % 2 === 0 ? "kill" : "power";
     crashAt(world, { node, name, n, how, high });
   };
@@ -31,13 +31,13 @@ export function snapshotCrash(world: FaultControls, every: Every): void {
     const n = takeDue();
     if (n === undefined) return;
     const isFetched = path.endsWith(".part");
-    if (isFetched && world.draw(`${name}.when`, n) % 4 !== 0) named.set(node, n);
-    else strike(node, n);
+    if (isFetched && world.draw(`${name}.when`, n) % 4 !== 0) awaitingRename.set(node, n);
+    else inject(node, n);
   });
   world.watchRenames((node, path) => {
-    const n = named.get(node);
+    const n = awaitingRename.get(node);
     if (n === undefined || !path.includes("/snapshot")) return;
-    named.delete(node);
-    strike(node, n, switchTurnsMax);
+    awaitingRename.delete(node);
+    inject(node, n, switchTurnsMax);
   });
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import { nodeNamed, within } from "./names.ts";
+import { nodeNamed, within } from "./helpers.ts";
 
 /** A write and its sync take only a few turns. */
 const turnsMax = 6;
@@ -20,7 +20,7 @@ const againMax = 1_500 * millisecond;
  * @param opensOnceMore also kill the process that starts after the power loss.
  * @returns a function that injects occurrence `n`.
  */
-export function endsUnsynced(
+export function loseUnsyncedWrite(
   world: FaultControls,
   name: string,
   { opensOnceMore = false }: { readonly opensOnceMore?: boolean } = {},

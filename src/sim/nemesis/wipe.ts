@@ -1,7 +1,7 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./names.ts";
-import { nodeNamed, pick, within } from "./names.ts";
+import type { Every } from "./helpers.ts";
+import { nodeNamed, pick, within } from "./helpers.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 3_000 * millisecond;
@@ -19,11 +19,11 @@ export function wipe(world: FaultControls, every: Every): void {
       const voters = world.machines.filter(
         (node) => world.mayHarm(node) && (world.isMember(node) || wiped.has(node)),
       );
-      const anyone = pick(world, { stream: `${name}.who`, key: n }, voters);
+      const randomNode = pick(world, { stream: `${name}.who`, key: n }, voters);
       const leader = world.leader({ stream: name, key: n });
-      const led =
+      const targetsLeader =
         leader !== undefined && voters.includes(leader) && world.draw(`${name}.leader`, n) % 2 === 0;
-      return led ? leader : anyone;
+      return targetsLeader ? leader : randomNode;
     });
     const node = nodeNamed(world, value);
     if (node === undefined) return;

@@ -4,7 +4,7 @@ import type { Application, Command } from "../../core/commitlog/application.ts";
 import type { Report } from "../checker/checker.ts";
 
 /** A command that some node has applied, and its first outcome. */
-export interface Carried {
+export interface AppliedCommand {
   readonly body: Uint8Array;
   readonly outcome: Uint8Array;
   readonly by: NodeId;
@@ -21,7 +21,7 @@ export interface Running<P> {
  * Records the outcome of every command. Every node that applies a command again must get the same outcome.
  */
 export class AppliedCommands<P extends Application> {
-  readonly byIndex: Map<number, Carried> = new Map();
+  readonly byIndex: Map<number, AppliedCommand> = new Map();
   readonly running: Map<NodeId, Running<P>> = new Map();
   private readonly report: Report;
 
@@ -35,7 +35,7 @@ export class AppliedCommands<P extends Application> {
     this.running.set(node, running);
     return {
       apply: (command) => {
-        const outcome = this.carriedOut(node, program, command);
+        const outcome = this.applyAndCheck(node, program, command);
         running.lastIndex = command.index;
         return outcome;
       },
@@ -48,35 +48,31 @@ export class AppliedCommands<P extends Application> {
     };
   }
 
-  private carriedOut(by: NodeId, program: P, command: Command): Uint8Array {
+  private applyAndCheck(by: NodeId, program: P, command: Command): Uint8Array {
     const body = command.body.slice();
     let outcome: Uint8Array;
     try {
       outcome = program.apply(command).slice();
     } catch (error) {
       const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      this.broken(
-        "program-fails",
-        `the program failed at command ${command.index}`,
-        `${textOf(body)}\n${why}`,
-      );
+      this.fail("program-fails", `the program failed at command ${command.index}`, `${textOf(body)}\n${why}`);
       throw error;
     }
     const first = this.byIndex.get(command.index);
     if (first === undefined) this.byIndex.set(command.index, { body, outcome, by });
     else if (!sameBytes(first.outcome, outcome)) {
       const earlier = first.by === by ? " before its restart" : "";
-      const told = `${first.by} returned ${textOf(first.outcome)}${earlier}, and ${by} returned ${textOf(outcome)}`;
-      this.broken(
+      const details = `${first.by} returned ${textOf(first.outcome)}${earlier}, and ${by} returned ${textOf(outcome)}`;
+      this.fail(
         "same-outcomes",
         `nodes disagree on the outcome of command ${command.index}`,
-        `${textOf(body)}: ${told}. The program depends on more than its commands and its snapshots.`,
+        `${textOf(body)}: ${details}. The program depends on more than its commands and its snapshots.`,
       );
     }
     return outcome;
   }
 
-  private broken(checker: string, message: string, explanation: string): void {
+  private fail(checker: string, message: string, explanation: string): void {
     this.report.fail({ checker, kind: "safety", message, explanation });
   }
 }

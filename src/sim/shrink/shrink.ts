@@ -2,7 +2,7 @@ import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { MachineCounts } from "../scenario.ts";
 import type { FaultSettings, KnobPath } from "../settings.ts";
-import { calmSettings, isDisturbance, knobPaths } from "../settings.ts";
+import { calmSettings, isNemesisKnob, knobPaths } from "../settings.ts";
 import type { Decision } from "../world/decisions.ts";
 
 /** A reproducible run: the decisions determine the faults, and the seed determines the rest. */
@@ -24,7 +24,7 @@ export interface Shrunk {
 }
 
 /** When a run violated the property, and the decisions made until then. */
-export interface Broke {
+export interface Failure {
   readonly at: Micros;
   readonly decisions: readonly Decision[];
 }
@@ -42,7 +42,7 @@ const seedsForSome = 4;
 const seedsForOne = 6;
 
 /** The search space. */
-export interface Room {
+export interface ShrinkOptions {
   /** Seeds to try besides the one that failed. */
   readonly seeds: readonly number[];
   /** Sizes of the log's group. */
@@ -60,31 +60,31 @@ export interface Room {
  */
 export function* shrink(
   found: Candidate,
-  brokeAt: Micros,
-  room: Room,
-): Generator<Candidate, Shrunk, Broke | undefined> {
-  return yield* new Shrinking(found, brokeAt, room).run();
+  failedAt: Micros,
+  options: ShrinkOptions,
+): Generator<Candidate, Shrunk, Failure | undefined> {
+  return yield* new Shrinker(found, failedAt, options).run();
 }
 
-type Trying<Result> = Generator<Candidate, Result, Broke | undefined>;
+type Search<Result> = Generator<Candidate, Result, Failure | undefined>;
 
-class Shrinking {
+class Shrinker {
   private smallest: Candidate;
-  private brokeAt: Micros;
-  private readonly room: Room;
+  private failedAt: Micros;
+  private readonly options: ShrinkOptions;
 
-  constructor(found: Candidate, brokeAt: Micros, room: Room) {
+  constructor(found: Candidate, failedAt: Micros, options: ShrinkOptions) {
     this.smallest = found;
-    this.brokeAt = brokeAt;
-    this.room = room;
+    this.failedAt = failedAt;
+    this.options = options;
   }
 
-  *run(): Trying<Shrunk> {
+  *run(): Search<Shrunk> {
     yield* this.shorten();
-    yield* this.hurry();
+    yield* this.tryShorterRuns();
     yield* this.dropFaults();
-    yield* this.takeFewer();
-    yield* this.calm();
+    yield* this.reduceTopology();
+    yield* this.resetSettings();
     const minimal = yield* this.dropOneByOne();
     yield* this.shorten();
     return { smallest: this.smallest, minimal };
@@ -94,33 +94,33 @@ class Shrinking {
    * Whether the run still fails after this change, with any of several seeds. If so, it becomes the smallest
    * run.
    */
-  private *failsWith(change: Change, seeds: number): Trying<boolean> {
+  private *failsWith(change: Change, seeds: number): Search<boolean> {
     const { seed: first } = this.smallest;
-    const others = this.room.seeds.filter((seed) => seed !== first);
+    const others = this.options.seeds.filter((seed) => seed !== first);
     for (const seed of [first, ...others].slice(0, seeds)) {
       const candidate = { ...this.smallest, ...change, seed };
-      const broke = yield candidate;
-      if (broke === undefined) continue;
+      const failure = yield candidate;
+      if (failure === undefined) continue;
       // Decisions that never took effect can be dropped for free.
-      this.smallest = { ...candidate, decisions: broke.decisions };
-      this.brokeAt = broke.at;
-      this.room.progress?.(this.smallest);
+      this.smallest = { ...candidate, decisions: failure.decisions };
+      this.failedAt = failure.at;
+      this.options.progress?.(this.smallest);
       return true;
     }
     return false;
   }
 
   /** Faults after the failure cannot have caused it. */
-  private *shorten(): Trying<void> {
+  private *shorten(): Search<void> {
     const { duration } = this.smallest;
-    if (this.brokeAt < duration) yield* this.failsWith({ duration: this.brokeAt + millisecond }, 1);
+    if (this.failedAt < duration) yield* this.failsWith({ duration: this.failedAt + millisecond }, 1);
     // A failure that appears only after healing may not need a long fault phase.
     else if (duration > 100 * millisecond && (yield* this.failsWith({ duration: duration >>> 1 }, 2)))
       yield* this.shorten();
   }
 
   /** Another seed may show the bug sooner, which makes every later step cheaper. */
-  private *hurry(): Trying<void> {
+  private *tryShorterRuns(): Search<void> {
     const { duration } = this.smallest;
     for (const parts of [8, 4, 2]) {
       const shorter = Math.floor(duration / parts);
@@ -129,16 +129,16 @@ class Shrinking {
   }
 
   /** Most bugs need few faults, and many need none, so try removing the largest sets first. */
-  private *dropFaults(): Trying<void> {
+  private *dropFaults(): Search<void> {
     const { decisions } = this.smallest;
     if (decisions.length === 0 || (yield* this.failsWith({ decisions: [] }, seedsForAll))) return;
-    if (!(yield* this.failsWith({ decisions: decisions.filter(isStrike) }, seedsForAll)))
+    if (!(yield* this.failsWith({ decisions: decisions.filter(isNemesisFault) }, seedsForAll)))
       yield* this.dropKinds();
     yield* this.dropParts();
   }
 
   /** Removes all faults of one kind at a time. */
-  private *dropKinds(): Trying<void> {
+  private *dropKinds(): Search<void> {
     const kinds = new Set(this.smallest.decisions.map(({ kind }) => kind));
     for (const kind of kinds) {
       const rest = this.smallest.decisions.filter((one) => one.kind !== kind);
@@ -147,13 +147,13 @@ class Shrinking {
   }
 
   /** Removes half of the faults at a time, then a quarter, and so on. */
-  private *dropParts(): Trying<void> {
+  private *dropParts(): Search<void> {
     for (let size = this.smallest.decisions.length >>> 1; size > 1; size >>>= 1)
       yield* this.dropEach(size, seedsForSome);
   }
 
   /** Removes single faults until none can be removed. @returns true: the result is minimal. */
-  private *dropOneByOne(): Trying<boolean> {
+  private *dropOneByOne(): Search<boolean> {
     while (yield* this.dropEach(1, seedsForOne));
     return true;
   }
@@ -162,7 +162,7 @@ class Shrinking {
    * Removes groups of `size` faults, latest first, since those are least likely to matter. @returns whether
    * any were removed.
    */
-  private *dropEach(size: number, seeds: number): Trying<boolean> {
+  private *dropEach(size: number, seeds: number): Search<boolean> {
     let dropped = false;
     for (let end = this.smallest.decisions.length; end > 0; end -= size) {
       const { decisions } = this.smallest;
@@ -172,18 +172,18 @@ class Shrinking {
     return dropped;
   }
 
-  private *takeFewer(): Trying<void> {
+  private *reduceTopology(): Search<void> {
     const { nodes } = this.smallest;
-    for (const size of [...this.room.nodes].sort((a, b) => a - b))
+    for (const size of [...this.options.nodes].sort((a, b) => a - b))
       if (size < nodes && (yield* this.failsWith({ nodes: size }, seedsForSome))) break;
-    for (const [kind, min] of Object.entries(this.room.rolesMin ?? {})) yield* this.takeFewerOf(kind, min);
+    for (const [kind, min] of Object.entries(this.options.rolesMin ?? {})) yield* this.reduceRole(kind, min);
     for (const clients of [1, 2]) {
       const settings = { ...this.smallest.settings, "load.clients": clients };
       if (yield* this.failsWith({ settings }, seedsForSome)) break;
     }
   }
 
-  private *takeFewerOf(kind: string, min: number): Trying<void> {
+  private *reduceRole(kind: string, min: number): Search<void> {
     const { roles } = this.smallest;
     for (let count = min; count < (roles[kind] ?? 0); count++)
       if (yield* this.failsWith({ roles: { ...roles, [kind]: count } }, seedsForSome)) return;
@@ -193,26 +193,26 @@ class Shrinking {
    * Resets latencies, disks and clocks to their defaults: all together, or one kind at a time. Nemesis
    * intervals are kept, because they determine when the faults occur.
    */
-  private *calm(): Trying<void> {
+  private *resetSettings(): Search<void> {
     const part = (path: KnobPath): string => path.split(".")[0] ?? "";
-    const paths = knobPaths.filter((path) => !isDisturbance(path) && path !== "load.clients");
-    if (yield* this.failsWith({ settings: this.calmed(paths) }, seedsForSome)) return;
+    const paths = knobPaths.filter((path) => !isNemesisKnob(path) && path !== "load.clients");
+    if (yield* this.failsWith({ settings: this.withDefaults(paths) }, seedsForSome)) return;
     for (const kind of new Set(paths.map(part)))
       yield* this.failsWith(
-        { settings: this.calmed(paths.filter((path) => part(path) === kind)) },
+        { settings: this.withDefaults(paths.filter((path) => part(path) === kind)) },
         seedsForSome,
       );
   }
 
-  private calmed(paths: readonly KnobPath[]): FaultSettings {
-    const calm = calmSettings();
+  private withDefaults(paths: readonly KnobPath[]): FaultSettings {
+    const resetSettings = calmSettings();
     const settings = { ...this.smallest.settings };
-    for (const path of paths) settings[path] = calm[path];
+    for (const path of paths) settings[path] = resetSettings[path];
     return settings;
   }
 }
 
 /** Whether a decision is a nemesis fault, and not one of the many small network and disk faults. */
-function isStrike({ kind, key }: Decision): boolean {
+function isNemesisFault({ kind, key }: Decision): boolean {
   return key.startsWith(`${kind}#`);
 }

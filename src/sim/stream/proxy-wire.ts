@@ -34,17 +34,17 @@ export function decodeWrite(frame: Uint8Array): ProxyWrite {
   return { id, attempt, stream, txid: txid === "" ? undefined : BigInt(txid), payload };
 }
 
-export function encodeAnswer(id: number, outcome: ProxyOutcome): Uint8Array {
+export function encodeResponse(id: number, outcome: ProxyOutcome): Uint8Array {
   if (!("fault" in outcome)) return encode([id, outcome]);
   const { code, message } = outcome.fault;
   return encode([id, { code, message }]);
 }
 
-export function decodeAnswer(frame: Uint8Array): readonly [id: number, outcome: ProxyOutcome] {
-  const [id, told] = decode(frame) as [number, ProxyOutcome | { code: string; message: string }];
-  if (!("code" in told)) return [id, told];
-  const code = isStreamFaultCode(told.code) ? told.code : "unavailable";
-  return [id, { fault: new StreamFault(code, told.message) }];
+export function decodeResponse(frame: Uint8Array): readonly [id: number, outcome: ProxyOutcome] {
+  const [id, decoded] = decode(frame) as [number, ProxyOutcome | { code: string; message: string }];
+  if (!("code" in decoded)) return [id, decoded];
+  const code = isStreamFaultCode(decoded.code) ? decoded.code : "unavailable";
+  return [id, { fault: new StreamFault(code, decoded.message) }];
 }
 
 /** Frames that wait for space in the connection's send buffer. */
@@ -73,7 +73,7 @@ export class SimProxies implements ProxyNetwork {
     const outbox = new Outbox();
     const connection = this.wire.connect(address, proxyProtocol, {
       opened: () => events.opened(),
-      frame: (frame) => events.answered(...decodeAnswer(frame)),
+      frame: (frame) => events.answered(...decodeResponse(frame)),
       drained: () => outbox.flush(connection),
       closed: (reason) => events.lost(reason),
     });
@@ -91,7 +91,7 @@ export function acceptWrites(proxy: WriteProxy, connection: WireConnection): Acc
   return {
     frame: (frame) => {
       const write = decodeWrite(frame);
-      session.receive(write, (outcome) => outbox.send(connection, encodeAnswer(write.id, outcome)));
+      session.receive(write, (outcome) => outbox.send(connection, encodeResponse(write.id, outcome)));
     },
     drained: () => outbox.flush(connection),
     ended: () => connection.close(),

@@ -7,42 +7,42 @@ import type { StreamFault } from "../../core/stream/fault.ts";
 import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
 import { StreamReader } from "../../core/stream/stream-reader.ts";
 import type { StreamProcess } from "./proxies.ts";
-import type { StreamTruth } from "./stream-truth.ts";
-import { placeText } from "./stream-truth.ts";
+import type { StreamOracle } from "./stream-oracle.ts";
+import { positionText } from "./stream-oracle.ts";
 
 const retryAfter: Micros = 200 * millisecond;
 
 /** Tails one stream. After a fault, it restarts after the last record that it read. */
 export class StreamFollower {
   private readonly ports: StreamProcess;
-  private readonly truth: StreamTruth;
+  private readonly oracle: StreamOracle;
   private readonly from: ReadFrom;
   private last: Dlsn | undefined;
   private fault: StreamFault | undefined;
 
-  constructor(ports: StreamProcess, truth: StreamTruth, from: ReadFrom) {
+  constructor(ports: StreamProcess, oracle: StreamOracle, from: ReadFrom) {
     this.ports = ports;
-    this.truth = truth;
+    this.oracle = oracle;
     this.from = from;
     this.begin();
   }
 
   /** Describes what it has not read yet. */
-  get lacks(): string | undefined {
-    const { high, stream } = this.truth;
+  get waitingFor(): string | undefined {
+    const { highestAcked, stream } = this.oracle;
     // A reader that starts at the end, perhaps again after a fault, has no known position until it receives a
     // record.
     if (this.from === "end" && this.last === undefined) return undefined;
-    if (high === undefined || (this.last !== undefined && compareDlsn(this.last, high) >= 0))
+    if (highestAcked === undefined || (this.last !== undefined && compareDlsn(this.last, highestAcked) >= 0))
       return undefined;
-    const has = this.last === undefined ? "nothing" : placeText(this.last);
-    return `${placeText(high)} of stream ${stream}; it has ${has}${this.fault === undefined ? "" : `: ${this.fault.message}`}`;
+    const has = this.last === undefined ? "nothing" : positionText(this.last);
+    return `${positionText(highestAcked)} of stream ${stream}; it has ${has}${this.fault === undefined ? "" : `: ${this.fault.message}`}`;
   }
 
   private begin(): void {
     const { last } = this;
     const from = last === undefined ? this.from : { dlsn: { ...last, slot: last.slot + 1 } };
-    this.read(new StreamReader(this.ports, this.truth.stream, from));
+    this.read(new StreamReader(this.ports, this.oracle.stream, from));
   }
 
   private read(reader: StreamReader): void {
@@ -67,6 +67,6 @@ export class StreamFollower {
     const isFromStart = typeof from === "object" && "dlsn" in from && from.dlsn === firstDlsn;
     this.last = dlsn;
     if (!isFirst || isFromStart)
-      this.truth.read({ text: new TextDecoder().decode(payload), txid, dlsn }, last);
+      this.oracle.read({ text: new TextDecoder().decode(payload), txid, dlsn }, last);
   }
 }

@@ -9,14 +9,14 @@ import type { ReadFrom } from "../../core/stream/stream-reader.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { bookies } from "../ledger/bookies.ts";
 import { LedgerCluster } from "../ledger/ledger-cluster.ts";
-import { LedgerRegister } from "../ledger/ledger-register.ts";
+import { LedgerRegistry } from "../ledger/ledger-registry.ts";
 import { dataOf } from "../metadata/outcomes.ts";
 import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { namespace, proxies, streamPorts } from "./proxies.ts";
+import { StreamOracle } from "./stream-oracle.ts";
 import { StreamFollower } from "./stream-readers.ts";
-import { StreamTruth } from "./stream-truth.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
 const names = ["orders", "payments", "clicks"];
@@ -32,19 +32,19 @@ class Streams implements SimService {
   readonly roles: SimService["roles"];
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
-  private readonly register: LedgerRegister;
-  private readonly truths: readonly StreamTruth[];
+  private readonly register: LedgerRegistry;
+  private readonly oracles: readonly StreamOracle[];
   /** The followers of each reader since its last restart. */
   private readonly followers = new Map<string, readonly StreamFollower[]>();
   private readonly unwritten = new Set<string>(names);
-  private isOver = false;
-  private lives = 0;
+  private isFinished = false;
+  private processCount = 0;
 
   constructor(world: ServiceWorld) {
     this.world = world;
     this.cluster = new LedgerCluster(world, prepare);
-    this.register = new LedgerRegister(world, this.cluster);
-    this.truths = names.map((name) => new StreamTruth(world, name));
+    this.register = new LedgerRegistry(world, this.cluster);
+    this.oracles = names.map((name) => new StreamOracle(world, name));
     this.roles = {
       bookie: bookies(this.cluster),
       proxy: proxies(this.cluster),
@@ -54,7 +54,7 @@ class Streams implements SimService {
   }
 
   get acked(): number {
-    return this.truths.reduce((sum, { acked }) => sum + acked, 0);
+    return this.oracles.reduce((sum, { acked }) => sum + acked, 0);
   }
 
   private program({ clock }: MachinePorts, run: () => void): SimNode {
@@ -69,24 +69,28 @@ class Streams implements SimService {
   }
 
   private writer({ node }: MachineAddress, ports: MachinePorts): SimNode {
-    const options = { name: `${node}.${this.lives++}`, streams: this.truths, isOver: () => this.isOver };
+    const options = {
+      name: `${node}.${this.processCount++}`,
+      streams: this.oracles,
+      isFinished: () => this.isFinished,
+    };
     return this.program(ports, () => new StreamWriterClient(this.cluster, ports, options).load());
   }
 
   private reader({ node }: MachineAddress, ports: MachinePorts): SimNode {
-    const life = this.lives++;
+    const processNumber = this.processCount++;
     return this.program(ports, () => {
       const process = streamPorts(this.cluster, ports);
-      const follow = (truth: StreamTruth, n: number): StreamFollower =>
-        new StreamFollower(process, truth, this.beginning(truth, life * names.length + n));
-      this.followers.set(node, this.truths.map(follow));
+      const follow = (oracle: StreamOracle, n: number): StreamFollower =>
+        new StreamFollower(process, oracle, this.pickStart(oracle, processNumber * names.length + n));
+      this.followers.set(node, this.oracles.map(follow));
     });
   }
 
-  private beginning(truth: StreamTruth, key: number): ReadFrom {
+  private pickStart(oracle: StreamOracle, key: number): ReadFrom {
     const drawn = this.world.draw("from", key);
-    const place = truth.ackedAt(drawn >>> 2);
-    const ways: readonly ReadFrom[] = [{ dlsn: firstDlsn }, { dlsn: place ?? firstDlsn }, "last", "end"];
+    const position = oracle.ackedAt(drawn >>> 2);
+    const ways: readonly ReadFrom[] = [{ dlsn: firstDlsn }, { dlsn: position ?? firstDlsn }, "last", "end"];
     return ways[drawn % ways.length] ?? "end";
   }
 
@@ -99,34 +103,34 @@ class Streams implements SimService {
    * write or a takeover.
    */
   finish(): void {
-    this.isOver = true;
+    this.isFinished = true;
     this.cluster.heal();
     const host = this.world.client();
-    const options = { name: host.name, streams: this.truths, isOver: () => true };
+    const options = { name: host.name, streams: this.oracles, isFinished: () => true };
     const writer = new StreamWriterClient(this.cluster, host, options);
     const process = streamPorts(this.cluster, host);
-    const write = (truth: StreamTruth): void =>
-      writer.write(truth, (dlsn) => {
-        if (dlsn === undefined) host.clock.at(host.clock.monotonic() + retryAfter, () => write(truth));
-        else this.unwritten.delete(truth.stream);
+    const write = (oracle: StreamOracle): void =>
+      writer.write(oracle, (dlsn) => {
+        if (dlsn === undefined) host.clock.at(host.clock.monotonic() + retryAfter, () => write(oracle));
+        else this.unwritten.delete(oracle.stream);
       });
-    for (const truth of this.truths) write(truth);
-    const last = this.truths.map((truth) => new StreamFollower(process, truth, { dlsn: firstDlsn }));
+    for (const oracle of this.oracles) write(oracle);
+    const last = this.oracles.map((oracle) => new StreamFollower(process, oracle, { dlsn: firstDlsn }));
     this.followers.set(host.name, last);
   }
 
   waitingFor(): string | undefined {
     for (const stream of this.unwritten) return `no proxy accepts a record for stream ${stream}`;
     for (const [reader, followers] of this.followers) {
-      const lacks = followers.find((one) => one.lacks !== undefined)?.lacks;
+      const lacks = followers.find((one) => one.waitingFor !== undefined)?.waitingFor;
       if (lacks !== undefined) return `${reader} waits for ${lacks}`;
     }
     return undefined;
   }
 
   checkEnd(): void {
-    const segments = this.truths.map(({ stream }) => this.segmentsOf(stream));
-    for (const [at, truth] of this.truths.entries()) truth.checkEnd(segments[at] ?? []);
+    const segments = this.oracles.map(({ stream }) => this.segmentsOf(stream));
+    for (const [at, oracle] of this.oracles.entries()) oracle.checkEnd(segments[at] ?? []);
     this.register.checkEnd(new Set(segments.flat().map(({ ledgerId }) => ledgerId)));
   }
 
@@ -134,7 +138,7 @@ class Streams implements SimService {
     const { ensemble } = this.cluster;
     const above = `${namespace}/${stream}/<default>/ledgers`;
     const all = [...ensemble.tree.childrenOf(above)].flatMap((name) => {
-      const seen = ensemble.see(`${above}/${name}`);
+      const seen = ensemble.view(`${above}/${name}`);
       return seen === undefined ? [] : decodeSegment(new TextDecoder().decode(dataOf(seen)));
     });
     return all.sort((a, b) => a.sequence - b.sequence);

@@ -4,7 +4,7 @@ import { kibibyte, millisecond } from "../../core/base/units.ts";
 import type { Target } from "../../core/client/client-event.ts";
 import type { Random } from "../../core/io/random.ts";
 import { between } from "../../core/io/random.ts";
-import type { Burst } from "../scenario.ts";
+import type { Burst } from "../nemesis/fault-controls.ts";
 
 /** Each exceeds what a node accepts at a time; see `simulatedLimits`. */
 const readsMin = 10;
@@ -50,8 +50,8 @@ export class Bursts {
     this.nextAt = this.gap();
   }
 
-  private draw(place: number): number {
-    return this.random.draw("burst", this.burst * 64 + place);
+  private draw(slot: number): number {
+    return this.random.draw("burst", this.burst * 64 + slot);
   }
 
   private gap(): Micros {
@@ -61,16 +61,16 @@ export class Bursts {
   /** Sends a burst if one is due. */
   take(now: Micros): void {
     if (now < this.nextAt) return;
-    this.ask(this.draw(2) % kinds);
+    this.send(this.draw(2) % kinds);
     this.nextAt = now + this.gap();
   }
 
   /** Sends a burst now, regardless of the schedule. */
   now(what: Burst): void {
-    this.ask(what === "reads" ? 0 : 2);
+    this.send(what === "reads" ? 0 : 2);
   }
 
-  private ask(kind: number): void {
+  private send(kind: number): void {
     const { client } = this;
     const aim = this.draw(1);
     const target: Target = aim % 2 === 0 ? "leader" : { node: client.nodeAt(Math.floor(aim / 2)) };

@@ -1,28 +1,28 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import type { Target } from "../../core/client/client-event.ts";
 import { between } from "../../core/io/random.ts";
 import type { Operation } from "../history/history.ts";
-import { answerKeys } from "../history/history.ts";
+import { resultKeys } from "../history/history.ts";
 import { decodePayload, encodePayload, payloadKeyOf } from "../history/payload.ts";
 import type { Recorder } from "../history/recorder.ts";
-import type { Burst, ClientHost, WorkloadOptions } from "../scenario.ts";
+import type { Burst } from "../nemesis/fault-controls.ts";
+import type { ClientHost, WorkloadOptions } from "../scenario.ts";
 import type { BurstClient } from "./burst.ts";
 import { Bursts } from "./burst.ts";
-import { payloadBytes } from "./payload-bytes.ts";
 
 /**
  * The timeout of most calls. One in `shortTimeoutOneIn` gets `shortTimeout`, so that some outcomes stay
  * unknown.
  */
-const patientTimeout: Micros = 10 * second;
-const hurriedTimeout: Micros = 150 * millisecond;
-const hurriedOf = 32;
+const longTimeout: Micros = 10 * second;
+const shortTimeout: Micros = 150 * millisecond;
+const shortTimeoutOneIn = 32;
 /** One turn in `burstOneIn` makes up to `burstCallsMax` append calls together. */
-const burstOf = 4;
+const burstOneIn = 4;
 const burstCallsMax = 8;
 /**
  * The most calls that one client has in flight. At the limit it skips its turn, like a caller with
@@ -30,7 +30,7 @@ const burstCallsMax = 8;
  */
 const inFlightCallsMax = 128;
 /** One tail in `farTailOneIn` begins anywhere. The others begin within `nearTailEntries` of the end. */
-const farTailOf = 6;
+const farTailOneIn = 6;
 const nearTailEntries = 200;
 /** A tail is followed for this long, then restarted at another index. */
 const tailSpan: Micros = 4 * second;
@@ -40,15 +40,15 @@ const tailSpan: Micros = 4 * second;
  * more often, and it keeps its session to the end, so that any bad state persists.
  */
 const narrowAppendsMax = 6;
-const narrowHurriedOf = 6;
+const narrowShortTimeoutOneIn = 6;
 
 /**
  * In half of the runs, one acknowledged append in `readBackOneIn` is read back immediately, from any node.
  */
-const echoOf = 3;
+const readBackOneIn = 3;
 
 /** Each random value of a turn has a fixed key, so that none affects another. */
-const place = {
+const slot = {
   gap: 0,
   kind: 1,
   burst: 2,
@@ -60,7 +60,7 @@ const place = {
   batch: 8,
   bytes: 64,
 } as const;
-const placesPerTurn = 1_024;
+const slotsPerTurn = 1_024;
 
 /** What a load client may see of the world. */
 export interface LoadWorld {
@@ -94,7 +94,7 @@ export class LoadClient {
   private endTail: (() => void) | undefined;
   private churnAt: Micros = Number.POSITIVE_INFINITY;
   private readonly eager: boolean;
-  private echoes = 0;
+  private readBacks = 0;
   /** The size of the append queue. Undefined if it never fills. */
   private readonly room: number | undefined;
   /** Appends with an unknown outcome since the client connected. */
@@ -102,7 +102,7 @@ export class LoadClient {
   /**
    * Set while the append queue is full, and called when it has space again. Nothing is appended in between.
    */
-  private crowdEnds: ((now: Micros) => void) | undefined;
+  private onQueueDrained: ((now: Micros) => void) | undefined;
   /** Calls in flight. */
   readonly calls: Set<Operation> = new Set();
   /** Their number by kind, for liveness reports. */
@@ -136,12 +136,12 @@ export class LoadClient {
   }
 
   private connected(): Client {
-    return this.world.connect(this.host, this.room, () => this.roomAgain());
+    return this.world.connect(this.host, this.room, () => this.queueDrained());
   }
 
-  private roomAgain(): void {
-    this.crowdEnds?.(this.world.now());
-    this.crowdEnds = undefined;
+  private queueDrained(): void {
+    this.onQueueDrained?.(this.world.now());
+    this.onQueueDrained = undefined;
   }
 
   start(): void {
@@ -161,12 +161,12 @@ export class LoadClient {
   }
 
   private draw(at: number): number {
-    return this.host.random.draw("load", this.turn * placesPerTurn + at);
+    return this.host.random.draw("load", this.turn * slotsPerTurn + at);
   }
 
   private plan(): void {
     this.turn += 1;
-    const gap = between(this.draw(place.gap), 0, 2 * this.meanGap);
+    const gap = between(this.draw(slot.gap), 0, 2 * this.meanGap);
     this.world.at(this.world.now() + gap, () => this.take());
   }
 
@@ -187,17 +187,17 @@ export class LoadClient {
     const appends = Math.round(appendCalls(this.options) * 100);
     const gets = Math.round(getsPerSecond * 100);
     const all = appends + gets + Math.round(readIndexesPerSecond * 100);
-    const kind = this.draw(place.kind) % Math.max(1, all);
+    const kind = this.draw(slot.kind) % Math.max(1, all);
     if (kind < appends) {
       // Like a caller that waits for the queue to drain.
-      if (this.crowdEnds === undefined) this.appends();
+      if (this.onQueueDrained === undefined) this.appends();
     } else if (kind < appends + gets) this.get();
     else this.readIndex();
   }
 
   /** Reads go to every kind of target, most often the node that the client considers the leader. */
   private target(): Target {
-    const draw = this.draw(place.target);
+    const draw = this.draw(slot.target);
     const kind = draw % 8;
     if (kind < 4) return "leader";
     if (kind === 4) return "any";
@@ -206,22 +206,22 @@ export class LoadClient {
   }
 
   private timeout(): Micros {
-    const one = this.room === undefined ? hurriedOf : narrowHurriedOf;
-    return !this.patient && this.draw(place.hurry) % one === 0 ? hurriedTimeout : patientTimeout;
+    const one = this.room === undefined ? shortTimeoutOneIn : narrowShortTimeoutOneIn;
+    return !this.patient && this.draw(slot.hurry) % one === 0 ? shortTimeout : longTimeout;
   }
 
   private appends(): void {
-    const burst = this.draw(place.burst);
-    const calls = burst % burstOf === 0 ? between(Math.floor(burst / burstOf), 2, burstCallsMax) : 1;
-    for (let i = 0; i < calls && this.crowdEnds === undefined; i++) {
-      this.append(place.batch + i, place.bytes + i * 64);
+    const burst = this.draw(slot.burst);
+    const calls = burst % burstOneIn === 0 ? between(Math.floor(burst / burstOneIn), 2, burstCallsMax) : 1;
+    for (let i = 0; i < calls && this.onQueueDrained === undefined; i++) {
+      this.append(slot.batch + i, slot.bytes + i * 64);
     }
   }
 
-  private append(batchPlace: number, bytesPlace: number): void {
-    const count = between(this.draw(batchPlace), 1, Math.min(this.options.batchMax, 60));
+  private append(batchSlot: number, bytesSlot: number): void {
+    const count = between(this.draw(batchSlot), 1, Math.min(this.options.batchMax, 60));
     this.appendAll(
-      Array.from({ length: count }, (_, i) => payloadBytes(this.options, this.draw(bytesPlace + i))),
+      Array.from({ length: count }, (_, i) => payloadBytes(this.options, this.draw(bytesSlot + i))),
     );
   }
 
@@ -239,7 +239,7 @@ export class LoadClient {
       this.client.append(bodies, { timeout: this.timeout() }, (error, value) =>
         this.end(operation, error, (now) => {
           this.recorder.appended(operation, now, value.indexes);
-          this.echo(value.indexes[value.indexes.length - 1] as number);
+          this.readBack(value.indexes[value.indexes.length - 1] as number);
         }),
       ),
     );
@@ -249,11 +249,11 @@ export class LoadClient {
    * Reads back what was just acknowledged. A node that has not received it yet must catch up before it
    * responds.
    */
-  private echo(index: number): void {
+  private readBack(index: number): void {
     if (!this.eager || this.stopped || this.paused || this.inFlight >= inFlightCallsMax) return;
-    this.echoes += 1;
-    const draw = this.host.random.draw("echo", this.echoes);
-    if (draw % echoOf !== 0) return;
+    this.readBacks += 1;
+    const draw = this.host.random.draw("echo", this.readBacks);
+    if (draw % readBackOneIn !== 0) return;
     const node = this.world.nodeAt(draw >>> 8);
     if ((draw >>> 4) % 2 === 0) this.readIndexOf({ node });
     else this.getAt(index, { node });
@@ -261,7 +261,7 @@ export class LoadClient {
 
   private get(): void {
     // Also read beyond the known end: "not there yet" is an observation like any other.
-    this.getAt(this.draw(place.index) % (this.recorder.highestIndex + 3), this.target());
+    this.getAt(this.draw(slot.index) % (this.recorder.highestIndex + 3), this.target());
   }
 
   private getAt(index: number, target: Target): void {
@@ -269,8 +269,8 @@ export class LoadClient {
     this.begin(operation, () =>
       this.client.get(index, { timeout: this.timeout(), target }, (error, entry) => {
         const code = error instanceof LogError ? error.code : "";
-        if (code in answerKeys) {
-          const key = answerKeys[code];
+        if (code in resultKeys) {
+          const key = resultKeys[code];
           this.end(operation, undefined, (now) => this.recorder.got(operation, now, key));
         } else
           this.end(operation, error, (now) => this.recorder.got(operation, now, decodePayload(entry.body)));
@@ -299,18 +299,18 @@ export class LoadClient {
     try {
       call();
     } catch (error) {
-      if (error instanceof LogError && error.code === "pending-full") this.crowded();
+      if (error instanceof LogError && error.code === "pending-full") this.queueFull();
       this.end(operation, error as Error, () => {});
     }
   }
 
-  private crowded(): void {
+  private queueFull(): void {
     const { room } = this;
     // A burst may be rejected several times, but the client reports only once that its queue has drained.
-    if (room === undefined || this.crowdEnds !== undefined) return;
+    if (room === undefined || this.onQueueDrained !== undefined) return;
     // The rejected call has already been counted.
     const underWay = this.waiting.append - 1 + this.unknown;
-    this.crowdEnds = this.recorder.crowded({
+    this.onQueueDrained = this.recorder.queueFull({
       client: this.host.client,
       at: this.world.now(),
       underWay,
@@ -376,10 +376,10 @@ export class LoadClient {
 
   /** Most tails begin near the end, where the log is being written; some read far back. */
   private tailFrom(): number {
-    const draw = this.draw(place.tail);
+    const draw = this.draw(slot.tail);
     const end = this.recorder.highestIndex + 2;
-    const back = draw % farTailOf === 0 ? end : Math.min(end, nearTailEntries);
-    return end - 1 - (Math.floor(draw / farTailOf) % back);
+    const back = draw % farTailOneIn === 0 ? end : Math.min(end, nearTailEntries);
+    return end - 1 - (Math.floor(draw / farTailOneIn) % back);
   }
 
   private forgetTail(): void {
@@ -394,7 +394,7 @@ export class LoadClient {
     this.endTail?.();
     this.forgetTail();
     this.client.close(() => {});
-    this.roomAgain();
+    this.queueDrained();
     this.unknown = 0;
     this.client = this.connected();
     this.planChurn();
@@ -403,7 +403,7 @@ export class LoadClient {
   private planChurn(): void {
     const { sessionSpan } = this.options;
     if (sessionSpan === undefined || sessionSpan === 0 || this.room !== undefined) return;
-    const span = between(this.draw(place.churn), Math.floor(sessionSpan / 2), Math.floor(sessionSpan * 1.5));
+    const span = between(this.draw(slot.churn), Math.floor(sessionSpan / 2), Math.floor(sessionSpan * 1.5));
     this.churnAt = this.world.now() + span;
   }
 }
@@ -413,6 +413,22 @@ export class LoadClient {
  */
 function appendCalls(options: WorkloadOptions): number {
   const entriesPerCall = (1 + Math.min(options.batchMax, 60)) / 2;
-  const callsPerTurn = 1 + (1 / burstOf) * ((2 + burstCallsMax) / 2 - 1);
+  const callsPerTurn = 1 + (1 / burstOneIn) * ((2 + burstCallsMax) / 2 - 1);
   return options.appendsPerSecond / (entriesPerCall * callsPerTurn);
+}
+
+/**
+ * One payload in `mediumOneIn` is up to 8 KiB. One in `largeOneIn` is up to 96 KiB, more than a segment or a
+ * node's memory window.
+ */
+const mediumOneIn = 64;
+const mediumBytesMax = 8 * kibibyte;
+const largeOneIn = 8_192;
+const largeBytesMax = 96 * kibibyte;
+
+/** Picks a payload size. */
+function payloadBytes({ payloadBytesMin, payloadBytesMax }: WorkloadOptions, draw: number): number {
+  if (draw % largeOneIn === 0) return between(draw, payloadBytesMax, largeBytesMax);
+  if (draw % mediumOneIn === 0) return between(draw, payloadBytesMax, mediumBytesMax);
+  return between(draw, payloadBytesMin, payloadBytesMax);
 }

@@ -2,7 +2,7 @@ import { second } from "../../core/base/units.ts";
 import type { WorkloadOptions } from "../scenario.ts";
 
 /** No client requests at all. */
-export const nothingAsked: WorkloadOptions = {
+export const noWorkload: WorkloadOptions = {
   clients: 0,
   appendsPerSecond: 0,
   getsPerSecond: 0,
@@ -14,7 +14,7 @@ export const nothingAsked: WorkloadOptions = {
 };
 
 /** The workload of most scenarios: mostly small appends, single and batched, plus every kind of read. */
-export const ordinaryLoad: WorkloadOptions = {
+export const standardLoad: WorkloadOptions = {
   clients: 4,
   appendsPerSecond: 30,
   getsPerSecond: 4,
@@ -26,8 +26,8 @@ export const ordinaryLoad: WorkloadOptions = {
 };
 
 /** The same, with clients that reconnect, leadership transfers and bursts. */
-export const restlessLoad: WorkloadOptions = {
-  ...ordinaryLoad,
+export const churningLoad: WorkloadOptions = {
+  ...standardLoad,
   sessionSpan: 12 * second,
   transferEvery: 4 * second,
   burstEvery: 20 * second,

@@ -43,7 +43,7 @@ export class Watcher {
         failed: ({ firstIndex }) => {
           // Retention overtook the tail. Any other error is reported when the tail fails to reach the end of
           // the log.
-          if (firstIndex !== undefined) this.follow(this.recorder.watchesAnew(tail), firstIndex);
+          if (firstIndex !== undefined) this.follow(this.recorder.replaceWatch(tail), firstIndex);
         },
       },
     );

@@ -9,11 +9,12 @@ import { between } from "../../core/io/random.ts";
 import type { History } from "../history/history.ts";
 import { Recorder } from "../history/recorder.ts";
 import { simulatedLimits } from "../log/core-node.ts";
-import type { Burst, ClientHost, WorkloadOptions, WorkloadPort, WorkloadWorld } from "../scenario.ts";
-import { Strangers } from "./crowd.ts";
+import type { Burst } from "../nemesis/fault-controls.ts";
+import type { ClientHost, WorkloadOptions, WorkloadPort, WorkloadWorld } from "../scenario.ts";
 import { FinalRead } from "./final-read.ts";
 import type { LoadWorld } from "./load-client.ts";
 import { LoadClient } from "./load-client.ts";
+import { SessionStorm } from "./session-storm.ts";
 import { Watcher } from "./watcher.ts";
 
 /** The seed scales the scenario's rates by a percentage in this range. */
@@ -28,7 +29,7 @@ interface GroupLoad {
   readonly recorder: Recorder;
   readonly clients: readonly LoadClient[];
   readonly world: LoadWorld;
-  readonly strangers: Strangers;
+  readonly sessionStorm: SessionStorm;
   readonly watchers: readonly Watcher[];
 }
 
@@ -37,22 +38,22 @@ export class Workload implements WorkloadPort {
   private readonly world: WorkloadWorld;
   private readonly options: WorkloadOptions;
   private readonly loads: readonly GroupLoad[];
-  private readonly asker: { readonly host: ClientHost; readonly clients: ReadonlyMap<GroupId, Client> };
+  private readonly control: { readonly host: ClientHost; readonly clients: ReadonlyMap<GroupId, Client> };
   private stopped = false;
   private paused = false;
   private transfers = 0;
   /** The nodes that clients may address explicitly. */
-  private named: readonly NodeId[];
+  private addressable: readonly NodeId[];
   private reading: readonly FinalRead[] = [];
 
   constructor(world: WorkloadWorld, options: WorkloadOptions) {
     this.world = world;
     this.options = scaled(options, world);
-    this.named = world.nodes.map(({ node }) => node);
+    this.addressable = world.nodes.map(({ node }) => node);
     this.loads = world.groups.map((group) => this.load(group));
     const host = world.client();
     const clients = new Map(world.groups.map((group) => [group, connect(world, group, host)]));
-    this.asker = { host, clients };
+    this.control = { host, clients };
   }
 
   get histories(): readonly History[] {
@@ -76,7 +77,7 @@ export class Workload implements WorkloadPort {
   }
 
   avoid(nodes: readonly NodeId[]): void {
-    this.named = this.world.nodes.map(({ node }) => node).filter((node) => !nodes.includes(node));
+    this.addressable = this.world.nodes.map(({ node }) => node).filter((node) => !nodes.includes(node));
   }
 
   patient(patient: boolean): void {
@@ -88,7 +89,7 @@ export class Workload implements WorkloadPort {
   }
 
   crowd(group: GroupId): void {
-    if (!this.stopped && !this.paused) this.loads.find((load) => load.group === group)?.strangers.come();
+    if (!this.stopped && !this.paused) this.loads.find((load) => load.group === group)?.sessionStorm.start();
   }
 
   stop(): void {
@@ -104,10 +105,10 @@ export class Workload implements WorkloadPort {
     }
     let left = this.loads.length;
     this.reading = this.loads.map(({ group, recorder, watchers }) => {
-      const client = this.asker.clients.get(group) as Client;
+      const client = this.control.clients.get(group) as Client;
       // Watched tails are compared with this read, so it must avoid a node on which one of them may be stuck.
       const target = watchers.length > 0 ? "leader" : "any";
-      return new FinalRead(client, this.asker.host.client, recorder, () => this.world.now(), target);
+      return new FinalRead(client, this.control.host.client, recorder, () => this.world.now(), target);
     });
     for (const read of this.reading) {
       read.start((error) => {
@@ -151,7 +152,7 @@ export class Workload implements WorkloadPort {
   private get inFlight(): number {
     let calls = 0;
     for (const load of this.loads) for (const client of load.clients) calls += client.inFlight;
-    for (const { strangers } of this.loads) calls += strangers.inFlight;
+    for (const { sessionStorm } of this.loads) calls += sessionStorm.inFlight;
     return calls;
   }
 
@@ -162,7 +163,7 @@ export class Workload implements WorkloadPort {
       at: (at, act) => this.world.at(at, act),
       connect: (host, pendingAppendsMax, drained) =>
         connect(this.world, group, host, { pendingAppendsMax, drained }),
-      nodeAt: (draw) => this.named[draw % this.named.length] as NodeId,
+      nodeAt: (draw) => this.addressable[draw % this.addressable.length] as NodeId,
     };
     const clients: LoadClient[] = [];
     const { clients: count } = this.options;
@@ -178,7 +179,7 @@ export class Workload implements WorkloadPort {
       };
       clients.push(new LoadClient(this.world.client(), recorder, share, world));
     }
-    const strangers = new Strangers(recorder, {
+    const sessionStorm = new SessionStorm(recorder, {
       host: () => this.world.client(),
       connect: (host) => connect(this.world, group, host),
       now: world.now,
@@ -187,7 +188,7 @@ export class Workload implements WorkloadPort {
       const host = this.world.client();
       return new Watcher(host, connect(this.world, group, host), recorder, world.now);
     });
-    return { group, recorder, clients, world, strangers, watchers };
+    return { group, recorder, clients, world, sessionStorm, watchers };
   }
 
   /** Requests a leadership transfer periodically. It does not have to succeed. */
@@ -205,7 +206,7 @@ export class Workload implements WorkloadPort {
       const which = this.draw(this.transfers * 2 + 1);
       const to = this.world.nodes[which % this.world.nodes.length];
       const group = this.world.groups[Math.floor(which / 64) % this.world.groups.length];
-      const client = group === undefined ? undefined : this.asker.clients.get(group);
+      const client = group === undefined ? undefined : this.control.clients.get(group);
       if (to !== undefined && !this.paused)
         client?.transfer(to.node, { timeout: transferTimeout }, ignoreRefusal);
       this.planTransfer();
@@ -221,12 +222,12 @@ export function createWorkload(world: WorkloadWorld, options: WorkloadOptions): 
   return new Workload(world, options);
 }
 
-interface Room {
+interface QueueOptions {
   readonly pendingAppendsMax: number | undefined;
   drained(): void;
 }
 
-function connect(world: WorkloadWorld, group: GroupId, host: ClientHost, room?: Room): Client {
+function connect(world: WorkloadWorld, group: GroupId, host: ClientHost, queue?: QueueOptions): Client {
   const { clock, network, random } = host;
   const config = clientConfig({
     group,
@@ -235,9 +236,9 @@ function connect(world: WorkloadWorld, group: GroupId, host: ClientHost, room?: 
     // No more in flight than the simulated nodes remember per session.
     inFlightMax: simulatedLimits.sessionInFlightMax,
     appendEntriesMax: simulatedLimits.sessionInFlightMax,
-    ...(room?.pendingAppendsMax === undefined ? {} : { pendingAppendsMax: room.pendingAppendsMax }),
+    ...(queue?.pendingAppendsMax === undefined ? {} : { pendingAppendsMax: queue.pendingAppendsMax }),
   });
-  return new Client(config, { clock, network, random }, { drained: () => room?.drained() });
+  return new Client(config, { clock, network, random }, { drained: () => queue?.drained() });
 }
 
 function scaled(options: WorkloadOptions, world: WorkloadWorld): WorkloadOptions {

@@ -1,31 +1,31 @@
-import type { Contents, Loose } from "./contents.ts";
+import type { Contents, Packable } from "./contents.ts";
 
 export const chunkBytes: number = 64 * 1_024;
 /** Shorter views are copied: that is cheaper than copying the whole chunk on its next write. */
-const lentBytesMin = 4 * 1_024;
+const sharedViewBytesMin = 4 * 1_024;
 /**
  * Both ends of a write at least this long become deduplication boundaries: other disks may hold the same
  * bytes.
  */
-const seamBytesMin = 4 * 1_024;
-const noSeams: number[] = [];
+const boundaryBytesMin = 4 * 1_024;
+const noBoundaries: number[] = [];
 const zeroChunk = new Uint8Array(chunkBytes);
 
 /** Part of a file: either its bytes, or a list of deduplicated pieces that it may share with other disks. */
-class Chunk implements Loose {
+class Chunk implements Packable {
   private readonly contents: Contents;
   private bytes: Uint8Array | undefined = new Uint8Array(chunkBytes);
   private list = -1;
   /** A reader holds a view of the bytes, so the next write must copy them first. */
-  private lent = false;
-  private seams = noSeams;
+  private hasSharedView = false;
+  private boundaries = noBoundaries;
 
   constructor(contents: Contents) {
     this.contents = contents;
     contents.touched(this);
   }
 
-  get isLoose(): boolean {
+  get isUnpacked(): boolean {
     return this.bytes !== undefined;
   }
 
@@ -36,9 +36,9 @@ class Chunk implements Loose {
       bytes = new Uint8Array(chunkBytes);
       this.contents.copy(this.list, 0, bytes, 0, chunkBytes);
       this.contents.touched(this);
-    } else if (this.lent) bytes = bytes.slice();
+    } else if (this.hasSharedView) bytes = bytes.slice();
     this.bytes = bytes;
-    this.lent = false;
+    this.hasSharedView = false;
     return bytes;
   }
 
@@ -49,8 +49,8 @@ class Chunk implements Loose {
       this.contents.copy(this.list, from, copy, 0, to - from);
       return copy;
     }
-    if (to - from < lentBytesMin) return bytes.slice(from, to);
-    this.lent = true;
+    if (to - from < sharedViewBytesMin) return bytes.slice(from, to);
+    this.hasSharedView = true;
     return bytes.subarray(from, to);
   }
 
@@ -59,17 +59,17 @@ class Chunk implements Loose {
     else to.set(this.bytes.subarray(from, from + size), at);
   }
 
-  seam(at: number): void {
-    if (this.seams === noSeams) this.seams = [at];
-    else if (!this.seams.includes(at)) this.seams.push(at);
+  addBoundary(at: number): void {
+    if (this.boundaries === noBoundaries) this.boundaries = [at];
+    else if (!this.boundaries.includes(at)) this.boundaries.push(at);
   }
 
   pack(): void {
     if (this.bytes === undefined) return;
-    this.list = this.contents.store(this.bytes, this.seams);
+    this.list = this.contents.store(this.bytes, this.boundaries);
     this.bytes = undefined;
-    this.lent = false;
-    this.seams = noSeams;
+    this.hasSharedView = false;
+    this.boundaries = noBoundaries;
   }
 }
 
@@ -94,9 +94,9 @@ export class Chunks {
   }
 
   /** The number of chunks that have not been deduplicated. */
-  get looseCount(): number {
+  get unpackedCount(): number {
     let count = 0;
-    for (const chunk of this.chunks) if (chunk?.isLoose === true) count += 1;
+    for (const chunk of this.chunks) if (chunk?.isUnpacked === true) count += 1;
     return count;
   }
 
@@ -132,14 +132,14 @@ export class Chunks {
 
   /** Records that one part of a write occupies [from, to) of an allocated chunk. */
   written(index: number, from: number, to: number): void {
-    if (to - from < seamBytesMin) return;
+    if (to - from < boundaryBytesMin) return;
     const chunk = this.chunks[index];
-    chunk?.seam(from);
-    chunk?.seam(to);
+    chunk?.addBoundary(from);
+    chunk?.addBoundary(to);
   }
 
   /** Zeroes everything from `length` on. */
-  cut(length: number): void {
+  truncate(length: number): void {
     const first = Math.floor(length / chunkBytes);
     for (let n = first; n < this.chunks.length; n++) {
       if (this.has(n)) this.writable(n).fill(0, n === first ? length % chunkBytes : 0);

@@ -1,5 +1,5 @@
 import { assert, required } from "../../core/base/assert.ts";
-import { joined } from "../../core/base/bytes.ts";
+import { concatBytes } from "../../core/base/bytes.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { Address, CloseReason, Connection, ConnectionEvents } from "../../core/io/network.ts";
 import { frameBytesMax } from "../../core/io/network.ts";
@@ -52,7 +52,7 @@ export class SimConnection implements Connection, EventTarget {
   private readonly world: NetworkWorld;
   private readonly life: number;
   private readonly datagram: boolean;
-  private readonly chance: LinkService;
+  private readonly randomness: LinkService;
   private other: SimConnection | undefined;
   private isOpen = false;
   private closing = false;
@@ -72,10 +72,10 @@ export class SimConnection implements Connection, EventTarget {
    * Whether the process has stopped reading, and the arrivals that wait for it. They fill the sender's
    * buffer.
    */
-  private deaf = false;
+  private readingPaused = false;
   private unread = 0;
   /** The process has abandoned this end, but frames are still in flight. */
-  private leaving = false;
+  private abandoned = false;
   private lastArrival: Micros = 0;
   /** When frames stopped getting through, or -1 while all arrive. */
   private silentSince: Micros = -1;
@@ -87,7 +87,7 @@ export class SimConnection implements Connection, EventTarget {
     this.link = link;
     this.service = service;
     this.datagram = service === "peer-control" || service === "peer-bulk";
-    this.chance = link.service(service);
+    this.randomness = link.service(service);
     world.ends(host).add(this);
   }
 
@@ -103,7 +103,7 @@ export class SimConnection implements Connection, EventTarget {
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
     if (this.ended || this.closing) return true;
     // Simulated processes share no memory: each receiver gets its own copy.
-    const frame = rest.length === 0 ? first : joined([first, ...rest]);
+    const frame = rest.length === 0 ? first : concatBytes([first, ...rest]);
     const { settings } = this.world;
     if (frame.length > frameBytesMax) {
       this.breakBoth("protocol");
@@ -129,13 +129,13 @@ export class SimConnection implements Connection, EventTarget {
     if (this.ended) return;
     this.ended = true;
     this.world.ends(this.host).delete(this);
-    this.tellOther("closed");
+    this.notifyPeer("closed");
   }
 
   /** Pauses or resumes reading from a stream. Resuming delivers the waiting frames. */
-  hear(listening: boolean): void {
-    this.deaf = !listening;
-    if (this.deaf) return;
+  setReading(listening: boolean): void {
+    this.readingPaused = !listening;
+    if (this.readingPaused) return;
     const { unread } = this;
     this.unread = 0;
     const { now } = this.world.scheduler;
@@ -143,15 +143,15 @@ export class SimConnection implements Connection, EventTarget {
   }
 
   /** Closes this end without notifying the peer, once the frames in flight have arrived. */
-  leave(): void {
-    this.leaving = true;
+  abandon(): void {
+    this.abandoned = true;
     if (this.frames > 0 || this.ended) return;
     this.ended = true;
     this.world.ends(this.host).delete(this);
   }
 
   /** The network breaks the connection, and both ends are notified. */
-  lose(): void {
+  breakInTransit(): void {
     if (!this.ended) this.breakBoth("reset");
   }
 
@@ -160,7 +160,7 @@ export class SimConnection implements Connection, EventTarget {
     if (this.ended) return;
     this.ended = true;
     this.world.ends(this.host).delete(this);
-    this.tellOther("reset");
+    this.notifyPeer("reset");
   }
 
   /** Pairs the dialling end with the accepting end. The dialling end opens at `opensAt`. */
@@ -179,7 +179,7 @@ export class SimConnection implements Connection, EventTarget {
   }
 
   /** Notifies the peer that this end has closed, if the network allows. */
-  tellOther(reason: CloseReason): void {
+  notifyPeer(reason: CloseReason): void {
     const { other } = this;
     if (other === undefined || other.ended) return;
     const delay = this.world.breakDelay(this.link, reason);
@@ -233,53 +233,57 @@ export class SimConnection implements Connection, EventTarget {
   }
 
   private latency(): Micros {
-    const { chance } = this;
+    const { randomness } = this;
     const { settings } = this.world;
-    const n = chance.frames;
-    const ordinary = chance.latency.between(
+    const n = randomness.frames;
+    const ordinary = randomness.latency.between(
       n,
       settings["network.latencyMin"],
       settings["network.latencyMax"],
     );
-    return ordinary + chance.slow.value(n, settings["network.slow"], settings["network.slowMax"]);
+    return ordinary + randomness.slow.value(n, settings["network.slow"], settings["network.slowMax"]);
   }
 
   private transmit(frame: Uint8Array): void {
     this.world.wiretap?.sent(this.host.id, this.link.to.id, frame);
     const delay = this.latency();
-    const n = this.chance.frames++;
+    const n = this.randomness.frames++;
     const { peerLoss, settings } = this.world;
     const loss = Math.max(settings["network.loss"], this.datagram ? peerLoss : 0);
-    const lost = this.chance.loss.chance(n, loss);
-    if (!lost && this.chance.reset.chance(n, settings["network.reset"])) this.breakBoth("reset");
+    const lost = this.randomness.loss.occurs(n, loss);
+    if (!lost && this.randomness.reset.occurs(n, settings["network.reset"])) this.breakBoth("reset");
     else if (this.datagram) this.transmitDatagram(frame, n, lost, delay);
     else this.transmitStream(frame, n, lost, delay);
   }
 
   private transmitDatagram(frame: Uint8Array, n: number, lost: boolean, delay: Micros): void {
-    const { chance, link } = this;
+    const { randomness, link } = this;
     const { settings } = this.world;
     if (lost || link.cuts > 0) {
       this.freed(frame.length);
-      if (link.cuts > 0) this.fellSilent();
+      if (link.cuts > 0) this.markSilent();
       return;
     }
     // Frames never overtake the opening of their connection.
     const at = this.arrivalAfter(delay);
-    const other = this.otherEnd();
+    const other = this.peerEnd();
     // A frame in flight outlives the receiving process, so the event is not bound to one of its runs.
     other.schedule(at, eventKinds.frame, frame, frameDigest(frame), -1);
-    if (!chance.duplicate.chance(n, settings["network.duplicate"])) return;
-    const again = chance.latency.between(n, settings["network.latencyMin"], settings["network.latencyMax"]);
-    const late = chance.echo.between(n, 0, settings["network.duplicateMax"]);
+    if (!randomness.duplicate.occurs(n, settings["network.duplicate"])) return;
+    const again = randomness.latency.between(
+      n,
+      settings["network.latencyMin"],
+      settings["network.latencyMax"],
+    );
+    const late = randomness.duplicateDelay.between(n, 0, settings["network.duplicateMax"]);
     other.schedule(at + again + late, eventKinds.duplicate, frame.slice(), frameDigest(frame), -1);
   }
 
   private transmitStream(frame: Uint8Array, n: number, lost: boolean, delay: Micros): void {
-    const { chance } = this;
+    const { randomness } = this;
     const { settings } = this.world;
     if (lost) return this.breakBoth("reset");
-    const stall = chance.stall.value(n, settings["network.stall"], settings["network.stallMax"]);
+    const stall = randomness.stall.value(n, settings["network.stall"], settings["network.stallMax"]);
     this.wire.push(frame);
     this.departStream(frameDigest(frame), delay + stall);
   }
@@ -293,38 +297,38 @@ export class SimConnection implements Connection, EventTarget {
   private departStream(digest: number, delay: Micros): void {
     const at = this.arrivalAfter(delay);
     this.lastArrival = at;
-    this.otherEnd().schedule(at, eventKinds.frame, undefined, digest, -1);
+    this.peerEnd().schedule(at, eventKinds.frame, undefined, digest, -1);
   }
 
-  private otherEnd(): SimConnection {
+  private peerEnd(): SimConnection {
     return required(this.other, "frames are sent only on a paired connection");
   }
 
   private arriveDatagram(frame: Uint8Array, counted: boolean): void {
-    const sender = this.otherEnd();
+    const sender = this.peerEnd();
     if (counted) sender.freed(frame.length);
     // A partition may have begun while the frame was in flight.
-    if (sender.link.cuts > 0) sender.fellSilent();
-    else this.take(frame, sender);
+    if (sender.link.cuts > 0) sender.markSilent();
+    else this.deliver(frame, sender);
   }
 
   private arriveStream(): void {
-    const sender = this.otherEnd();
+    const sender = this.peerEnd();
     if (sender.link.cuts > 0) {
       sender.held += 1;
-      sender.fellSilent();
+      sender.markSilent();
       return;
     }
-    if (this.deaf && !this.ended && this.alive) {
+    if (this.readingPaused && !this.ended && this.alive) {
       this.unread += 1;
       return;
     }
     const frame = required(sender.wire.shift(), "every arrival of a stream has its frame");
     sender.freed(frame.length);
-    this.take(frame, sender);
+    this.deliver(frame, sender);
   }
 
-  private take(frame: Uint8Array, sender: SimConnection): void {
+  private deliver(frame: Uint8Array, sender: SimConnection): void {
     if (!this.ended && this.alive) {
       sender.silentSince = -1;
       this.world.wiretap?.taken(frame);
@@ -332,14 +336,14 @@ export class SimConnection implements Connection, EventTarget {
       return;
     }
     // A running machine resets connections to a process that has exited. A machine that is off stays silent.
-    if (!this.host.machineUp) sender.fellSilent();
-    else if (!sender.ended) this.tellOther("reset");
+    if (!this.host.machineUp) sender.markSilent();
+    else if (!sender.ended) this.notifyPeer("reset");
   }
 
   private freed(bytes: number): void {
     this.bytes -= bytes;
     this.frames -= 1;
-    if (this.leaving) this.leave();
+    if (this.abandoned) this.abandon();
     if (!this.wantsDrained || this.ended || this.bytes * 2 > this.world.settings["network.bufferBytes"])
       return;
     if (this.frames * 2 > this.world.settings["network.bufferFrames"]) return;
@@ -347,7 +351,7 @@ export class SimConnection implements Connection, EventTarget {
     this.schedule(this.world.scheduler.now, eventKinds.drained, undefined, 0, this.life);
   }
 
-  private fellSilent(): void {
+  private markSilent(): void {
     if (this.silentSince >= 0 || this.ended) return;
     const { scheduler, settings } = this.world;
     this.silentSince = scheduler.now;
@@ -360,7 +364,7 @@ export class SimConnection implements Connection, EventTarget {
     const due = this.silentSince + settings["network.timeout"];
     if (scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.life);
     else {
-      this.tellOther("reset");
+      this.notifyPeer("reset");
       this.closed("timeout");
     }
   }
@@ -385,7 +389,7 @@ export class SimConnection implements Connection, EventTarget {
   private breakBoth(reason: CloseReason): void {
     if (this.closing) return;
     this.closing = true;
-    this.tellOther(reason);
+    this.notifyPeer(reason);
     this.endLater(this.world.scheduler.now, reason);
   }
 }

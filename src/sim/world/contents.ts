@@ -1,11 +1,11 @@
 import { crcStart, crcUpdate } from "../../core/base/crc32c.ts";
 
 /** How many chunks stay unpacked, across all disks of a run. Older chunks are deduplicated. */
-const looseMax = 512;
+const unpackedMax = 512;
 const pieceBytesMin = 512;
 const pieceBytesMax = 16 * 1_024;
 /** A piece ends where this many bits of the hash are set: on average 4 KiB after its minimum size. */
-const cutBits = 12;
+const boundaryBits = 12;
 const slabBytes = 1_024 * 1_024;
 
 /** Lists pack a position and a length into one number. Position 0 means zeros, which are not stored. */
@@ -13,7 +13,7 @@ const lengthRange = 65_536;
 const listsPerSlab = 32_768;
 
 /** Data that can be deduplicated once it has not been modified for a while. */
-export interface Loose {
+export interface Packable {
   pack(): void;
 }
 
@@ -29,7 +29,7 @@ export class Contents {
   private index = new PieceIndex(256);
   private readonly lists: Float64Array[] = [];
   private listEnd = 0;
-  private loose: Loose[] = [];
+  private unpacked: Packable[] = [];
   private oldest = 0;
 
   /** Memory used for pieces, in bytes. */
@@ -38,13 +38,13 @@ export class Contents {
   }
 
   /** Records that a chunk was created or modified, and packs the oldest one if too many are unpacked. */
-  touched(loose: Loose): void {
-    this.loose.push(loose);
-    if (this.loose.length - this.oldest <= looseMax) return;
-    this.loose[this.oldest]?.pack();
+  touched(unpacked: Packable): void {
+    this.unpacked.push(unpacked);
+    if (this.unpacked.length - this.oldest <= unpackedMax) return;
+    this.unpacked[this.oldest]?.pack();
     this.oldest += 1;
-    if (this.oldest < looseMax) return;
-    this.loose = this.loose.slice(this.oldest);
+    if (this.oldest < unpackedMax) return;
+    this.unpacked = this.unpacked.slice(this.oldest);
     this.oldest = 0;
   }
 
@@ -53,13 +53,13 @@ export class Contents {
    * @param boundaries offsets at which content begins or ends that may also occur elsewhere.
    * @returns a handle for `copy`.
    */
-  store(bytes: Uint8Array, seams: readonly number[]): number {
+  store(bytes: Uint8Array, boundaries: readonly number[]): number {
     const values: number[] = [];
     let at = 0;
-    for (const seam of [...seams, bytes.length].sort((a, b) => a - b)) {
-      while (at < seam) {
-        const zeros = zerosAt(bytes, at, seam);
-        const end = zeros > 0 ? at + zeros : cutBehind(bytes, at, seam);
+    for (const boundary of [...boundaries, bytes.length].sort((a, b) => a - b)) {
+      while (at < boundary) {
+        const zeros = zerosAt(bytes, at, boundary);
+        const end = zeros > 0 ? at + zeros : nextBoundary(bytes, at, boundary);
         const position = zeros > 0 ? 0 : this.position(bytes, at, end);
         values.push(position * lengthRange + end - at - 1);
         at = end;
@@ -86,8 +86,8 @@ export class Contents {
   }
 
   private keep(values: readonly number[]): number {
-    const room = this.lists.length * listsPerSlab - this.listEnd;
-    if (room < values.length) {
+    const free = this.lists.length * listsPerSlab - this.listEnd;
+    if (free < values.length) {
       this.listEnd = this.lists.length * listsPerSlab;
       this.lists.push(new Float64Array(listsPerSlab));
     }
@@ -193,12 +193,12 @@ const gear: Int32Array = Int32Array.from({ length: 256 }, (_, n) => {
  * value. Equal content is therefore split at the same points, whatever its offset.
  * Source: "gear" hash of Xia et al., FastCDC, USENIX ATC 2016.
  */
-function cutBehind(bytes: Uint8Array, from: number, to: number): number {
+function nextBoundary(bytes: Uint8Array, from: number, to: number): number {
   const end = Math.min(to, from + pieceBytesMax);
   let hash = 0;
   for (let i = from + pieceBytesMin; i < end; i++) {
     hash = (hash << 1) + (gear[bytes[i] as number] as number);
-    if (hash >>> (32 - cutBits) === (1 << cutBits) - 1) return i + 1;
+    if (hash >>> (32 - boundaryBits) === (1 << boundaryBits) - 1) return i + 1;
   }
   return end;
 }

@@ -105,7 +105,7 @@ export class Site {
    * Whether decision `n` of this site departs from the default.
    * @param probability in [0, 1], compared as a 32-bit integer.
    */
-  chance(n: number, probability: number): boolean {
+  occurs(n: number, probability: number): boolean {
     if (!this.decisions.replaying) {
       // Build the key only for faults that occur.
       if (probability <= 0 || this.stream.draw(n) >= probability * 0x1_0000_0000) return false;
@@ -118,7 +118,7 @@ export class Site {
    * Predicts whether `value` would be nonzero, without recording a decision. Lets callers skip costly
    * precondition checks.
    */
-  would(n: number, probability: number): boolean {
+  wouldOccur(n: number, probability: number): boolean {
     if (this.decisions.replaying) return this.replayed?.has(`${this.name.subject}#${n}`) === true;
     return probability > 0 && this.stream.draw(n * 2) < probability * 0x1_0000_0000;
   }

@@ -1,4 +1,4 @@
-import { joined } from "../../core/base/bytes.ts";
+import { concatBytes } from "../../core/base/bytes.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
@@ -6,12 +6,12 @@ import type { Disk, DiskFile, DiskLock } from "../../core/io/disk.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Contents } from "./contents.ts";
 import type { Decisions, Site } from "./decisions.ts";
-import type { Work } from "./disk-work.ts";
-import { errorKnobs, spans } from "./disk-work.ts";
+import type { DiskOperation } from "./disk-operation.ts";
+import { errorKnobs, latencyKnobs } from "./disk-operation.ts";
+import { FailedAllocations } from "./failed-allocations.ts";
 import { OpenFile } from "./open-file.ts";
 import type { SimProcess } from "./process.ts";
 import type { RandomStream, SeededRandom } from "./random.ts";
-import { RefusedRoom } from "./refused-room.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { callEvent, eventKinds, turnInput } from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
@@ -20,7 +20,7 @@ import { SimFile } from "./sim-file.ts";
 import type { TraceSink } from "./trace-sink.ts";
 
 /** A record of a write, kept so that the write can be treated as misdirected. */
-export interface Stray {
+export interface WriteRecord {
   /** The write's number. */
   readonly n: number;
   readonly at: Micros;
@@ -31,10 +31,10 @@ export interface Stray {
 }
 
 /** Hooks that corrupt what the disk reads and writes. */
-export interface DiskHarm {
+export interface DiskCorrupter {
   /** May replace parts of the result of read number `n` with stale or misdirected content. */
   read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): void;
-  written(disk: DiskWorld, stray: Stray): void;
+  written(disk: DiskWorld, write: WriteRecord): void;
   /** A write is about to change this range, which clears any read fault in it. */
   overwritten(file: SimFile, offset: number, length: number): void;
   /** Whether reads currently return wrong content for some part of this file. */
@@ -44,10 +44,10 @@ export interface DiskHarm {
 /** Transfer rate in bytes per microsecond, added to an operation's base latency. */
 const bytesPerMicro = 1_000;
 /** Larger writes zero-fill new segments, so misdirecting them would have no visible effect. */
-const strayBytesMax = 48 * 1_024;
+const misdirectedBytesMax = 48 * 1_024;
 
 /** How long a process takes to notice that its files were deleted. */
-const noticedAfter: Micros = 2 * second;
+const deletionNoticeDelay: Micros = 2 * second;
 
 /** One node's disk. It persists across restarts of the process. */
 export class DiskWorld {
@@ -64,7 +64,7 @@ export class DiskWorld {
   private readonly slow: Site;
   /** Error decisions for operations of any kind, and for each kind. */
   private readonly errors: Site;
-  private readonly errorsOf: { readonly [work in Work]: Site };
+  private readonly errorsOf: { readonly [work in DiskOperation]: Site };
   private readonly stall: Site;
   private readonly survive: Site;
   private filledTo = Number.POSITIVE_INFINITY;
@@ -77,9 +77,9 @@ export class DiskWorld {
   /** Called with the new name before a file is renamed. */
   onRename: ((path: string) => void) | undefined;
   /** Set to inject corruption. */
-  harm: DiskHarm | undefined;
+  corrupter: DiskCorrupter | undefined;
   /** The next operation of this kind fails. */
-  failNext: Work | undefined;
+  failNext: DiskOperation | undefined;
   /** The next sync of this file fails. */
   failSyncOf: string | undefined;
   /** All reads fail until this is cleared or the process restarts. */
@@ -93,10 +93,10 @@ export class DiskWorld {
   private readonly locks = new Set<string>();
   /** Files that the process has open. */
   readonly open: Map<OpenFile, SimFile> = new Map();
-  readonly refused: RefusedRoom = new RefusedRoom();
+  readonly refused: FailedAllocations = new FailedAllocations();
   private lost: ((fault: DiskFault) => void) | undefined;
   /** Files were deleted from outside while the process was running. */
-  robbed = false;
+  filesDeletedExternally = false;
 
   constructor(
     scheduler: Scheduler,
@@ -134,10 +134,10 @@ export class DiskWorld {
    * there is one, and may throw a DiskFault itself. An injected error is traced when the process receives it.
    */
   submit<T>(
-    work: Work,
+    work: DiskOperation,
     on: { readonly path: string; readonly bytes: number; readonly sound?: boolean },
     done: Done<T>,
-    carryOut: (failed: DiskFault | undefined) => T,
+    execute: (failed: DiskFault | undefined) => T,
   ): void {
     // A pending promise of a process that was killed in its last turn may still submit operations.
     if (!this.host.up) return;
@@ -157,7 +157,7 @@ export class DiskWorld {
         if (failed !== undefined) this.trace.fault(host.id, "io-failed", `${work} ${path}`);
         let value: T;
         try {
-          value = carryOut(failed);
+          value = execute(failed);
           if (failed !== undefined) throw failed;
         } catch (error) {
           if (!(error instanceof DiskFault)) throw error;
@@ -170,14 +170,14 @@ export class DiskWorld {
     );
   }
 
-  private fails(work: Work, n: number, path: string): boolean {
+  private fails(work: DiskOperation, n: number, path: string): boolean {
     const { settings } = this;
     const named = work === "sync" && this.failSyncOf === path;
     const ordered = this.failNext === work || named || (work === "read" && this.readsFail);
     if (named) this.failSyncOf = undefined;
     else if (this.failNext === work) this.failNext = undefined;
-    const any = this.errors.chance(n, settings["disk.ioError"]);
-    return this.errorsOf[work].chance(n, settings[errorKnobs[work]]) || any || ordered;
+    const any = this.errors.occurs(n, settings["disk.ioError"]);
+    return this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) || any || ordered;
   }
 
   /** Ends any stall and cancels injected errors. */
@@ -191,24 +191,24 @@ export class DiskWorld {
   /** Returns the result of a read, which may contain stale or misdirected content. */
   readBack(file: SimFile, offset: number, length: number): Uint8Array {
     const bytes = file.read(offset, length);
-    if (this.harm === undefined) return bytes;
+    if (this.corrupter === undefined) return bytes;
     const misread = file.mayBeStale || this.settings["disk.misdirectedRead"] > 0;
-    const mayBeHarmed = misread || this.harm.hides(file);
-    const harmed = mayBeHarmed ? bytes.slice() : bytes;
-    this.harm.read(this, file, offset, harmed, this.reads++);
-    return harmed;
+    const mayBeCorrupt = misread || this.corrupter.hides(file);
+    const returned = mayBeCorrupt ? bytes.slice() : bytes;
+    this.corrupter.read(this, file, offset, returned, this.reads++);
+    return returned;
   }
 
   /** A write is about to change a file. */
   writing(file: SimFile, offset: number, parts: readonly Uint8Array[], length: number): void {
     const n = this.writes++;
-    if (this.harm === undefined) return;
-    this.harm.overwritten(file, offset, length);
-    if (this.settings["disk.misdirectedWrite"] <= 0 || length > strayBytesMax) return;
-    const content = joined(parts);
+    if (this.corrupter === undefined) return;
+    this.corrupter.overwritten(file, offset, length);
+    if (this.settings["disk.misdirectedWrite"] <= 0 || length > misdirectedBytesMax) return;
+    const content = concatBytes(parts);
     const before = new Uint8Array(length);
     before.set(file.read(offset, length));
-    this.harm.written(this, { n, at: this.scheduler.now, file, offset, before, content });
+    this.corrupter.written(this, { n, at: this.scheduler.now, file, offset, before, content });
   }
 
   lock(directory: string): void {
@@ -221,10 +221,10 @@ export class DiskWorld {
   }
 
   /** Fills the disk from outside until only this many bytes are free. Infinity frees the space again. */
-  fill(room: number): void {
-    const isFree = room === Number.POSITIVE_INFINITY;
-    this.filledTo = isFree ? room : this.used + room;
-    if (isFree) this.refused.hasRoomAgain();
+  fill(freeBytes: number): void {
+    const isFree = freeBytes === Number.POSITIVE_INFINITY;
+    this.filledTo = isFree ? freeBytes : this.used + freeBytes;
+    if (isFree) this.refused.onSpaceFreed();
   }
 
   private get used(): number {
@@ -247,11 +247,11 @@ export class DiskWorld {
   }
 
   /** Deletes a directory recursively from outside, even if its files are open. The process notices later. */
-  takeAway(directory: string): void {
+  deleteExternally(directory: string): void {
     const named = [...this.open].filter(([, file]) => this.tree.names(file));
-    this.tree.takeAway(directory);
-    this.robbed = true;
-    const tell = (): void => {
+    this.tree.removeRecursively(directory);
+    this.filesDeletedExternally = true;
+    const notify = (): void => {
       const gone = named.find(([opened, file]) => this.open.has(opened) && !this.tree.names(file));
       const { lost } = this;
       if (gone === undefined || lost === undefined) return;
@@ -263,23 +263,23 @@ export class DiskWorld {
         ),
       );
     };
-    const at = this.scheduler.now + noticedAfter;
-    this.scheduler.schedule(at, callEvent(eventKinds.disk, turnInput, this.host, 0, tell));
+    const at = this.scheduler.now + deletionNoticeDelay;
+    this.scheduler.schedule(at, callEvent(eventKinds.disk, turnInput, this.host, 0, notify));
   }
 
   /**
    * The process has exited, so operations in flight never complete. A power loss also drops unsynced data.
    */
-  processGone(how: "kill" | "power"): void {
+  onProcessExit(how: "kill" | "power"): void {
     this.locks.clear();
     this.readsFail = false;
-    this.refused.processGone();
+    this.refused.onProcessExit();
     this.open.clear();
     this.lost = undefined;
-    this.robbed = false;
+    this.filesDeletedExternally = false;
     if (how === "kill") {
-      this.tree.processGone();
-      for (const file of this.tree.files()) file.processGone();
+      this.tree.onProcessExit();
+      for (const file of this.tree.files()) file.onProcessExit();
       return;
     }
     const probability = this.settings["disk.survive"];
@@ -296,9 +296,9 @@ export class DiskWorld {
     return file !== undefined;
   }
 
-  private time(work: Work, n: number, bytes: number): Micros {
+  private time(work: DiskOperation, n: number, bytes: number): Micros {
     const { settings } = this;
-    const { min, max } = spans[work];
+    const { min, max } = latencyKnobs[work];
     const ordinary =
       this.latency.between(n, settings[min], settings[max]) + Math.floor(bytes / bytesPerMicro);
     // Add the two slowdowns, do not multiply them: an operation of many seconds would outlast the healing of

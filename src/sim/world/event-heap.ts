@@ -57,12 +57,6 @@ export class EventHeap<T> {
     return this.length === 0 ? Number.POSITIVE_INFINITY : (this.times[0] as number);
   }
 
-  /** Returns the first value without removing it. */
-  peek(): T | undefined {
-    this.dropEmptied();
-    return this.length === 0 ? undefined : this.values[this.slots[0] as number];
-  }
-
   pop(): T | undefined {
     this.dropEmptied();
     if (this.length === 0) return undefined;

@@ -10,7 +10,7 @@ export interface LinkService {
   readonly loss: Site;
   readonly duplicate: Site;
   /** The delay of duplicates. */
-  readonly echo: RandomStream;
+  readonly duplicateDelay: RandomStream;
   readonly reset: Site;
   readonly stall: Site;
   readonly slow: Site;
@@ -78,7 +78,7 @@ export class Link {
         latency: this.random.stream(`network(${name})`),
         loss: site("loss"),
         duplicate: site("duplicate"),
-        echo: this.random.stream(`network(${name}).echo`),
+        duplicateDelay: this.random.stream(`network(${name}).echo`),
         reset: site("reset"),
         stall: site("stall"),
         slow: site("late"),

@@ -79,7 +79,7 @@ export class NetworkWorld implements EventTarget {
   private readonly links: (Link | undefined)[][] = [];
   private readonly open: Set<SimConnection>[] = [];
   /** For each process, the dialled addresses that lead to a different address. */
-  private readonly detours = new Map<SimProcess, Map<Address, Address>>();
+  private readonly redirects = new Map<SimProcess, Map<Address, Address>>();
   /** Called when a connection's send buffer fills, and not again until it has drained. */
   queueFull: (host: SimProcess, service: string) => void = () => {};
 
@@ -91,7 +91,7 @@ export class NetworkWorld implements EventTarget {
   }
 
   /** Assigns an address to a machine, whether or not its process is running. */
-  place(address: Address, host: SimProcess): void {
+  assignAddress(address: Address, host: SimProcess): void {
     this.machines.set(address, host);
   }
 
@@ -99,12 +99,12 @@ export class NetworkWorld implements EventTarget {
    * Simulates one name that resolves to two machines. From now on, `from` reaches `to` when it dials
    * `address`. An undefined `to` removes the redirect. Existing connections from `from` to `address` break.
    */
-  lead(from: SimProcess, address: Address, to: Address | undefined): void {
-    const detours = this.detours.get(from) ?? new Map<Address, Address>();
-    this.detours.set(from, detours);
-    if (to === undefined) detours.delete(address);
-    else detours.set(address, to);
-    for (const end of this.ends(from)) if (end.dialled === address) end.lose();
+  redirect(from: SimProcess, address: Address, to: Address | undefined): void {
+    const redirects = this.redirects.get(from) ?? new Map<Address, Address>();
+    this.redirects.set(from, redirects);
+    if (to === undefined) redirects.delete(address);
+    else redirects.set(address, to);
+    for (const end of this.ends(from)) if (end.dialled === address) end.breakInTransit();
   }
 
   link(from: SimProcess, to: SimProcess): Link {
@@ -175,7 +175,7 @@ export class NetworkWorld implements EventTarget {
 
   connect(host: SimProcess, dialled: Address, service: string, events: ConnectionEvents): SimConnection {
     const { scheduler, settings } = this;
-    const address = this.detours.get(host)?.get(dialled) ?? dialled;
+    const address = this.redirects.get(host)?.get(dialled) ?? dialled;
     const machine = this.machines.get(address);
     // An unassigned address behaves like a machine on which the process is not running.
     const out = this.link(host, machine ?? host);
@@ -187,7 +187,7 @@ export class NetworkWorld implements EventTarget {
       end.endLater(arrives, "refused");
       return end;
     }
-    if (out.refuse.chance(out.dials++, settings["network.refuse"])) {
+    if (out.refuse.occurs(out.dials++, settings["network.refuse"])) {
       end.endLater(arrives + this.link(machine, host).controlLatency(settings), "refused");
       return end;
     }
@@ -216,18 +216,18 @@ export class NetworkWorld implements EventTarget {
     }
     const listener = this.listeners.get(address);
     const listening = listener !== undefined && machine.up && listener.life === machine.life;
-    const answered = Math.max(scheduler.now, back.clogUntil) + back.controlLatency(settings);
+    const repliedAt = Math.max(scheduler.now, back.clogUntil) + back.controlLatency(settings);
     if (!listening) {
-      end.endLater(answered, "refused");
+      end.endLater(repliedAt, "refused");
       return;
     }
     // The two ends speak different protocols.
     if (!listener.speaks(end.service)) {
-      end.endLater(answered, "reset");
+      end.endLater(repliedAt, "reset");
       return;
     }
     const accepted = new SimConnection(this, machine, back, end.service);
-    end.join(accepted, answered);
+    end.join(accepted, repliedAt);
     accepted.events = listener.accept(accepted, end.service);
   }
 
@@ -235,18 +235,18 @@ export class NetworkWorld implements EventTarget {
    * A process has exited. After a kill, its machine resets its connections, unless a half-open fault hides
    * that from a peer. After a power loss, no peer is notified.
    */
-  processGone(host: SimProcess, how: "kill" | "power"): void {
+  onProcessExit(host: SimProcess, how: "kill" | "power"): void {
     for (const end of this.ends(host)) {
       end.ended = true;
-      if (how === "kill") end.tellOther("reset");
+      if (how === "kill") end.notifyPeer("reset");
       // Discard the unread frames. Their sender finds out as it does for any other lost frame.
-      else end.hear(true);
+      else end.setReading(true);
     }
     this.ends(host).clear();
   }
 
   /** Gives a machine another address, for another port. @returns false if a different machine has it. */
-  settle(address: Address, host: SimProcess): boolean {
+  claimAddress(address: Address, host: SimProcess): boolean {
     const holder = this.machines.get(address);
     if (holder === undefined) this.machines.set(address, host);
     return holder === undefined || holder === host;
@@ -268,7 +268,7 @@ export class NetworkWorld implements EventTarget {
   breakDelay(link: Link, reason: CloseReason): Micros | undefined {
     if (link.cuts > 0) return undefined;
     const hidden =
-      reason !== "closed" && link.halfOpen.chance(link.breaks++, this.settings["network.halfOpen"]);
+      reason !== "closed" && link.halfOpen.occurs(link.breaks++, this.settings["network.halfOpen"]);
     return hidden ? undefined : link.controlLatency(this.settings);
   }
 }

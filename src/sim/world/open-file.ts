@@ -30,7 +30,7 @@ export class OpenFile implements DiskFile {
     for (const part of parts) length += part.length;
     const n = ++world.stamp;
     const grows = offset + length > file.length;
-    const full = this.noRoom(offset + length);
+    const full = this.diskFullError(offset + length);
     // The page cache changes immediately, so any part of the write may survive a crash before completion.
     if (full === undefined && length > 0) {
       if (offset < file.end) world.onOverwrite?.(this.path);
@@ -61,17 +61,17 @@ export class OpenFile implements DiskFile {
     const { world, file } = this;
     const mark = world.stamp;
     file.syncBegun();
-    const carryOut = (failed: DiskFault | undefined): void => {
+    const execute = (failed: DiskFault | undefined): void => {
       file.syncDone(mark, failed === undefined, from, to);
-      if (!world.robbed && !world.tree.names(file))
+      if (!world.filesDeletedExternally && !world.tree.names(file))
         world.trace.fault(world.host.id, "nameless-sync", this.path);
     };
-    world.submit("sync", this.on(0), done, carryOut);
+    world.submit("sync", this.on(0), done, execute);
   }
 
   truncate(length: number, done: Done<void>): void {
     const { world, file } = this;
-    const full = this.noRoom(length);
+    const full = this.diskFullError(length);
     world.submit("write", this.on(0), done, (failed) => {
       if (full !== undefined) throw full;
       if (failed !== undefined) return;
@@ -90,7 +90,7 @@ export class OpenFile implements DiskFile {
     this.world.submit("write", { ...this.on(0), sound: true }, done, () => undefined);
   }
 
-  private noRoom(end: number): DiskFault | undefined {
+  private diskFullError(end: number): DiskFault | undefined {
     try {
       this.world.reserve(end - this.file.length);
     } catch (error) {

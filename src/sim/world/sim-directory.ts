@@ -108,20 +108,20 @@ export class DirectoryTree {
     const left: Change[] = [];
     for (const change of this.changes) {
       if (change.stamp <= mark) change.waiting.delete(directory);
-      if (change.waiting.size === 0) carryOut(change);
+      if (change.waiting.size === 0) makeDurable(change);
       else left.push(change);
     }
     this.changes = left;
   }
 
   /** The process was killed: what it changed stays visible, and the next sync covers it. */
-  processGone(): void {
+  onProcessExit(): void {
     for (const change of this.changes) if (change.stamp === Number.POSITIVE_INFINITY) change.stamp = 0;
   }
 
   /** Undoes each unsynced change, unless `survive` decides to keep it. */
   powerLoss(survive: Site, nextKey: () => number, probability: number): void {
-    for (const change of this.changes) if (survive.chance(nextKey(), probability)) carryOut(change);
+    for (const change of this.changes) if (survive.occurs(nextKey(), probability)) makeDurable(change);
     this.changes = [];
     restore(this.root);
   }
@@ -181,7 +181,7 @@ export class DirectoryTree {
     return true;
   }
 
-  takeAway(path: string): void {
+  removeRecursively(path: string): void {
     const { parent, name } = split(path);
     this.directory(parent).entries.delete(name);
   }
@@ -193,7 +193,7 @@ export class DirectoryTree {
   }
 }
 
-function carryOut({ remove, add }: Change): void {
+function makeDurable({ remove, add }: Change): void {
   // A change may become durable without earlier ones, so remove the entry only if it refers to this file.
   if (remove !== undefined && remove.directory.durable.get(remove.name) === remove.file) {
     remove.directory.durable.delete(remove.name);

@@ -1,7 +1,7 @@
 import { Chunks, chunkBytes } from "./chunks.ts";
 import type { Contents } from "./contents.ts";
+import { CorruptBytes, sectorBytes } from "./corrupt-bytes.ts";
 import type { Site } from "./decisions.ts";
-import { Rot, sectorBytes } from "./rot.ts";
 
 const sectorsPerChunk = chunkBytes / sectorBytes;
 const zeroSector = new Uint8Array(sectorBytes);
@@ -14,10 +14,10 @@ const lost = Number.NaN;
 const noContents: Sector["between"] = [];
 /** Shared by all fully synced files. Never modified. */
 const noSectors: Map<number, Sector> = new Map();
-const noLengths: LaterLength[] = [];
+const noLengths: PendingLength[] = [];
 
 /** A length that the file may have after a crash. */
-interface LaterLength {
+interface PendingLength {
   stamp: number;
   readonly length: number;
 }
@@ -46,22 +46,22 @@ export class SimFile {
   /** Incremented on every change of the content. */
   version = 0;
   /** The durable length, and the lengths that were set since. */
-  private certainLength = 0;
+  private durableLength = 0;
   private lengths = noLengths;
   private readonly chunks: Chunks;
   private dirty = noSectors;
   private syncs = 0;
   /** The end of the last write, not counting zeros written to unallocated chunks. */
   private writtenEnd = 0;
-  private rotten: Rot | undefined;
+  private corruption: CorruptBytes | undefined;
   /** What each sector held before its latest write. Kept only for stale reads. */
   private readonly older: Map<number, Uint8Array> | undefined;
 
   /** @param keepsOlder whether reads may be stale. */
-  constructor(id: number, contents: Contents, remembers: boolean) {
+  constructor(id: number, contents: Contents, keepsOlder: boolean) {
     this.id = id;
     this.chunks = new Chunks(contents);
-    this.older = remembers ? new Map() : undefined;
+    this.older = keepsOlder ? new Map() : undefined;
   }
 
   get dirtySectors(): number {
@@ -74,8 +74,8 @@ export class SimFile {
   }
 
   /** The number of chunks that have not been deduplicated. */
-  get looseChunkCount(): number {
-    return this.chunks.looseCount;
+  get unpackedChunkCount(): number {
+    return this.chunks.unpackedCount;
   }
 
   /** The highest offset written, not counting zeros written to unallocated chunks. */
@@ -112,8 +112,8 @@ export class SimFile {
   }
 
   /** Positions whose content differs from what was last written there. */
-  rottenBytes(): readonly number[] {
-    return this.rotten?.places() ?? [];
+  corruptPositions(): readonly number[] {
+    return this.corruption?.positions() ?? [];
   }
 
   /** Silently corrupts data on the disk. The sectors must be clean. */
@@ -121,12 +121,12 @@ export class SimFile {
     const end = Math.min(offset + bytes.length, this.length);
     this.version += 1;
     if (end > this.writtenEnd) this.writtenEnd = end;
-    this.rotten ??= new Rot();
+    this.corruption ??= new CorruptBytes();
     for (let position = offset; position < end; position++) {
       const chunk = this.chunks.writable(Math.floor(position / chunkBytes));
       const at = position % chunkBytes;
       const value = bytes[position - offset] as number;
-      this.rotten.changed(position, chunk[at] as number, value);
+      this.corruption.changed(position, chunk[at] as number, value);
       chunk[at] = value;
     }
   }
@@ -185,7 +185,7 @@ export class SimFile {
         if (sector.stamp <= mark) sector.stamp = lost;
       } else if (sector.stamp <= mark) {
         this.dirty.delete(n);
-        this.rotten?.settled(n);
+        this.corruption?.settled(n);
       } else settle(sector, mark);
     }
     if (this.dirty.size === 0) this.dirty = noSectors;
@@ -195,7 +195,7 @@ export class SimFile {
   /**
    * The process was killed. The page cache survives, and the next process's sync covers what is left in it.
    */
-  processGone(): void {
+  onProcessExit(): void {
     this.syncs = 0;
     for (const sector of this.dirty.values()) {
       // The pages of a failed sync stay lost. Writes that were in flight are in the page cache.
@@ -216,16 +216,16 @@ export class SimFile {
       const kept = survive.value(nextKey(), probability, contents.length - 1);
       const bytes = contents[Math.min(kept, contents.length - 1)] as Uint8Array;
       this.restore(n, bytes);
-      this.rotten?.restored(n, bytes);
+      this.corruption?.restored(n, bytes);
     }
     this.dirty = noSectors;
     this.syncs = 0;
     const { lengths } = this;
     const kept = lengths.length > 0 ? survive.value(nextKey(), probability, lengths.length) : 0;
-    const length = lengths[Math.min(kept, lengths.length) - 1]?.length ?? this.certainLength;
-    this.chunks.cut(length);
+    const length = lengths[Math.min(kept, lengths.length) - 1]?.length ?? this.durableLength;
+    this.chunks.truncate(length);
     this.length = length;
-    this.certainLength = length;
+    this.durableLength = length;
     this.lengths = noLengths;
   }
 
@@ -237,13 +237,13 @@ export class SimFile {
   }
 
   private settleLengths(mark: number): void {
-    let certain = -1;
+    let durableAt = -1;
     this.lengths.forEach((entry, i) => {
-      if (entry.stamp <= mark) certain = i;
+      if (entry.stamp <= mark) durableAt = i;
     });
-    if (certain < 0) return;
-    this.certainLength = (this.lengths[certain] as LaterLength).length;
-    this.lengths = certain + 1 === this.lengths.length ? noLengths : this.lengths.slice(certain + 1);
+    if (durableAt < 0) return;
+    this.durableLength = (this.lengths[durableAt] as PendingLength).length;
+    this.lengths = durableAt + 1 === this.lengths.length ? noLengths : this.lengths.slice(durableAt + 1);
   }
 
   private sectorCompleted(sector: Sector, writer: number, stamp: number): void {
@@ -271,7 +271,7 @@ export class SimFile {
       const size = Math.min(chunkBytes - within, part.length - at);
       if (this.chunks.has(index) || !allZero(part, at, at + size)) {
         this.markDirty(position, size, writer);
-        this.rotten?.overwritten(position, part.subarray(at, at + size));
+        this.corruption?.overwritten(position, part.subarray(at, at + size));
         copy(part, at, this.chunks.writable(index), within, size);
         this.chunks.written(index, within, within + size);
         if (position + size > this.writtenEnd) this.writtenEnd = position + size;

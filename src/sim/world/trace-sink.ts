@@ -27,7 +27,7 @@ export class TraceSink implements Trace {
   private readonly scheduler: Scheduler;
   private readonly hash: TraceHash;
   private readonly readers: { [kind in TraceKind]?: TraceReader[] } = {};
-  private readonly everything: ((event: TimedTraceEvent) => void)[] = [];
+  private readonly listeners: ((event: TimedTraceEvent) => void)[] = [];
   private readonly indexes = new Map<string, number>();
   private sequence = 0;
   private closed = false;
@@ -50,7 +50,7 @@ export class TraceSink implements Trace {
   }
 
   listen(listener: (event: TimedTraceEvent) => void): void {
-    this.everything.push(listener);
+    this.listeners.push(listener);
   }
 
   /** Ignores all events after the verdict. */
@@ -62,9 +62,9 @@ export class TraceSink implements Trace {
     if (this.closed) return;
     const at = this.scheduler.now;
     this.hash.trace(at, this.indexes.get(event.node) ?? -1, event);
-    if (this.everything.length > 0) {
+    if (this.listeners.length > 0) {
       const timed = { at, sequence: ++this.sequence, event };
-      for (const listener of this.everything) listener(timed);
+      for (const listener of this.listeners) listener(timed);
     }
     const readers = this.readers[event.kind];
     if (readers === undefined) return;

@@ -1,12 +1,12 @@
 import { required } from "../../core/base/assert.ts";
-import { joined } from "../../core/base/bytes.ts";
+import { concatBytes } from "../../core/base/bytes.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Address, CloseReason, ConnectionEvents, Listener } from "../../core/io/network.ts";
 import type {
   AcceptedEvents,
-  DialledEvents,
-  DialledWire,
+  OutboundEvents,
+  OutboundWire,
   RemoteEnd,
   WireConnection,
   WireListenOptions,
@@ -38,7 +38,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   /** Segments that do not fit in the send buffer yet. */
   private waiting: Uint8Array[] = [];
   private finSent = false;
-  private finCame = false;
+  private finReceived = false;
   /** Incoming data is discarded. */
   private dropping = false;
 
@@ -56,7 +56,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   }
 
   write(pieces: readonly Uint8Array[]): boolean {
-    const bytes = joined(pieces);
+    const bytes = concatBytes(pieces);
     for (let at = 0; at < bytes.length; at += segmentBytesMax)
       this.waiting.push(bytes.slice(at, at + segmentBytesMax));
     return this.push();
@@ -67,7 +67,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
     this.finSent = true;
     this.waiting.push(fin);
     this.push();
-    this.leaveIfDone();
+    this.abandonIfDone();
   }
 
   close(): void {
@@ -86,11 +86,11 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   }
 
   pause(): void {
-    this.wire.hear(false);
+    this.wire.setReading(false);
   }
 
   resume(): void {
-    this.wire.hear(true);
+    this.wire.setReading(true);
   }
 
   soon(run: () => void): void {
@@ -110,9 +110,9 @@ export class SimPipe implements BytePipe, ConnectionEvents {
       if (!this.dropping) this.events?.receive(segment);
       return;
     }
-    this.finCame = true;
+    this.finReceived = true;
     this.events?.ended();
-    this.leaveIfDone();
+    this.abandonIfDone();
   }
 
   drained(): void {
@@ -135,12 +135,12 @@ export class SimPipe implements BytePipe, ConnectionEvents {
       sent += 1;
     }
     this.waiting = this.waiting.slice(sent);
-    if (sent > 0) this.leaveIfDone();
+    if (sent > 0) this.abandonIfDone();
     return this.waiting.length === 0;
   }
 
-  private leaveIfDone(): void {
-    if (this.finSent && this.finCame && this.waiting.length === 0) this.wire.leave();
+  private abandonIfDone(): void {
+    if (this.finSent && this.finReceived && this.waiting.length === 0) this.wire.abandon();
   }
 }
 
@@ -162,28 +162,36 @@ export class SimWireNetwork implements WireNetwork {
     const { world, host } = this;
     const { protocol } = options;
     const address = this.freeAddress(options.address);
-    const door = new SimDoor(world, options, accept);
-    const mine = world.settle(address, host);
-    const told = (error: Error | undefined): void => {
-      const why = mine ? error : new LogError("unavailable", `cannot listen on ${address}: no such address`);
+    const acceptor = new SimAcceptor(world, options, accept);
+    const ownsAddress = world.claimAddress(address, host);
+    const onListening = (error: Error | undefined): void => {
+      const why = ownsAddress
+        ? error
+        : new LogError("unavailable", `cannot listen on ${address}: no such address`);
       done(why, address);
     };
-    if (!mine) {
+    if (!ownsAddress) {
       const { scheduler } = world;
-      const failed = callEvent(eventKinds.listening, turnInput, host, 0, () => told(undefined));
+      const failed = callEvent(eventKinds.listening, turnInput, host, 0, () => onListening(undefined));
       scheduler.schedule(scheduler.now, failed);
       return { close: () => undefined };
     }
-    const listener = world.listen(host, address, (end) => door.meet(end), told, protocol.name);
+    const listener = world.listen(
+      host,
+      address,
+      (end) => acceptor.onConnection(end),
+      onListening,
+      protocol.name,
+    );
     return {
       close: () => {
         listener.close();
-        door.close();
+        acceptor.close();
       },
     };
   }
 
-  connect(address: Address, protocol: WireProtocol, events: DialledEvents): DialledWire {
+  connect(address: Address, protocol: WireProtocol, events: OutboundEvents): OutboundWire {
     const { world, host } = this;
     const pipe = new SimPipe(world);
     const { host: to, port } = split(address);
@@ -206,20 +214,20 @@ export class SimWireNetwork implements WireNetwork {
 }
 
 /** Accepts the connections of one listener. */
-class SimDoor {
+class SimAcceptor {
   private readonly world: NetworkWorld;
   private readonly options: WireListenOptions;
   private readonly accept: (connection: WireConnection) => AcceptedEvents | undefined;
   private open: { readonly pipe: SimPipe; readonly stream: WireStream }[] = [];
   private accepted = 0;
 
-  constructor(world: NetworkWorld, options: WireListenOptions, accept: SimDoor["accept"]) {
+  constructor(world: NetworkWorld, options: WireListenOptions, accept: SimAcceptor["accept"]) {
     this.world = world;
     this.options = options;
     this.accept = accept;
   }
 
-  meet(end: SimConnection): ConnectionEvents {
+  onConnection(end: SimConnection): ConnectionEvents {
     const { world, options } = this;
     const from = end.link.to;
     const isLoopback = from === end.host;

@@ -54,7 +54,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
       now: () => this.scheduler.now,
       recording: options.recording === true,
       replay: options.replay,
-      listener: (decision, node) => this.chanceFault(decision, node),
+      listener: (decision, node) => this.onRandomFault(decision, node),
     });
     this.network = new NetworkWorld(this.scheduler, this.settings, this.random, this.decisions);
     this.network.queueFull = (host, service): void => {
@@ -83,7 +83,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
    */
   clock(process: SimProcess): SimClock {
     const stream = this.random.stream(`clock(${process.id})`);
-    const within = (key: number, most: number): number => stream.between(key, 0, 2 * most) - most;
+    const within = (key: number, limit: number): number => stream.between(key, 0, 2 * limit) - limit;
     const life = process.life * 2;
     return new SimClock(this.scheduler, process, {
       monotonic: stream.between(life + 1, 1_000_000, 1_000_000_000),
@@ -115,7 +115,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     this.faults.set(fault, (this.faults.get(fault) ?? 0) + 1);
   }
 
-  private chanceFault({ kind, key, value }: Decision, node: string): void {
+  private onRandomFault({ kind, key, value }: Decision, node: string): void {
     this.count(kind);
     this.trace.fault(node, kind, value === undefined ? key : `${key} ${value}`);
   }

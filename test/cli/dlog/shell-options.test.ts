@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { readDashOptions } from "#cli/command/options";
 import { ledgerIdOf, ledgerIdText } from "#cli/dlog/bk-command";
-import { readDashOptions } from "#cli/dlog/dash-options";
-import { placeOf } from "#cli/dlog/tool-command";
+import { parseDlsn } from "#cli/dlog/tool-command";
 import { dlsnText } from "#core/stream/dlsn";
 
 const formats = ["long", "hex", "uuid"] as const;
@@ -23,9 +23,9 @@ describe("options of the shells", () => {
   it("a place in a stream is read as it is typed, and as it is printed", () => {
     const place = { segment: 3, entryId: 14, slot: 1 };
     for (const text of ["3,14,1", "3, 14, 1", dlsnText(place)])
-      expect(placeOf(text, "-dlsn"), text).to.deep.equal(place);
+      expect(parseDlsn(text, "-dlsn"), text).to.deep.equal(place);
     for (const bad of ["", "x", "1,2", "1,2,3,4", "1,-2,3", "1,2,1e3"])
-      expect(() => placeOf(bad, "-dlsn"), bad).to.throw("-dlsn is");
+      expect(() => parseDlsn(bad, "-dlsn"), bad).to.throw("-dlsn is");
   });
 
   it("takes short names and long ones, with one dash or two, and refuses others", () => {

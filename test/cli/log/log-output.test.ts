@@ -11,7 +11,7 @@ import {
   unreachableRow,
 } from "#cli/log/log-output";
 import { nodeId } from "#core/base/brand";
-import { visible } from "#prod/base/visible";
+import { escapeControls } from "#prod/base/escape-controls";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
@@ -41,10 +41,10 @@ describe("what `quorumlog log` prints", () => {
   });
 
   it("never sends control characters of an entry to a terminal", () => {
-    expect(visible("\u001b[31mred\u0007\u009b1m\u202eabc\u2028")).to.equal(
+    expect(escapeControls("\u001b[31mred\u0007\u009b1m\u202eabc\u2028")).to.equal(
       "\\u001b[31mred\\u0007\\u009b1m\\u202eabc\\u2028",
     );
-    expect(visible("tab\tand ünïcode 日本")).to.equal("tab\\tand ünïcode 日本");
+    expect(escapeControls("tab\tand ünïcode 日本")).to.equal("tab\\tand ünïcode 日本");
   });
 
   it("shows nodes that answer, nodes that do not, and what keeps one from taking part", () => {

@@ -7,7 +7,7 @@ import { diagram } from "#cli/sim/page/diagram";
 import { eventList, listedEvents } from "#cli/sim/page/events";
 import { NodeStates } from "#cli/sim/page/node-states";
 import { page } from "#cli/sim/page/page";
-import { Course } from "#cli/sim/story/course";
+import { RunTimeline } from "#cli/sim/story/run-timeline";
 import type { Moment } from "#cli/sim/story/sentences";
 import { sentencesOf } from "#cli/sim/story/sentences";
 import { groupId, nodeId } from "#core/base/brand";
@@ -93,7 +93,7 @@ describe("the page of a run", () => {
 
   it("says that a smaller run may exist when shrinking was stopped early", () => {
     const result = runSeed(killLeader, 1, { duration: 1_000 });
-    const run = { result, moments: [], course: new Course(), histories: [] };
+    const run = { result, moments: [], course: new RunTimeline(), histories: [] };
     const violation = { checker: "liveness", message: "no progress", explanation: "", atMicros: 1 };
     const pageWith = (minimal: boolean): string => {
       const short = { violation, nodes: ["n0"], moments: [], messages: [], faults: 2, needed: 0, minimal };

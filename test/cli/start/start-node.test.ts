@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { commandFrom, simulatorFrom } from "#cli/called";
+import { commandFrom, simulatorFrom } from "#cli/command/invocation";
 import type { NodePlan } from "#cli/start/start-node";
 import { codeOfFailure, startNode } from "#cli/start/start-node";
 import { projectRoot } from "../../support/sources.ts";
@@ -40,7 +40,7 @@ describe("the nodes of `quorumlog start`", () => {
     const { node, started } = start("process.stderr.write('no such flag'); process.exit(78)");
     const outcome = [await started];
     expect(outcome).to.deep.equal([{ failed: "exited with code 78" }]);
-    expect(node.said).to.equal("no such flag");
+    expect(node.stderr).to.equal("no such flag");
     expect(await codeOfFailure([node], outcome)).to.equal(78);
   });
 

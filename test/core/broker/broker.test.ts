@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { answers, requests } from "#core/broker/codes";
+import { requests, responseCodes } from "#core/broker/codes";
 import { decodeMessages, propertyOf } from "#core/broker/message";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
 
@@ -47,11 +47,11 @@ describe("a broker that leads", () => {
 
   it("says how many messages it takes and gives a second, over ten seconds, a minute and ten", () => {
     const broker = new OwnBroker();
-    expect(broker.rates).to.deep.equal({ taken: "0.00 0.00 0.00", given: "0.00 0.00 0.00" });
+    expect(broker.rates).to.deep.equal({ taken: "0.00 0.00 0.00", deliveryRate: "0.00 0.00 0.00" });
     for (let n = 0; n < 30; n++) broker.send("t", `${n}`, {}, { e: "0" });
     expect(broker.pull("t")).to.have.length(30);
     broker.clock.pass(second);
-    expect(broker.rates).to.deep.equal({ taken: "3.00 0.50 0.05", given: "3.00 0.50 0.05" });
+    expect(broker.rates).to.deep.equal({ taken: "3.00 0.50 0.05", deliveryRate: "3.00 0.50 0.05" });
     broker.clock.pass(30 * second);
     expect(broker.rates.taken).to.equal("0.00 0.50 0.05");
     broker.clock.pass(3_600 * second);
@@ -92,7 +92,7 @@ describe("a broker that leads", () => {
       broker.ask(requests.queryConsumerOffset, place).fields["offset"];
     expect(position(), "a new group begins with the oldest message").to.equal("0");
     expect(broker.ask(requests.updateConsumerOffset, { ...place, commitOffset: "1" }).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     expect(broker.state.consumed("g", "t", 0)).to.equal(1);
     broker.restart();
@@ -105,13 +105,13 @@ describe("a broker that leads", () => {
     const place = (id = ""): string => String(Number.parseInt(id.slice(16), 16));
     const back = { group: "g", delayLevel: "1", maxReconsumeTimes: "1" };
     expect(broker.ask(requests.sendMessageBack, { ...back, offset: place(fields["msgId"]) }).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     expect(broker.pull("%RETRY%g"), "not yet").to.deep.equal([]);
     broker.clock.pass(1.2 * second);
     const [again] = broker.pull("%RETRY%g");
     expect([again?.reconsumed, propertyOf(again?.properties ?? "", "RETRY_TOPIC")]).to.deep.equal([1, "t"]);
-    broker.ask(requests.sendMessageBack, { ...back, offset: String(again?.place) });
+    broker.ask(requests.sendMessageBack, { ...back, offset: String(again?.commitLogOffset) });
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["hard"]);
   });
 
@@ -123,7 +123,7 @@ describe("a broker that leads", () => {
       expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal(`0:0:${attempt}`);
       broker.clock.pass(second);
     }
-    expect(broker.ask(requests.popMessage, take).code).to.equal(answers.pullNotFound);
+    expect(broker.ask(requests.popMessage, take).code).to.equal(responseCodes.pullNotFound);
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["poison"]);
   });
 
@@ -151,7 +151,7 @@ describe("a broker that leads", () => {
       commitOffset: "25",
     });
     broker.clock.pass(second);
-    broker.first = broker.pull("t")[10]?.place ?? 0;
+    broker.first = broker.pull("t")[10]?.commitLogOffset ?? 0;
     broker.clock.pass(6 * second);
     broker.restart();
     const moved = broker.ask(requests.pullMessage, {
@@ -181,9 +181,9 @@ describe("a broker that leads", () => {
   it("forgets a deleted topic", () => {
     const broker = new OwnBroker();
     broker.send("t", "old");
-    expect(broker.ask(requests.deleteTopicInBroker, { topic: "t" }).code).to.equal(answers.success);
+    expect(broker.ask(requests.deleteTopicInBroker, { topic: "t" }).code).to.equal(responseCodes.success);
     expect(broker.ask(requests.pullMessage, { topic: "t", queueId: "0", queueOffset: "0" }).code).to.equal(
-      answers.noTopic,
+      responseCodes.noTopic,
     );
     expect(broker.send("t", "new").fields["queueOffset"]).to.equal("0");
   });

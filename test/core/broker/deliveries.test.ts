@@ -26,7 +26,7 @@ describe("deliveries of messages", () => {
           const given: Delivery[] = [];
           const acknowledged = new Set<string>();
           const take = (): readonly Delivery[] => {
-            const wasSome = deliveries.hasSome("g", "t", now, queues);
+            const wasSome = deliveries.hasAvailable("g", "t", now, queues);
             const taken = deliveries.take({ ...place, countMax: 2, now, invisibleMs: 100 }, queues);
             expect(taken.length > 0).to.equal(wasSome);
             for (const one of taken) {

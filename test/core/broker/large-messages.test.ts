@@ -1,10 +1,16 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
 import { kibibyte, mebibyte, second } from "#core/base/units";
-import { answers, requests } from "#core/broker/codes";
+import { requests, responseCodes } from "#core/broker/codes";
 import type { MessageNote } from "#core/broker/entries";
-import { messageEntry, topicEntry, usualTopic } from "#core/broker/entries";
-import { decodeMessages, encodeMessage, joinProperties, placeOf, propertiesOf } from "#core/broker/message";
+import { messageEntry, topicEntry, topicWithDefaults } from "#core/broker/entries";
+import {
+  commitLogOffsetOf,
+  decodeMessages,
+  encodeMessage,
+  joinProperties,
+  propertiesOf,
+} from "#core/broker/message";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
 
 const host = { ip: "127.0.0.1", port: 1 };
@@ -49,12 +55,18 @@ function batchOf(count: number, body: Uint8Array, properties: Uint8Array = new U
 describe("a broker and long properties", () => {
   it("counts them in bytes, in a batch too", () => {
     const broker = new OwnBroker();
-    expect(broker.send("t", "wide", { note: "订".repeat(12_000) }).code).to.equal(answers.illegalMessage);
-    expect(broker.send("t", "over", { note: "x".repeat(32_763) }).code).to.equal(answers.illegalMessage);
+    expect(broker.send("t", "wide", { note: "订".repeat(12_000) }).code).to.equal(
+      responseCodes.illegalMessage,
+    );
+    expect(broker.send("t", "over", { note: "x".repeat(32_763) }).code).to.equal(
+      responseCodes.illegalMessage,
+    );
     // Each of these bytes is stored as three.
     const invalid = batchOf(1, Uint8Array.of(1), new Uint8Array(12_000).fill(0xff));
-    expect(broker.ask(requests.sendBatch, sendFields, invalid).code).to.equal(answers.illegalMessage);
-    expect(broker.send("t", "at the limit", { note: "x".repeat(32_762) }).code).to.equal(answers.success);
+    expect(broker.ask(requests.sendBatch, sendFields, invalid).code).to.equal(responseCodes.illegalMessage);
+    expect(broker.send("t", "at the limit", { note: "x".repeat(32_762) }).code).to.equal(
+      responseCodes.success,
+    );
     expect(broker.pull("t").map(({ properties }) => properties.length)).to.deep.equal([32_767]);
   });
 
@@ -81,9 +93,9 @@ describe("a broker and long properties", () => {
 
   it("delivers a dead letter whose added properties pass the limit", () => {
     const broker = new OwnBroker();
-    const offset = `${placeOf(broker.send("t", "full", { note: "x".repeat(32_762) }).fields["msgId"] ?? "")}`;
+    const offset = `${commitLogOffsetOf(broker.send("t", "full", { note: "x".repeat(32_762) }).fields["msgId"] ?? "")}`;
     expect(broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" }).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     const { body } = broker.ask(requests.pullMessage, { topic: "%DLQ%g", queueId: "0", queueOffset: "0" });
     expect(javaTexts(body)).to.deep.equal(["full"]);
@@ -122,7 +134,7 @@ describe("a broker and delayed messages", () => {
 
   it("does not let a producer redirect one through RocketMQ's schedule topic", () => {
     const broker = new OwnBroker();
-    broker.store(topicEntry({ ...usualTopic("closed", 1), permission: 4 }));
+    broker.store(topicEntry({ ...topicWithDefaults("closed", 1), permission: 4 }));
     broker.send("SCHEDULE_TOPIC_XXXX", "smuggled", { DELAY: "1", REAL_TOPIC: "closed", REAL_QID: "0" });
     broker.clock.pass(2 * second);
     expect(broker.pull("closed")).to.deep.equal([]);
@@ -143,16 +155,16 @@ describe("a broker and large messages", () => {
     const send = (bytes: number) =>
       broker.ask(requests.sendMessageV2, { ...sendFields, b: topic }, new Uint8Array(bytes));
     const largest = 4 * mebibyte - 576 - 91 - 127 - 15;
-    expect(send(largest + 1).code).to.equal(answers.illegalMessage);
-    const offset = `${placeOf(send(largest).fields["msgId"] ?? "")}`;
+    expect(send(largest + 1).code).to.equal(responseCodes.illegalMessage);
+    const offset = `${commitLogOffsetOf(send(largest).fields["msgId"] ?? "")}`;
     expect(broker.ask(requests.sendMessageBack, { group, offset, delayLevel: "1" }).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     const extraInfo = broker.ask(requests.popMessage, { ...take, topic, consumerGroup: group }).fields[
       "receipts"
     ];
     expect(broker.ask(requests.sendMessageBack, { consumerGroup: group, topic, extraInfo }).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     broker.clock.pass(2 * second);
     expect(["%RETRY%", "%DLQ%"].map((kind) => broker.state.queue(kind + group, 0).end)).to.deep.equal([1, 1]);
@@ -224,11 +236,11 @@ describe("a broker and large messages", () => {
   it("stores a batch that takes more than one append, and nothing of one that is too large", () => {
     const broker = new OwnBroker();
     expect(broker.ask(requests.sendBatch, sendFields, batchOf(16_001, Uint8Array.of(1))).code).to.equal(
-      answers.illegalMessage,
+      responseCodes.illegalMessage,
     );
     expect(broker.state.queue("t", 0).end).to.equal(0);
     expect(broker.ask(requests.sendBatch, sendFields, batchOf(64, new Uint8Array(65_500))).code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     expect(broker.state.queue("t", 0).end).to.equal(64);
   });
@@ -247,13 +259,15 @@ describe("a broker and large messages", () => {
     const broker = new OwnBroker();
     const named = (n: number): string => `${n}`.padEnd(127, "x");
     let count = 0;
-    while (broker.state.admitsTopic("new")) broker.store(topicEntry(usualTopic(named(count++), 1)));
+    while (broker.state.admitsTopic("new")) broker.store(topicEntry(topicWithDefaults(named(count++), 1)));
     expect(count).to.be.within(30_000, 40_000);
-    expect(broker.send("new", "text").code).to.equal(answers.forbidden);
-    expect(broker.ask(requests.createTopic, { topic: "new" }).code).to.equal(answers.forbidden);
-    expect(broker.ask(requests.popMessage, { ...take, topic: named(0) }).code).to.equal(answers.forbidden);
-    expect(broker.send(named(0), "text").code).to.equal(answers.success);
+    expect(broker.send("new", "text").code).to.equal(responseCodes.forbidden);
+    expect(broker.ask(requests.createTopic, { topic: "new" }).code).to.equal(responseCodes.forbidden);
+    expect(broker.ask(requests.popMessage, { ...take, topic: named(0) }).code).to.equal(
+      responseCodes.forbidden,
+    );
+    expect(broker.send(named(0), "text").code).to.equal(responseCodes.success);
     broker.ask(requests.deleteTopicInBroker, { topic: named(0) });
-    expect(broker.send("new", "text").code).to.equal(answers.success);
+    expect(broker.send("new", "text").code).to.equal(responseCodes.success);
   });
 });

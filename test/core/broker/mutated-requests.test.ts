@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
 import { second } from "#core/base/units";
 import type { BrokerState } from "#core/broker/broker-state";
-import { answers, requests } from "#core/broker/codes";
+import { requests, responseCodes } from "#core/broker/codes";
 import { looseJson } from "#core/broker/loose-json";
 import { decodeMessages, propertiesBytesOf } from "#core/broker/message";
 import { NameService } from "#core/broker/name-service";
@@ -133,7 +133,7 @@ describe("a broker that gets mutated requests", () => {
     expect(snapshotOf(broker.replayed())).to.equal(snapshot);
     broker.restart();
     expect(snapshotOf(broker.state)).to.equal(snapshot);
-    expect(broker.send("afterwards", "hello").code).to.equal(answers.success);
+    expect(broker.send("afterwards", "hello").code).to.equal(responseCodes.success);
     expect(broker.pull("afterwards").map(textOf)).to.deep.equal(["hello"]);
   }
 
@@ -210,7 +210,7 @@ describe("a name server that gets mutated requests", () => {
     const ask = ([code, request]: Sample) =>
       peer.answers.get(peer.post(code, request.fields, bodyOf(request)));
     expect(ask([requests.registerBroker, registration("healthy", 2, "orders")])?.code).to.equal(
-      answers.success,
+      responseCodes.success,
     );
     for (const sample of samples)
       for (const one of [sample, ...lookups]) expect(ask(one), nameOf(one[0])).to.not.equal(undefined);

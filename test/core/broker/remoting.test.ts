@@ -12,7 +12,7 @@ describe("RocketMQ's remoting protocol", () => {
     const binary = bytes(
       "0100004900690001df000000040000000000000000000000340005746f70696300000009546f7069635465737400166163636570745374616e646172644a736f6e4f6e6c790000000474727565",
     );
-    const wanted = { code: 105, opaque: 4, isAnswer: false, isOneWay: false, remark: undefined };
+    const wanted = { code: 105, opaque: 4, isResponse: false, isOneWay: false, remark: undefined };
     const fields = { topic: "TopicTest", acceptStandardJsonOnly: "true" };
     expect(decodeCommand(binary)).to.deep.equal({ ...wanted, fields, body: noBody });
     const command = { ...wanted, fields, body: new Uint8Array([1, 2, 3]) };
@@ -38,7 +38,7 @@ describe("RocketMQ's remoting protocol", () => {
       } as unknown as WireConnection;
       const events = service.accept(connection);
       const ask = (code: number, fields = {}, body = noBody) => {
-        events.frame(encodeCommand({ code, opaque: 1, isAnswer: false, isOneWay: false, fields, body }));
+        events.frame(encodeCommand({ code, opaque: 1, isResponse: false, isOneWay: false, fields, body }));
         return new TextDecoder().decode(decodeCommand(said).body);
       };
       return { ask, events };

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
-import { answers, requests } from "#core/broker/codes";
-import { placed } from "#core/broker/message";
+import { requests, responseCodes } from "#core/broker/codes";
+import { withOffsets } from "#core/broker/message";
 import { decodeCommand, encodeCommand } from "#core/broker/remoting";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
 
@@ -31,7 +31,7 @@ describe("the answers of a broker", () => {
   it("refuse a send to a queue that does not exist, also while the topic is being created", () => {
     const broker = new OwnBroker();
     broker.peer.post(requests.sendMessageV2, { b: "t", c: "TBW102", d: "2", e: "0" });
-    expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(answers.noTopic);
+    expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(responseCodes.noTopic);
     expect(broker.send("t", "later", {}, { e: "2" })).to.include({
       code: 17,
       remark: "topic t has no queue 2; its queues are 0 to 1",
@@ -68,7 +68,7 @@ describe("the answers of a broker", () => {
     const request = {
       code: 10,
       opaque: 1,
-      isAnswer: false,
+      isResponse: false,
       isOneWay: false,
       fields: {},
       body: Uint8Array.of(7),
@@ -78,7 +78,7 @@ describe("the answers of a broker", () => {
     frame.fill(0);
     expect([...body]).to.deep.equal([7]);
     const entry = Buffer.alloc(100);
-    placed(entry, 1, 2);
+    withOffsets(entry, 1, 2);
     expect(entry.every((byte) => byte === 0)).to.equal(true);
   });
 });

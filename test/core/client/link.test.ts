@@ -12,7 +12,7 @@ import type { ServerLimits } from "#core/commitlog/protocol";
 
 const peer = { node: nodeId("n0"), address: "a:1" };
 const config = clientConfig({ group: groupId("g0"), peers: [peer] });
-const nobody: Waiter = { answered: () => undefined, lost: () => undefined };
+const nobody: Waiter = { onResponse: () => undefined, lost: () => undefined };
 const tail = {
   type: "tail",
   from: 0,
@@ -63,7 +63,7 @@ class Silent {
     for (let looks = 0; looks < 100; looks++) {
       this.now = link.deadline();
       const { turn } = this;
-      if (link.silent(turn) !== undefined) return this.now - from;
+      if (link.checkLiveness(turn) !== undefined) return this.now - from;
       if (turn.out.length > 0) link.frame({ type: "pong", requestId: 0 } as never, this.turn);
     }
     throw new Error("it is waited for for ever");
@@ -72,7 +72,7 @@ class Silent {
   /** It cannot be dialled. */
   gone(): void {
     this.now += second;
-    this.link.want(this.turn);
+    this.link.ensureConnected(this.turn);
     this.link.drop(this.turn, new LogError("unavailable", "refused"), false);
   }
 
@@ -80,10 +80,10 @@ class Silent {
   ungreeted(): Micros {
     const { link } = this;
     this.now += second;
-    link.want(this.turn);
+    link.ensureConnected(this.turn);
     const dialled = this.now;
     this.now = link.deadline();
-    const why = link.silent(this.turn);
+    const why = link.checkLiveness(this.turn);
     link.drop(this.turn, new LogError("unavailable", why as string), true);
     return this.now - dialled;
   }
@@ -91,10 +91,10 @@ class Silent {
   private greet(): void {
     const { link } = this;
     this.now += second;
-    link.want(this.turn);
+    link.ensureConnected(this.turn);
     link.opened(this.turn);
     link.frame({ type: "pong", requestId: 0 } as never, this.turn);
-    link.greeted({ limits: {} as ServerLimits, cluster: "", leader: "" }, this.now);
+    link.onHandshake({ limits: {} as ServerLimits, cluster: "", leader: "" }, this.now);
   }
 
   /** How long a node that says nothing after its greeting is waited for. */
@@ -105,7 +105,7 @@ class Silent {
     const asked = this.now;
     for (let looks = 0; looks < 100; looks++) {
       this.now = link.deadline();
-      const why = link.silent(this.turn);
+      const why = link.checkLiveness(this.turn);
       if (why === undefined) continue;
       link.drop(this.turn, new LogError("unavailable", why), true);
       return this.now - asked;

@@ -305,7 +305,7 @@ describe("client machine", () => {
         type: "ask",
         now: 1,
         call: 1,
-        question: { kind: "get", index: 3, linearizable: true },
+        request: { kind: "get", index: 3, linearizable: true },
         target: "any",
         deadline: second,
       },

@@ -11,7 +11,7 @@ import type {
   NodeAddress,
   ServerLimits,
 } from "#core/commitlog/protocol";
-import { answerHello, faultOf, noLeader } from "#core/commitlog/protocol";
+import { faultOf, noLeader, respondToHello } from "#core/commitlog/protocol";
 import { decodeRequest } from "#core/commitlog/request-codec";
 import { encodeResponse } from "#core/commitlog/response-codec";
 import type { FakeLink, FakeNetwork, FakePeer } from "./fake-world.ts";
@@ -72,7 +72,7 @@ export class ScriptedNode implements FakePeer {
     if (request.type === "client-hello") {
       const { id: node, cluster, hint, limits, nodes } = this;
       if (!this.greets) return undefined;
-      return answerHello(request, { node, group, cluster, incarnation: "", limits, nodes, ...hint });
+      return respondToHello(request, { node, group, cluster, incarnation: "", limits, nodes, ...hint });
     }
     if (request.type === "ping") {
       return this.pongs ? { type: "pong", requestId: request.requestId } : undefined;

@@ -7,7 +7,7 @@ import type { Admitted } from "#core/commitlog/admission";
 import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
 import type { CommitLogLimits } from "#core/commitlog/limits";
-import { checkCommitLogLimits, defaultCommitLogLimits, sessionsCeiling } from "#core/commitlog/limits";
+import { defaultCommitLogLimits } from "#core/commitlog/limits";
 import { bytes, data, LogBuilder, noOp, opening, openingOf } from "./log-builder.ts";
 
 const limits: CommitLogLimits = {
@@ -218,22 +218,5 @@ describe("admission", () => {
     expect(send(new Array(4).fill(new Uint8Array(0)))).to.equal("admitted");
     expect(send(new Array(5).fill(new Uint8Array(0)))).to.equal("batch-too-large");
     expect(send([])).to.equal("malformed-frame");
-  });
-
-  it("has limits of which each is checked by name", () => {
-    checkCommitLogLimits(defaultCommitLogLimits);
-    for (const bad of [
-      { sessionsMax: 0 },
-      { sessionsMax: sessionsCeiling + 1 },
-      { inFlightMax: 0.5 },
-      { entryBodyBytesMax: defaultCommitLogLimits.entryBodyBytesMax + 1 },
-      { appendEntriesMax: defaultCommitLogLimits.inFlightMax + 1 },
-      { appendBytesMax: 8 * 1_024 * 1_024 },
-      { tailBytesMax: 0 },
-      { tailEntriesMax: Number.NaN },
-    ]) {
-      const [name] = Object.keys(bad);
-      expect(() => checkCommitLogLimits({ ...defaultCommitLogLimits, ...bad })).to.throw(`${name} is`);
-    }
   });
 });

@@ -1,5 +1,5 @@
 import type { SessionLimits } from "#core/commitlog/limits";
-import type { Standing } from "#core/commitlog/session-table";
+import type { SequenceStatus } from "#core/commitlog/session-table";
 
 interface NaiveSession {
   readonly id: number;
@@ -49,7 +49,7 @@ export class NaiveSessions {
     return evicted;
   }
 
-  admit(session: number, sequence: number): Standing {
+  admit(session: number, sequence: number): SequenceStatus {
     const found = this.find(session);
     if (found === undefined) return { kind: "refused", code: "session-expired" };
     const last = found.indexes.length;

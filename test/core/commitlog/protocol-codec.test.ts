@@ -8,7 +8,7 @@ import { entryBodyBytesMax } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { defaultCommitLogLimits, frameItemsMax } from "#core/commitlog/limits";
 import type { ClientRequest, ClientResponse, NodeStatus } from "#core/commitlog/protocol";
-import { answerHello, errorOf, faultOf, runsOf } from "#core/commitlog/protocol";
+import { errorOf, faultOf, respondToHello, runsOf } from "#core/commitlog/protocol";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
 import { frameBytesMax } from "#core/io/network";
@@ -246,20 +246,23 @@ describe("client protocol codec", () => {
 
 describe("client handshake", () => {
   it("settles on the highest version that both speak", () => {
-    const answer = answerHello(hello, self);
+    const answer = respondToHello(hello, self);
     expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 5, ...self });
     const nodes = [{ node: nodeId("n1"), address: "a:1" }];
     const told = (version: number) => {
-      const greeting = answerHello({ ...hello, versionHigh: version }, { ...self, nodes });
+      const greeting = respondToHello({ ...hello, versionHigh: version }, { ...self, nodes });
       return (decodeResponse(responseFrame(greeting)) as { readonly nodes?: unknown }).nodes;
     };
     expect([told(4), told(5)]).to.deep.equal([undefined, nodes]);
-    expect(answerHello({ ...hello, versionHigh: 1 }, self)).to.include({ type: "server-hello", version: 1 });
+    expect(respondToHello({ ...hello, versionHigh: 1 }, self)).to.include({
+      type: "server-hello",
+      version: 1,
+    });
   });
 
   it("refuses by name what does not match, and tells the leader all the same", () => {
     const code = (change: Partial<typeof hello>): string => {
-      const answer = answerHello({ ...hello, ...change }, self);
+      const answer = respondToHello({ ...hello, ...change }, self);
       return answer.type === "fault" ? `${answer.code} ${answer.leader}` : answer.type;
     };
     expect(code({ versionLow: 6, versionHigh: 6 })).to.equal("wrong-version n1");

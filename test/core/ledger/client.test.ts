@@ -193,7 +193,7 @@ describe("ledger recovery", () => {
     const open = () => cluster.open(cluster.client(), writer.ledgerId);
     expect(faultOf(open)).include({ code: "bookies-unavailable", retry: "later" });
     for (const bookie of cluster.bookies.slice(1)) bookie.restart();
-    expect(open().lastConfirmed).equal(4);
+    expect(open().lastAddConfirmed).equal(4);
   });
 
   it("wants the password", () => {
@@ -225,7 +225,7 @@ describe("reading a ledger that is open", () => {
     const writer = cluster.create(cluster.client());
     cluster.append(writer, "only");
     cluster.pass(1_000_000);
-    expect(cluster.open(cluster.client(), writer.ledgerId, false).lastConfirmed).equal(0);
+    expect(cluster.open(cluster.client(), writer.ledgerId, false).lastAddConfirmed).equal(0);
   });
 
   it("waits for the next entry at the bookie that told of the last one, for others may be behind", () => {
@@ -287,9 +287,9 @@ describe("ledgers with a caller's own ids, and deferred sync", () => {
     const writer = cluster.create(client, { deferredSync: true });
     cluster.append(writer, "e0");
     cluster.append(writer, "e1");
-    expect(writer.lastConfirmed).equal(-1);
+    expect(writer.lastAddConfirmed).equal(-1);
     expect(cluster.call((done) => writer.force(done))).equal(1);
-    expect(writer.lastConfirmed).equal(1);
+    expect(writer.lastAddConfirmed).equal(1);
     cluster.append(writer, "e2");
     expect(cluster.call((done) => writer.close(done))).equal(2);
     expect(cluster.texts(client, cluster.open(client, writer.ledgerId))).deep.equal(texts(3));

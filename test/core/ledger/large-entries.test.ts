@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { joined, sameBytes } from "#core/base/bytes";
+import { concatBytes, sameBytes } from "#core/base/bytes";
 import { mebibyte, second } from "#core/base/units";
 import { EntryStream } from "#core/ledger/client/entry-stream";
 import { encodeEntry, entryBytesMax, payloadBytesMax } from "#core/ledger/protocol/entry";
@@ -29,7 +29,7 @@ describe("entries of Pulsar's frame size", function () {
   it("are read from memory, the journal and an entry log, singly and in a batch", () => {
     const rig = new BookieRig(1, 64 * mebibyte);
     const entries = [entryOf(0), entryOf(1, Uint8Array.of(1))];
-    for (const body of entries) new WireClient(rig).ask(joined([Uint8Array.of(2, 1, 0, 0), key, body]));
+    for (const body of entries) new WireClient(rig).ask(concatBytes([Uint8Array.of(2, 1, 0, 0), key, body]));
     const check = (): void => {
       for (const [entryId, body] of entries.entries())
         expect(sameBytes(rig.ask({ type: "read", ledgerId: 7n, entryId }).body, body)).to.equal(true);
@@ -40,7 +40,7 @@ describe("entries of Pulsar's frame size", function () {
         int64(2n ** 40n),
       ];
       // The large entry fills the batch.
-      expect(sameBytes(new WireClient(rig).ask(joined(batch)).subarray(36), entries[0])).to.equal(true);
+      expect(sameBytes(new WireClient(rig).ask(concatBytes(batch)).subarray(36), entries[0])).to.equal(true);
     };
     check();
     rig.restart("power");
@@ -50,7 +50,7 @@ describe("entries of Pulsar's frame size", function () {
     rig.restart("power");
     expect(rig.store.memoryBytes).to.equal(0);
     check();
-    const tooLarge = joined([entries[0], new Uint8Array(entryBytesMax + 1 - entries[0].length)]);
+    const tooLarge = concatBytes([entries[0], new Uint8Array(entryBytesMax + 1 - entries[0].length)]);
     expect(rig.ask(add(0, tooLarge)).status).to.equal("EBADREQ");
     expect(rig.refusals.at(-1)).to.contain(`the limit is ${entryBytesMax}`);
   });

@@ -1,6 +1,11 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { coversAckQuorums, placeInWriteSet, refusalsThatProve, writeSet } from "#core/ledger/client/schedule";
+import {
+  coversAckQuorums,
+  denialsToProveAbsence,
+  positionInWriteSet,
+  writeSet,
+} from "#core/ledger/client/schedule";
 import { utf8 } from "./support/golden.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 
@@ -22,7 +27,7 @@ describe("distribution schedule", () => {
           const set = writeSet(sizes, entryId);
           expect(new Set(set).size).equal(sizes.writeQuorumSize);
           for (const [place, index] of set.entries()) {
-            expect(placeInWriteSet(sizes, entryId, index)).equal(place);
+            expect(positionInWriteSet(sizes, entryId, index)).equal(place);
             counts[index] = (counts[index] ?? 0) + 1;
           }
         }
@@ -39,7 +44,7 @@ describe("distribution schedule", () => {
         if (coversAckQuorums(sizes, answered)) expect(outside.length).lessThan(sizes.ackQuorumSize);
         expect(coversAckQuorums(sizes, [true, true, true, true, true])).equal(true);
         // So many refusals and an ack quorum do not fit into one write set.
-        expect(refusalsThatProve(sizes) + sizes.ackQuorumSize).equal(sizes.writeQuorumSize + 1);
+        expect(denialsToProveAbsence(sizes) + sizes.ackQuorumSize).equal(sizes.writeQuorumSize + 1);
       }),
     );
   });

@@ -6,7 +6,7 @@ import type { EventType } from "#core/metadata/codes";
 import { createFlags, errors, eventTypes, operations } from "#core/metadata/codes";
 import type { MetadataEntry } from "#core/metadata/log-entry";
 import { encodeEntry } from "#core/metadata/log-entry";
-import { answerRead } from "#core/metadata/reads";
+import { executeRead } from "#core/metadata/reads";
 import {
   createRequest,
   multiEnd,
@@ -270,7 +270,7 @@ describe("the znode tree", () => {
     const exists = (name: string): number => {
       pathWatch.put(w, { path: name, watch: true });
       const context = { tree, watches, watcher, session, identities: [] };
-      return answerRead(operations.exists, context, new ByteReader(w.finish()), w);
+      return executeRead(operations.exists, context, new ByteReader(w.finish()), w);
     };
     expect([exists("/a\0"), watches.count]).to.deep.equal([errors.badArguments, 0]);
     expect([exists("/a"), watches.count]).to.deep.equal([errors.noNode, 1]);

@@ -13,7 +13,7 @@ import { ClientConnection } from "#core/node/client-service";
 import { defaultLimits } from "#core/node/config";
 import type { Group } from "#core/node/group";
 import type { NodePorts } from "#core/node/ports";
-import { ReadTurns } from "#core/node/read-pace";
+import { ReadBudget } from "#core/node/read-throttle";
 import { Reads } from "#core/node/reads";
 
 const group = "g0" as GroupId;
@@ -35,7 +35,7 @@ class Served {
   );
   readonly later: (() => void)[] = [];
   readonly events: TraceEvent[] = [];
-  readonly turns: ReadTurns;
+  readonly turns: ReadBudget;
   readonly reads: Reads;
   /** Reads of the disk that were asked for and not answered. */
   readonly disk: (() => void)[] = [];
@@ -52,13 +52,13 @@ class Served {
     };
     const trace = { detailed: false, emit: (event: TraceEvent) => void this.events.push(event) };
     this.ports = { clock, trace } as unknown as NodePorts;
-    this.turns = new ReadTurns(clock);
+    this.turns = new ReadBudget(clock);
     this.reads = new Reads({
       clock,
-      tailsWait: () => undefined,
+      onPeakTails: () => undefined,
       tailsMax: 9,
       readsMax: 9,
-      behind: () => undefined,
+      staleness: () => undefined,
       appliedIndex: this.entries.length - 1,
       confirm: () => undefined,
       fromWindow: (first, bytesMax) => (this.hot ? this.upTo(first, bytesMax) : undefined),
@@ -80,7 +80,7 @@ class Served {
       get cluster() {
         return now();
       },
-      incarnation: "",
+      directoryId: "",
       leader: "",
       commitLogLimits: defaultCommitLogLimits,
       get: this.reads.get.bind(this.reads),

@@ -3,7 +3,7 @@ import { required } from "#core/base/assert";
 import type { NodeId } from "#core/base/brand";
 import { SimRun } from "#sim/run";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 
@@ -14,7 +14,7 @@ const scenario: Scenario = {
   nodes: [3],
   duration: 60 * second,
   budget: "unrestricted",
-  workload: { ...ordinaryLoad, getsPerSecond: 0, tails: 0 },
+  workload: { ...standardLoad, getsPerSecond: 0, tails: 0 },
   faults: {},
   nemesis: () => undefined,
 };

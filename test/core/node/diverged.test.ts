@@ -3,10 +3,10 @@ import type { GroupId, NodeId } from "#core/base/brand";
 import { groupId } from "#core/base/brand";
 import { encodeEntries, recordHeaderBytes } from "#core/base/entry";
 import type { TraceEvent } from "#core/io/trace";
-import { directorySeed, encodeBatchHeader } from "#core/storage/batch";
-import { batchHeaderBytes, positionOf } from "#core/storage/format";
-import { decodeIdentity } from "#core/storage/identity";
-import { encodeSlot, slotBytes } from "#core/storage/meta";
+import { directorySeed, encodeBatchHeader } from "#core/storage/format/batch";
+import { batchHeaderBytes, positionOf } from "#core/storage/format/format";
+import { decodeIdentity } from "#core/storage/format/identity";
+import { encodeSlot, slotBytes } from "#core/storage/format/meta";
 import { Cluster } from "#sim/cluster";
 import { FaultBudget } from "#sim/fault-budget";
 import { coreNode } from "#sim/log/core-node";
@@ -84,7 +84,7 @@ function incarnationOf(trio: Trio, node: NodeId): string {
     .tree.files()
     .find((one) => isIdentity(one.read(0, one.length)));
   if (file === undefined) throw new Error("the node has a directory");
-  return decodeIdentity(file.read(0, file.length)).incarnation;
+  return decodeIdentity(file.read(0, file.length)).directoryId;
 }
 
 function isIdentity(bytes: Uint8Array): boolean {

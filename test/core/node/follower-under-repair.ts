@@ -6,15 +6,15 @@ import { ByteReader } from "#core/base/bytes";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
 import type { Micros } from "#core/base/units";
-import { decodeFetch, readFrameHeader } from "#core/node/peer-frame";
-import type { DamagedRange } from "#core/node/repair";
-import { Repair } from "#core/node/repair";
+import { decodeFetch, readFrameHeader } from "#core/node/peers/peer-frame";
+import type { CorruptIndexRange } from "#core/node/repair/repair";
+import { Repair } from "#core/node/repair/repair";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import type { Message } from "#core/raft/message";
 import { Raft } from "#core/raft/raft";
 import type { LogStore } from "#core/storage/log-store";
-import type { Opened } from "#core/storage/open-store";
-import { openStore } from "#core/storage/open-store";
+import type { Opened } from "#core/storage/recovery/open-store";
+import { openStore } from "#core/storage/recovery/open-store";
 import { appendFrom, group, node, nodes, raftConfig, TraceLog } from "../../support/raft-machine.ts";
 import { options } from "../storage/damaged-log.ts";
 import type { LoneLeader } from "./lone-leader.ts";
@@ -56,7 +56,7 @@ export class FollowerUnderRepair {
   private readonly opened: Opened;
   private readonly raft: Raft;
   private readonly repair: Repair;
-  private readonly fetches: DamagedRange[] = [];
+  private readonly fetches: CorruptIndexRange[] = [];
   private readonly waiting: RaftEvent[] = [];
   private readonly failures: string[] = [];
   private stepping = false;
@@ -76,7 +76,7 @@ export class FollowerUnderRepair {
     const start = { hardState: { term: options.term, votedFor: "" as const }, end, terms };
     this.raft = new Raft(raftConfig(node(0), nodes(3), limits), start, () => 0, new TraceLog(), group);
     this.repair = this.makeRepair();
-    if (store.damage().length > 0) this.standing = "damaged";
+    if (store.corruptIndexes().length > 0) this.standing = "damaged";
     this.participate();
     this.step({ type: "start", now: this.now });
   }
@@ -88,7 +88,7 @@ export class FollowerUnderRepair {
       saved: (): void => this.step({ type: "saved", now: this.now }),
       failed: (error: Error, operation: string): number =>
         this.failures.push(`${operation}: ${error.message}`),
-      damaged: (): void => this.hurt(),
+      corruptionFound: (): void => this.hurt(),
     };
     openStore(
       this.disk,
@@ -117,18 +117,18 @@ export class FollowerUnderRepair {
           readFrameHeader(reader);
           this.fetches.push(decodeFetch(reader));
         },
-        hole: () => store.hole(),
-        mend: (entries, upTo, done) => store.mend(entries, done, upTo),
+        range: () => store.corruptRange(),
+        repair: (entries, upTo, done) => store.repair(entries, done, upTo),
       },
       {
-        placed: (records) => {
+        written: (records) => {
           this.tally.mendings += 1;
           this.step({ type: "learned", now: this.now, records });
         },
-        mended: () => {
-          if (store.damage().length === 0) return this.healed();
+        repaired: () => {
+          if (store.corruptIndexes().length === 0) return this.healed();
           this.participate();
-          this.repair.ask();
+          this.repair.requestCopies();
         },
         failed: (error) => this.failures.push(`repair: ${error.message}`),
       },
@@ -150,7 +150,7 @@ export class FollowerUnderRepair {
 
   private participate(): void {
     const participation = this.standing === "member" ? "full" : "none";
-    const first = this.store.damage()[0]?.first;
+    const first = this.store.corruptIndexes()[0]?.first;
     const intactTo = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     this.step({ type: "participation", now: this.now, participation, intactTo });
   }
@@ -179,7 +179,7 @@ export class FollowerUnderRepair {
     if (effect.type === "append") store.append(effect.entries);
     else if (effect.type === "truncate") {
       const { from } = effect;
-      if (store.damage().some(({ first, last }) => first < from && from <= last))
+      if (store.corruptIndexes().some(({ first, last }) => first < from && from <= last))
         this.tally.cutsThroughDamage += 1;
       store.truncate(from, effect.before);
     } else if (effect.type === "save") store.saveMeta({ ...this.opened.recovered.meta, ...effect.hardState });
@@ -199,7 +199,7 @@ export class FollowerUnderRepair {
   private expectHeld(term: number, index: number): void {
     const leader = this.options.leaderOf(term);
     expect(index, "what is vouched for is synced").to.be.at.most(this.store.durableIndex);
-    const first = this.store.damage()[0]?.first ?? Number.POSITIVE_INFINITY;
+    const first = this.store.corruptIndexes()[0]?.first ?? Number.POSITIVE_INFINITY;
     expect(index, "what is vouched for lies before all damage").to.be.lessThan(first);
     expect(this.raft.termAt(index), `what is vouched for is the leader's, ${index}`).to.equal(
       leader?.log[index]?.term,
@@ -211,8 +211,8 @@ export class FollowerUnderRepair {
 
   /** The timer of a node that has damage. */
   askPeers(): void {
-    if (this.store.damage().length === 0) this.healed();
-    else this.repair.ask();
+    if (this.store.corruptIndexes().length === 0) this.healed();
+    else this.repair.requestCopies();
   }
 
   /** Fetches that no peer has answered yet. */
@@ -269,7 +269,7 @@ export class FollowerUnderRepair {
   /** Whether nothing is left to do: all of the leader's log is here, committed and applied. */
   hasAllOf(log: readonly Entry[]): boolean {
     const last = log.length - 1;
-    const whole = this.standing === "member" && this.store.damage().length === 0;
+    const whole = this.standing === "member" && this.store.corruptIndexes().length === 0;
     return whole && this.applied === last && this.raft.view.lastIndex === last;
   }
 
@@ -296,7 +296,7 @@ export class FollowerUnderRepair {
   toString(): string {
     return JSON.stringify({
       standing: this.standing,
-      damage: this.store.damage(),
+      damage: this.store.corruptIndexes(),
       applied: this.applied,
       committed: this.committed,
       last: this.raft.view.lastIndex,

@@ -34,7 +34,8 @@ class Patient {
       group: groupId("g"),
       ports: { clock, trace: { emit: () => undefined } } as unknown as NodePorts,
       repairInterval: 1,
-      damage: () => this.holes.map(({ before, after }) => ({ first: before.index + 1, last: after.index })),
+      corruptIndexes: () =>
+        this.holes.map(({ before, after }) => ({ first: before.index + 1, last: after.index })),
       active: () => true,
       participate: () => undefined,
       retryReads: () => undefined,
@@ -46,14 +47,14 @@ class Patient {
         others: [nodeId("n1"), nodeId("n2")],
         bytesMax: 1_000,
         send: () => undefined,
-        hole: () => this.holes[0],
-        mend: (_copies, _upTo, done) => {
+        range: () => this.holes[0],
+        repair: (_copies, _upTo, done) => {
           this.holes = this.holes.slice(1);
           done(undefined, true);
         },
       },
     });
-    this.health.damageFound({ first: 1, last: 2 });
+    this.health.corruptionFound({ first: 1, last: 2 });
   }
 
   /** Time passes, one interval of repair. */

@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { DiskFault } from "#core/io/disk";
-import { ReadPatience } from "#core/node/read-patience";
+import { ReadRetryBudget } from "#core/node/repair/read-retry-budget";
 import { SimRun } from "#sim/run";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 
@@ -12,7 +12,7 @@ describe("the patience with a disk that fails reads", () => {
   const broken = new DiskFault("io", "EIO");
 
   /** Fails every `step` until patience ends. @returns when it does; undefined if not within a minute. */
-  function endOf(patience: ReadPatience, step: number, act: (at: number) => void = () => undefined) {
+  function endOf(patience: ReadRetryBudget, step: number, act: (at: number) => void = () => undefined) {
     for (let at = 0; at < 60 * second; at += step) {
       act(at);
       if (patience.failed("n1", broken, at)) return at;
@@ -21,19 +21,19 @@ describe("the patience with a disk that fails reads", () => {
   }
 
   it("ends after five seconds, and not before ten tries", () => {
-    expect(endOf(new ReadPatience(), 0.2 * second)).to.equal(5 * second);
-    expect(endOf(new ReadPatience(), 2 * second)).to.equal(18 * second);
+    expect(endOf(new ReadRetryBudget(), 0.2 * second)).to.equal(5 * second);
+    expect(endOf(new ReadRetryBudget(), 2 * second)).to.equal(18 * second);
   });
 
   it("begins anew with each read of the same reader that succeeds", () => {
-    const patience = new ReadPatience();
-    const read = (reader: string) => (at: number) => at % (4 * second) === 0 && patience.worked(reader);
+    const patience = new ReadRetryBudget();
+    const read = (reader: string) => (at: number) => at % (4 * second) === 0 && patience.succeeded(reader);
     expect(endOf(patience, 0.2 * second, read("n1"))).to.equal(undefined);
-    expect(endOf(new ReadPatience(), 0.2 * second, read("the applier"))).to.equal(5 * second);
+    expect(endOf(new ReadRetryBudget(), 0.2 * second, read("the applier"))).to.equal(5 * second);
   });
 
   it("does not count what is no failure of the disk", () => {
-    const patience = new ReadPatience();
+    const patience = new ReadRetryBudget();
     for (let at = 0; at < 60 * second; at += second)
       expect(patience.failed("the applier", new Error("the entry is not on the disk yet"), at)).to.equal(
         false,
@@ -49,7 +49,7 @@ const scenario: Scenario = {
   budget: "unrestricted",
   // A second of it is more than a node keeps in memory: a follower that was away longer gets it from the disk.
   workload: {
-    ...ordinaryLoad,
+    ...standardLoad,
     clients: 2,
     appendsPerSecond: 12,
     tails: 0,

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { SimRun } from "#sim/run";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 
@@ -12,7 +12,7 @@ const scenario: Scenario = {
   nodes: [3],
   duration: 12 * second,
   budget: "unrestricted",
-  workload: { ...ordinaryLoad, clients: 2, tails: 0 },
+  workload: { ...standardLoad, clients: 2, tails: 0 },
   faults: {},
   nemesis: () => undefined,
 };
@@ -33,7 +33,7 @@ describe("a node whose files somebody removed", () => {
     };
     until(4 * second);
     const robbed = leader as NodeId;
-    run.cluster.diskOf(robbed).takeAway("g0");
+    run.cluster.diskOf(robbed).deleteExternally("g0");
     // Some time later an operator starts it anew, with nothing, which is a loss indeed.
     until(9 * second);
     expect(failed.map(({ node }) => node)).to.deep.equal([robbed]);

@@ -8,7 +8,7 @@ import { encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse } from "#core/commitlog/response-codec";
 import { ClientConnection } from "#core/node/client-service";
 import type { NodePorts } from "#core/node/ports";
-import { ReadTurns } from "#core/node/read-pace";
+import { ReadBudget } from "#core/node/read-throttle";
 import { simulatedLimits } from "#sim/log/core-node";
 import { fieldsOf, mutations } from "../../support/field-mutations.ts";
 import { group, TrimmedGroup } from "./trimmed-group.ts";
@@ -81,7 +81,7 @@ class Line {
       config,
       ports,
       groups,
-      new ReadTurns(ports.clock),
+      new ReadBudget(ports.clock),
       () => undefined,
     );
   }

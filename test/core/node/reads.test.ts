@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import type { Clock } from "#core/io/clock";
-import type { Behind, TailAnswer } from "#core/node/reads";
+import type { Staleness, TailResponse } from "#core/node/reads";
 import { Reads } from "#core/node/reads";
 import { makeLog } from "../../support/raft-machine.ts";
 
@@ -8,10 +8,10 @@ import { makeLog } from "../../support/raft-machine.ts";
 class Bench {
   readonly log = makeLog([1, 1, 1, 1]);
   readonly confirming: number[] = [];
-  readonly answers: (TailAnswer | string)[] = [];
+  readonly answers: (TailResponse | string)[] = [];
   applied = 2;
   now = 0;
-  behind: Behind | undefined;
+  behind: Staleness | undefined;
   private readonly timers: { readonly at: number; readonly act: () => void }[] = [];
   readonly reads: Reads;
 
@@ -30,8 +30,8 @@ class Bench {
       firstIndex: 0,
       tailsMax: 2,
       readsMax: 2,
-      behind: () => this.behind,
-      tailsWait: (count) => void count,
+      staleness: () => this.behind,
+      onPeakTails: (count) => void count,
       get appliedIndex() {
         return bench.applied;
       },
@@ -93,7 +93,7 @@ describe("reads of a replica", () => {
   for (const wait of [0, 50]) {
     it(`do not tell "nothing yet" after ${wait} us while the node hears of nothing new`, () => {
       const bench = new Bench();
-      bench.behind = { why: "it knows no leader", lasting: false };
+      bench.behind = { why: "it knows no leader", permanent: false };
       bench.tail(3, wait, false);
       if (wait > 0) expect(bench.answers, "a leader may be known by then").to.deep.equal([]);
       bench.advance(50);
@@ -104,7 +104,7 @@ describe("reads of a replica", () => {
 
   it("tell it when a leader is known again by the end of the wait", () => {
     const bench = new Bench();
-    bench.behind = { why: "it knows no leader", lasting: false };
+    bench.behind = { why: "it knows no leader", permanent: false };
     bench.tail(3, 50, false);
     bench.behind = undefined;
     bench.advance(50);
@@ -113,7 +113,7 @@ describe("reads of a replica", () => {
 
   it("keep nobody waiting where nothing will come, and give what is there", () => {
     const bench = new Bench();
-    bench.behind = { why: "the node is failed (write failed)", lasting: true };
+    bench.behind = { why: "the node is failed (write failed)", permanent: true };
     bench.tail(3, 50, false);
     expect(bench.answers).to.deep.equal(["unavailable"]);
     bench.tail(1, 50, false);
@@ -122,7 +122,7 @@ describe("reads of a replica", () => {
 
   it("leave it to the majority whether there is nothing yet, where that is asked for", () => {
     const bench = new Bench();
-    bench.behind = { why: "the node is failed (write failed)", lasting: true };
+    bench.behind = { why: "the node is failed (write failed)", permanent: true };
     bench.tail(3, 50, true);
     bench.advance(50);
     expect(bench.confirming).to.deep.equal([1]);

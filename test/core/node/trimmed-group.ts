@@ -4,8 +4,8 @@ import type { Application, Command } from "#core/commitlog/application";
 import { noOutcome } from "#core/commitlog/application";
 import { SnapshotMap } from "#core/commitlog/snapshot-map";
 import type { Group } from "#core/node/group";
-import type { Keeping } from "#core/node/keeping";
 import { Node } from "#core/node/node";
+import type { Retention } from "#core/node/snapshot/retention";
 import { Cluster } from "#sim/cluster";
 import { FaultBudget } from "#sim/fault-budget";
 import { simulatedLimits } from "#sim/log/core-node";
@@ -48,7 +48,7 @@ export class TrimmedGroup {
   readonly world: World;
   private readonly nodes = new Map<NodeId, { readonly node: Node; readonly registers: Registers }>();
 
-  constructor(seed: number, nodes: number, keeping: (node: NodeId) => Keeping | undefined) {
+  constructor(seed: number, nodes: number, keeping: (node: NodeId) => Retention | undefined) {
     const settings = drawSettings({}, new SeededRandom(seed), {});
     this.world = new World({ seed, settings, recording: false, replay: undefined });
     this.cluster = new Cluster(this.world, {

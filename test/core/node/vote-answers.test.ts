@@ -14,8 +14,8 @@ function answersBy(reached: string): number {
       sent += 1;
       return true;
     },
-    directoryOf: () => latest,
-    isReached: (_: NodeId, directory: string) => directory === reached,
+    directoryIdOf: () => latest,
+    isConnectedTo: (_: NodeId, directory: string) => directory === reached,
     events: { roleChanged: () => undefined },
   });
   const question = { type: "request-vote", term: 3, lastIndex: 1, lastTerm: 2, transfer: true } as const;

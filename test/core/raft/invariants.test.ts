@@ -6,7 +6,7 @@ import {
   assertKeepsCommitted,
   assertOneLeader,
   checkStep,
-  firstChecked,
+  initialPreviousStep,
 } from "#core/raft/invariants";
 import { RaftState } from "#core/raft/state";
 import { group, makeLog, node, nodes, raftConfig, raftStart, TraceLog } from "../../support/raft-machine.ts";
@@ -118,7 +118,7 @@ describe("Raft's invariants", () => {
   for (const [sentence, begin, breakIt] of broken) {
     it(`asserts: ${sentence}`, () => {
       const s = begin();
-      const checked = firstChecked(s);
+      const checked = initialPreviousStep(s);
       checkStep(s, checked);
       breakIt(s);
       expect(() => checkStep(s, checked)).to.throw(AssertionError, sentence);

@@ -78,8 +78,8 @@ class Model {
     });
     expect(log.entryAt(entries.length)).to.equal(undefined);
     for (let i = -1; i < entries.length; i++) {
-      expect(log.knowsEnd(i)).to.equal(i >= log.windowFirst - 1);
-      if (log.knowsEnd(i)) {
+      expect(log.hasEndInMemory(i)).to.equal(i >= log.windowFirst - 1);
+      if (log.hasEndInMemory(i)) {
         const end = endOfLog(entries.slice(0, i + 1));
         expect([log.chainAt(i), log.posAfter(i)]).to.deep.equal([end.chainCrc, end.pos]);
       }
@@ -87,7 +87,7 @@ class Model {
     const bytes = entries.slice(log.windowFirst).reduce((sum, entry) => sum + entry.size, 0);
     expect(log.windowBytes).to.equal(bytes);
     const undurable = entries.slice(this.durable + 1).reduce((sum, entry) => sum + entry.size, 0);
-    expect(log.undurableBytes).to.equal(undurable);
+    expect(log.unsyncedBytes).to.equal(undurable);
   }
 }
 

@@ -35,10 +35,10 @@ describe("a read-only node", () => {
       timeOut(m);
       const asked = m.sent("pre-vote");
       expect(asked).to.have.length(2);
-      for (const message of asked) expect(message).to.include({ term: 4, yields: true });
+      for (const message of asked) expect(message).to.include({ term: 4, lowPriority: true });
       const writable = new Machine({ term: 3, log: [1, 3] });
       timeOut(writable);
-      expect(writable.sent("pre-vote")[0]).to.not.have.property("yields");
+      expect(writable.sent("pre-vote")[0]).to.not.have.property("lowPriority");
     });
   }
 
@@ -68,11 +68,11 @@ describe("a read-only node", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     for (let n = 0; n < 4; n++) {
       timeOut(m);
-      m.receive(1, { type: "pre-vote-result", term: 3, granted: false, objects: true });
+      m.receive(1, { type: "pre-vote-result", term: 3, granted: false, veto: true });
       expect(m.raft.view.role, `objection ${n}`).to.equal("follower");
     }
     timeOut(m);
-    m.receive(1, { type: "pre-vote-result", term: 3, granted: false, objects: true });
+    m.receive(1, { type: "pre-vote-result", term: 3, granted: false, veto: true });
     expect(m.raft.view.role).to.equal("pre-candidate");
     m.receive(2, { type: "pre-vote-result", term: 4, granted: true });
     expect(m.raft.view.role).to.equal("candidate");
@@ -82,17 +82,17 @@ describe("a read-only node", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     for (let n = 0; n < 4; n++) {
       timeOut(m);
-      m.receive(1, { type: "pre-vote-result", term: 3, granted: false, objects: true });
+      m.receive(1, { type: "pre-vote-result", term: 3, granted: false, veto: true });
     }
     m.receive(2, heartbeatOf(3));
     timeOut(m);
-    m.receive(1, { type: "pre-vote-result", term: 3, granted: false, objects: true });
+    m.receive(1, { type: "pre-vote-result", term: 3, granted: false, veto: true });
     expect(m.raft.view.role).to.equal("follower");
   });
 
   it("votes for a candidate as any other does", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
-    m.receive(1, { type: "pre-vote", term: 4, lastIndex: 1, lastTerm: 3, yields: true });
+    m.receive(1, { type: "pre-vote", term: 4, lastIndex: 1, lastTerm: 3, lowPriority: true });
     expect(m.sent("pre-vote-result")[0]).to.include({ granted: true });
     m.receive(1, requestVote(4, 1, 3));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true });
@@ -107,7 +107,7 @@ describe("a read-only node", () => {
 });
 
 describe("a writable voter, asked by a read-only one", () => {
-  const asked = { type: "pre-vote", term: 4, lastIndex: 1, lastTerm: 3, yields: true } as const;
+  const asked = { type: "pre-vote", term: 4, lastIndex: 1, lastTerm: 3, lowPriority: true } as const;
 
   it("objects when its own log is as complete, and campaigns soon", () => {
     for (const log of [
@@ -116,7 +116,7 @@ describe("a writable voter, asked by a read-only one", () => {
     ]) {
       const m = new Machine({ term: 3, log });
       m.receive(1, asked);
-      expect(m.sent("pre-vote-result")[0]).to.include({ granted: false, objects: true });
+      expect(m.sent("pre-vote-result")[0]).to.include({ granted: false, veto: true });
       expect(m.raft.deadline() - m.now).to.be.at.most(50_000);
     }
   });
@@ -126,7 +126,7 @@ describe("a writable voter, asked by a read-only one", () => {
       const m = new Machine({ term: 3, log });
       m.receive(1, asked);
       expect(m.sent("pre-vote-result")[0]).to.include({ granted: true });
-      expect(m.sent("pre-vote-result")[0]).to.not.have.property("objects");
+      expect(m.sent("pre-vote-result")[0]).to.not.have.property("veto");
     }
   });
 
@@ -134,11 +134,11 @@ describe("a writable voter, asked by a read-only one", () => {
     const hearing = new Machine({ term: 3, log: [1, 3] });
     hearing.receive(2, heartbeatOf(3));
     hearing.receive(1, asked);
-    expect(hearing.sent("pre-vote-result")[0]).to.not.have.property("objects");
+    expect(hearing.sent("pre-vote-result")[0]).to.not.have.property("veto");
     const damaged = new Machine({ term: 3, log: [1, 3] });
     damaged.step({ type: "participation", now: damaged.now, participation: "none" });
     damaged.receive(1, asked);
-    expect(damaged.sent("pre-vote-result")[0]).to.not.have.property("objects");
+    expect(damaged.sent("pre-vote-result")[0]).to.not.have.property("veto");
   });
 });
 

@@ -7,7 +7,7 @@ import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { runTask } from "#core/base/task";
 import { DiskFault } from "#core/io/disk";
-import { outlineOf } from "#core/storage/outline";
+import { manifestOf } from "#core/storage/format/manifest";
 
 const state = [Uint8Array.of(1, 2, 3), new Uint8Array(700).fill(9)];
 
@@ -35,7 +35,7 @@ const termsOf = (entries: readonly Entry[]): { firstIndex: number; term: number 
 function checkpoint(log: TestLog, entries: readonly Entry[], chunks = state): { done?: boolean | undefined } {
   const told: { done?: boolean | undefined } = {};
   const end = endOfAll(entries.slice(0, -4), emptyLogEnd);
-  const outline = outlineOf(log.store.writer, end, termsOf(entries));
+  const outline = manifestOf(log.store.writer, end, termsOf(entries));
   if (outline === undefined) throw new Error("the log has nothing to outline");
   const task = log.store.writer.checkpoint.write({ end, at: 7 }, outline, chunks.values());
   runTask(task, (error, done) => {
@@ -118,7 +118,7 @@ describe("a checkpoint", () => {
     log.disk.run();
     const harms: ((disk: MemoryDisk) => void)[] = [
       (disk) => disk.erase("g0/segment-0000000002"),
-      (disk) => disk.plant("g0/segment-0000000002", disk.content("g0/segment-0000000002").slice(0, 5_000)),
+      (disk) => disk.putFile("g0/segment-0000000002", disk.content("g0/segment-0000000002").slice(0, 5_000)),
       (disk) => disk.flip("g0/segment-0000000002", 20),
     ];
     for (const harm of harms) {
@@ -148,7 +148,7 @@ describe("a checkpoint", () => {
     expect(open(next.disk.crashed(() => 0)).recovered.damage).to.deep.equal([range]);
     // Mended, the log is outlined again.
     if (range === undefined) throw new Error("nothing was damaged");
-    expect(next.mend(entries.slice(range.first, range.last + 1))).to.equal(true);
+    expect(next.repair(entries.slice(range.first, range.last + 1))).to.equal(true);
     expect(next.readAll().map(recordOf)).to.deep.equal(entries.map(recordOf));
     const told = checkpoint(next, entries);
     next.disk.run();

@@ -16,7 +16,7 @@ describe("a mending that waits behind an append for a full disk", () => {
     disk.run();
     expect(log.store.durableIndex).to.be.lessThan(lengths.length - 1);
     const told: unknown[] = [];
-    log.store.mend(makeEntries(emptyLogEnd, 1, [10]), (error, mended) => told.push({ error, mended }));
+    log.store.repair(makeEntries(emptyLogEnd, 1, [10]), (error, mended) => told.push({ error, mended }));
     disk.run();
     log.close();
     expect(told).to.deep.equal([{ error: undefined, mended: false }]);

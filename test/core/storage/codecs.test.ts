@@ -14,13 +14,24 @@ import {
   decodeBatchHeader,
   directorySeed,
   encodeBatchHeader,
-  placeSeed,
-} from "#core/storage/batch";
-import { alignUp, frameBytes, placeOf, positionOf, segmentHeaderBytes } from "#core/storage/format";
-import type { Identity } from "#core/storage/identity";
-import { decodeIdentity, encodeIdentity } from "#core/storage/identity";
-import { decodeSlot, encodeSlot, noCut } from "#core/storage/meta";
-import { decodeSegmentHeader, encodeSegmentHeader, segmentName, segmentNumber } from "#core/storage/segment";
+  positionSeed,
+} from "#core/storage/format/batch";
+import {
+  alignUp,
+  frameBytes,
+  positionOf,
+  segmentHeaderBytes,
+  toFilePosition,
+} from "#core/storage/format/format";
+import type { Identity } from "#core/storage/format/identity";
+import { decodeIdentity, encodeIdentity } from "#core/storage/format/identity";
+import { decodeSlot, encodeSlot, noTruncation } from "#core/storage/format/meta";
+import {
+  decodeSegmentHeader,
+  encodeSegmentHeader,
+  segmentName,
+  segmentNumber,
+} from "#core/storage/format/segment";
 import { SparseIndex } from "#core/storage/sparse-index";
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff });
@@ -31,7 +42,7 @@ const logEnd: fc.Arbitrary<LogEnd> = fc.record({
   chainCrc: u32,
   pos: u53,
 });
-const seed = directorySeed(identity.incarnation);
+const seed = directorySeed(identity.directoryId);
 
 const batchHeader = fc.record({
   generation: u32,
@@ -81,7 +92,15 @@ describe("storage codecs", () => {
       expect(decodeBatchHeader(changed, 0, seed, 4_096), `byte ${at}`).to.equal(undefined);
     });
     const segment = encodeSegmentHeader(
-      { ...identity, number: 3, generation: 1, previous, syncedPosition: 9, fileBytes: 65_536 },
+      {
+        ...identity,
+        incarnation: identity.directoryId,
+        number: 3,
+        generation: 1,
+        previous,
+        syncedPosition: 9,
+        fileBytes: 65_536,
+      },
       seed,
     );
     expect(decodeSegmentHeader(segment, 0, seed, 3)).to.deep.equal({
@@ -151,13 +170,13 @@ describe("storage codecs", () => {
         .with.property("code", "damaged");
     }
     const meta = { term: 3, votedFor: "n-2" as NodeId, peers: [] };
-    const slot = encodeSlot({ sequence: 8, meta, cut: noCut }, seed, 1);
+    const slot = encodeSlot({ sequence: 8, meta, cut: noTruncation }, seed, 1);
     expect(() => decodeSlot(slot, seed, 1))
       .to.throw(LogError)
       .with.property("code", "damaged");
     // The sequence: more than 53 bits.
     slot[10] = 0xff;
-    putU32(slot, 4, crc32c(slot, 8, slot.length, placeSeed(seed, 1)));
+    putU32(slot, 4, crc32c(slot, 8, slot.length, positionSeed(seed, 1)));
     expect(() => decodeSlot(slot, seed, 1))
       .to.throw(LogError)
       .with.property("code", "damaged");
@@ -166,7 +185,7 @@ describe("storage codecs", () => {
   it("positions and names of segments are told back", () => {
     fc.assert(
       fc.property(fc.nat(0x1f_ffff), u32, (segment, offset) => {
-        expect(placeOf(positionOf(segment, offset))).to.deep.equal({ segment, offset });
+        expect(toFilePosition(positionOf(segment, offset))).to.deep.equal({ segment, offset });
         expect(segmentNumber(segmentName(segment))).to.equal(segment);
         expect(positionOf(segment, offset)).to.be.lessThan(
           positionOf(segment + (segment < 0x1f_ffff ? 1 : 0), 0xffffffff) + 1,
@@ -205,11 +224,11 @@ describe("storage codecs", () => {
             expect(found?.first).to.be.at.most(wanted);
             expect((exact?.position ?? 0) - (found?.position ?? 0)).to.be.lessThan(500);
           }
-          index.cut(4_097);
+          index.truncate(4_097);
           expect(index.find(first)).to.deep.equal(
             batches.length > 0 ? { segment: 0, offset: 4_096 } : undefined,
           );
-          index.cut(0);
+          index.truncate(0);
           expect(index.find(first)).to.equal(undefined);
         },
       ),
@@ -222,11 +241,11 @@ describe("storage codecs", () => {
     const disk = new MemoryDisk();
     disk.makeDirectory("g0", () => undefined);
     disk.run();
-    disk.plant("g0/identity", golden("v1-identity.txt"));
-    disk.plant("g0/meta", golden("v1-meta.bin"));
+    disk.putFile("g0/identity", golden("v1-identity.txt"));
+    disk.putFile("g0/meta", golden("v1-meta.bin"));
     const segment = new Uint8Array(8_192);
     segment.set(golden("v1-segment.bin"));
-    disk.plant("g0/segment-0000000000", segment);
+    disk.putFile("g0/segment-0000000000", segment);
     const { recovered, store, ...log } = new TestLog(disk, {
       ...smallOptions,
       cluster: "0123456789abcdef0123456789abcdef",

@@ -8,8 +8,8 @@ import { nodeId } from "#core/base/brand";
 import { getU32 } from "#core/base/bytes";
 import { emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
-import { batchMagic } from "#core/storage/batch";
-import { openStore } from "#core/storage/open-store";
+import { batchMagic } from "#core/storage/format/batch";
+import { openStore } from "#core/storage/recovery/open-store";
 import type { LogStep } from "../../support/log-model.ts";
 import { ModelledLog } from "../../support/log-model.ts";
 
@@ -182,7 +182,7 @@ describe("a crash", () => {
     expect(again.recovered.damage).to.deep.equal([{ first: 1, last: 1 }]);
     expect(again.recovered.end.index).to.equal(3);
     expect(again.read(2, 9_000).entries.map(recordOf)).to.deep.equal(all.slice(2, 4).map(recordOf));
-    expect(again.mend(all.slice(1, 2))).to.equal(true);
+    expect(again.repair(all.slice(1, 2))).to.equal(true);
     expect(again.readAll().map(recordOf)).to.deep.equal(all.slice(0, 4).map(recordOf));
   });
 

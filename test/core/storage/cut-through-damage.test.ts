@@ -60,7 +60,7 @@ function harmed({ from, bytes }: Case): MemoryDisk {
     const content = disk.content(name);
     const begin = Math.max(4_096, from - number * 8_192);
     const end = Math.min(content.length, from + bytes - number * 8_192);
-    if (end > begin) disk.plant(name, content.fill(0, begin, end));
+    if (end > begin) disk.putFile(name, content.fill(0, begin, end));
   });
   return disk;
 }
@@ -68,7 +68,7 @@ function harmed({ from, bytes }: Case): MemoryDisk {
 /** Puts copies in place, whole or one by one. */
 function mend(log: TestLog, copies: readonly Entry[], pieces: boolean): void {
   let left = copies;
-  while (left.length > 0 && log.store.damage().length > 0) {
+  while (left.length > 0 && log.store.corruptIndexes().length > 0) {
     const piece = pieces ? left.slice(0, 1) : left;
     left = left.slice(piece.length);
     let placed: boolean | undefined;
@@ -76,11 +76,11 @@ function mend(log: TestLog, copies: readonly Entry[], pieces: boolean): void {
       if (error !== undefined) throw error;
       placed = value;
     };
-    log.store.mend(piece, done, pieces ? endOf(piece[0] as Entry) : undefined);
+    log.store.repair(piece, done, pieces ? endOf(piece[0] as Entry) : undefined);
     log.disk.run();
     expect(placed, "the leader's records fit").to.equal(true);
   }
-  expect(log.store.damage()).to.deep.equal([]);
+  expect(log.store.corruptIndexes()).to.deep.equal([]);
 }
 
 /** The leader's log in place of the damaged end of a follower's. */
@@ -115,7 +115,8 @@ function cut(log: TestLog, { kept, others, fresh }: Wanted, { crashAfter, kept: 
   const again = new TestLog(crashed, options);
   // What a follower whose log ends where the leader's does, or is the old one still, is sent.
   const { index } = again.recovered.end;
-  const cutBefore = again.store.damage().some(({ last }) => last === end.index) || index < end.index + 1;
+  const cutBefore =
+    again.store.corruptIndexes().some(({ last }) => last === end.index) || index < end.index + 1;
   if (!cutBefore) again.store.truncate(from, end);
   const done = cutBefore ? index + 1 - from : 0;
   if (fresh.length > done) again.store.append(fresh.slice(done));
@@ -135,7 +136,7 @@ describe("a log that is cut within damage", () => {
     // The first batch's header: three records.
     disk.flip(name, 4_096 + 5);
     const log = reopened(disk);
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 2 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
     const kept = made.all.slice(0, 1);
     const fresh = makeEntries(endOfAll(kept, emptyLogEnd), 2, [10, 20]);
     log.store.truncate(1, endOfAll(kept, emptyLogEnd));
@@ -153,7 +154,7 @@ describe("a log that is cut within damage", () => {
     const [name] = segmentsOf(disk) as [string];
     disk.flip(name, 4_096 + 5);
     const log = reopened(disk);
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 2 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
     // What could not be read can be read for the cut.
     log.disk.flip(name, 4_096 + 5);
     const kept = made.all.slice(0, 1);
@@ -161,7 +162,7 @@ describe("a log that is cut within damage", () => {
     const fresh = makeEntries(endOfAll(kept, emptyLogEnd), 2, [10, 20]);
     log.store.append(fresh);
     log.disk.run();
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 0 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 0 }]);
     mend(log, kept, false);
     expectLog(log, { kept, others: [], fresh });
   });
@@ -172,7 +173,7 @@ describe("a log that is cut within damage", () => {
     fc.assert(
       fc.property(cases, (sample) => {
         let log = reopened(harmed(sample));
-        const [hole] = log.store.damage();
+        const [hole] = log.store.corruptIndexes();
         const count = Math.min(sample.lengths.length, hole === undefined ? 0 : hole.last - hole.first);
         if (hole === undefined || count === 0) return;
         through += 1;
@@ -184,7 +185,7 @@ describe("a log that is cut within damage", () => {
         mend(log, wanted.others, sample.pieces);
         expectLog(log, wanted);
         log = reopened(log.disk);
-        expect(log.store.damage()).to.deep.equal([]);
+        expect(log.store.corruptIndexes()).to.deep.equal([]);
         expectLog(log, wanted);
       }),
       { numRuns: 1_000, seed: 2973, examples: [[begunTwice]] },

@@ -86,7 +86,7 @@ export function recoverDamaged(disk: MemoryDisk, all: readonly Entry[], zerosLos
       expect(before.pos).to.equal(entry.pos);
     }
   }
-  expect(log.store.damage()).to.deep.equal(recovered.damage);
+  expect(log.store.corruptIndexes()).to.deep.equal(recovered.damage);
   return log;
 }
 
@@ -104,9 +104,9 @@ function expectDamagedOrWhole(log: TestLog, entry: Entry): void {
 /** Mends with a peer's copies and checks that the log is what it was, now and after a crash. */
 export function mendAll(log: TestLog, all: readonly Entry[]): void {
   for (const { first, last } of log.recovered.damage) {
-    expect(log.mend(all.slice(first, last + 1))).to.equal(true);
+    expect(log.repair(all.slice(first, last + 1))).to.equal(true);
   }
-  expect(log.store.damage()).to.deep.equal([]);
+  expect(log.store.corruptIndexes()).to.deep.equal([]);
   expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
   const again = new TestLog(
     log.disk.crashed(() => 0),

@@ -25,7 +25,7 @@ class Follower {
     const { end, terms } = this.log.recovered;
     const start = { hardState: { term, votedFor: "" as const }, end, terms };
     this.raft = new Raft(raftConfig(node(0), nodes(3)), start, () => 0, new TraceLog(), group);
-    const first = this.log.store.damage()[0]?.first;
+    const first = this.log.store.corruptIndexes()[0]?.first;
     const participation = first === undefined ? "full" : "none";
     const intactTo = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     this.step({ type: "participation", now: 1, participation, intactTo });
@@ -82,7 +82,7 @@ describe("records that a cut within damage took away", () => {
       const disk = ownDisk();
       flipRecord1(disk);
       const follower = new Follower(disk);
-      expect(follower.log.store.damage()).to.deep.equal([{ first: 1, last: 4 }]);
+      expect(follower.log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 4 }]);
       if (when === "before") flipRecord1(follower.log.disk);
       // 1 and 2 are of a term that lies between those around the damage; 3 conflicts.
       follower.receive(0, 3, 0);
@@ -95,8 +95,8 @@ describe("records that a cut within damage took away", () => {
 
       const again = new Follower(follower.log.disk);
       again.receive(5, 5, 5);
-      const [hole] = again.log.store.damage();
-      if (hole !== undefined) again.log.mend(leaders.slice(hole.first, hole.last + 1));
+      const [hole] = again.log.store.corruptIndexes();
+      if (hole !== undefined) again.log.repair(leaders.slice(hole.first, hole.last + 1));
       expectLeaders(again.log, again.matched);
       expect(again.log.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
     });
@@ -111,8 +111,8 @@ describe("records that a cut within damage took away", () => {
       log.disk.run();
       if (when === "after") flipRecord1(log.disk);
       const again = reopened(log.disk);
-      expect(again.store.damage()).to.deep.equal([{ first: 1, last: 2 }]);
-      expect(again.mend(leaders.slice(1, 3))).to.equal(true);
+      expect(again.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 2 }]);
+      expect(again.repair(leaders.slice(1, 3))).to.equal(true);
       expect(again.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
     });
   }

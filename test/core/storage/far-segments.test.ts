@@ -5,10 +5,10 @@ import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from
 import { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
-import { directorySeed } from "#core/storage/batch";
-import { positionOf, segmentHeaderBytes, segmentNumberMax } from "#core/storage/format";
-import { emptyMeta, encodeSlot, slotBytes } from "#core/storage/meta";
-import { segmentName } from "#core/storage/segment";
+import { directorySeed } from "#core/storage/format/batch";
+import { positionOf, segmentHeaderBytes, segmentNumberMax } from "#core/storage/format/format";
+import { emptyMeta, encodeSlot, slotBytes } from "#core/storage/format/meta";
+import { segmentName } from "#core/storage/format/segment";
 
 /** An empty log that begins in a segment, as if all before had gone. */
 function farDisk(segment: number): MemoryDisk {
@@ -19,9 +19,9 @@ function farDisk(segment: number): MemoryDisk {
   const record = { sequence: 9, meta: emptyMeta, cut, committed: start, start };
   const slots = new Uint8Array(2 * slotBytes);
   for (const slot of [0, 1])
-    slots.set(encodeSlot(record, directorySeed(identity.incarnation), slot), slot * slotBytes);
-  disk.plant("g0/meta", slots);
-  disk.plant(`g0/${segmentName(segment)}`, new Uint8Array(8_192));
+    slots.set(encodeSlot(record, directorySeed(identity.directoryId), slot), slot * slotBytes);
+  disk.putFile("g0/meta", slots);
+  disk.putFile(`g0/${segmentName(segment)}`, new Uint8Array(8_192));
   return disk.crashed(() => 0);
 }
 

@@ -22,10 +22,10 @@ function cutAfter(calls: number, whole: boolean): Late {
   flipRecord1(disk);
   const log = reopened(disk);
   log.disk.run();
-  expect(log.store.damage()).to.deep.equal([{ first: 1, last: 4 }]);
+  expect(log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 4 }]);
   const copies = own.slice(1, whole ? 5 : 3);
   const late: { placed: boolean | undefined } = { placed: undefined };
-  log.store.mend(
+  log.store.repair(
     copies,
     (_error, placed) => {
       late.placed = placed;
@@ -57,8 +57,8 @@ describe("copies of damaged records that a cut makes other ones", () => {
         expect(placed).to.equal(over);
         if (over) break;
         expect(log.failures).to.deep.equal([]);
-        expect(log.store.damage()).to.deep.equal([{ first: 1, last: 2 }]);
-        expect(log.mend(leaders.slice(1, 3)), "the leader's records fit").to.equal(true);
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 2 }]);
+        expect(log.repair(leaders.slice(1, 3)), "the leader's records fit").to.equal(true);
         expect(log.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
         const again = reopened(log.disk.crashed(() => 0));
         expect(again.recovered.damage).to.deep.equal([]);
@@ -77,13 +77,13 @@ describe("copies of damaged records that a cut makes other ones", () => {
       log.store.truncate(3, endOf(leaders[2] as Entry));
       log.store.append(leaders.slice(3));
       for (let call = 0; call < calls; call++) log.disk.step();
-      if (log.store.damage()[0]?.last === 2) break;
+      if (log.store.corruptIndexes()[0]?.last === 2) break;
       // What is left of the hole could take the first two of these, were they the leader's.
       const placed: boolean[] = [];
-      log.store.mend([...leaders.slice(1, 3), ...own.slice(3, 5)], (_error, value) => placed.push(value));
+      log.store.repair([...leaders.slice(1, 3), ...own.slice(3, 5)], (_error, value) => placed.push(value));
       log.disk.run();
       expect(placed).to.deep.equal([false]);
-      expect(log.mend(leaders.slice(1, 3))).to.equal(true);
+      expect(log.repair(leaders.slice(1, 3))).to.equal(true);
     }
   });
 });

@@ -5,7 +5,7 @@ import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault, isFull } from "#core/io/disk";
-import { slotBytes } from "#core/storage/meta";
+import { slotBytes } from "#core/storage/format/meta";
 
 describe("a log's directory", () => {
   it("makes an empty directory, and finds it again", () => {
@@ -22,7 +22,7 @@ describe("a log's directory", () => {
     ]);
     first.close();
     const second = new TestLog(disk.crashed(() => 0));
-    expect(second.recovered.identity?.incarnation).to.equal("0123456789abcdef");
+    expect(second.recovered.identity?.directoryId).to.equal("0123456789abcdef");
     expect(second.recovered).to.deep.include({ tornBytes: 0, damage: [], terms: [], end: emptyLogEnd });
   });
 

@@ -28,7 +28,7 @@ function place(log: TestLog, entries: readonly Entry[], upTo: LogEnd): boolean {
     if (error !== undefined) throw error;
     result = placed;
   };
-  log.store.mend(entries, done, upTo);
+  log.store.repair(entries, done, upTo);
   log.disk.run();
   if (result === undefined) throw new Error("a piece was not answered");
   return result;
@@ -41,7 +41,7 @@ function reopened(disk: MemoryDisk): TestLog {
 }
 
 function expectWhole(log: TestLog): void {
-  expect(log.store.damage()).to.deep.equal([]);
+  expect(log.store.corruptIndexes()).to.deep.equal([]);
   expect(log.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
 }
 
@@ -64,7 +64,7 @@ function hurt(disk: MemoryDisk, how: typeof hurts extends fc.Arbitrary<infer T> 
     else {
       for (let at = from; at < Math.min(from + length, content.length); at++)
         content[at] = kind === "zero" ? 0 : (at * 131 + 7) & 255;
-      disk.plant(name, content);
+      disk.putFile(name, content);
     }
   }
 }
@@ -84,9 +84,9 @@ describe("damage that is mended in pieces", () => {
         let key = seed;
         let turn = 0;
         const crashesLeft = crashes.slice();
-        for (let next = -1; log.store.hole() !== undefined; turn++) {
+        for (let next = -1; log.store.corruptRange() !== undefined; turn++) {
           expect(turn, "it ends").to.be.lessThan(500);
-          const { before, after } = log.store.hole() as { before: LogEnd; after: LogEnd };
+          const { before, after } = log.store.corruptRange() as { before: LogEnd; after: LogEnd };
           largest = Math.max(largest, after.index - before.index);
           const from = Math.max(next, before.index + 1);
           const to = Math.min(after.index + 1, from + (sizes[turn % sizes.length] ?? 1));
@@ -98,7 +98,7 @@ describe("damage that is mended in pieces", () => {
             continue;
           }
           log.disk.run();
-          log.store.mend(piece, () => undefined, endOf(piece[piece.length - 1] as Entry));
+          log.store.repair(piece, () => undefined, endOf(piece[piece.length - 1] as Entry));
           for (let calls = crash; calls > 0; calls--) log.disk.step();
           log = reopened(
             log.disk.crashed((choices) => {
@@ -125,7 +125,7 @@ describe("damage that is mended in pieces", () => {
     const inBatch = reopened(disk);
     expect(inBatch.recovered.damage).to.deep.equal([{ first: 1, last: 3 }]);
     expect(place(inBatch, made.all.slice(1, 2), endOf(made.all[1] as Entry))).to.equal(true);
-    expect(inBatch.store.damage()).to.deep.equal([{ first: 2, last: 3 }]);
+    expect(inBatch.store.corruptIndexes()).to.deep.equal([{ first: 2, last: 3 }]);
     const lost = made.disk.crashed(() => 0);
     lost.flip(names[0] as string, 4_096 + 5);
     const log = reopened(lost);
@@ -133,7 +133,7 @@ describe("damage that is mended in pieces", () => {
     for (const index of [0, 1, 2]) {
       const entry = made.all[index] as Entry;
       expect(place(log, [entry], endOf(entry))).to.equal(true);
-      expect(log.store.damage()).to.deep.equal([{ first: 0, last: 3 }]);
+      expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 3 }]);
     }
     expect(place(log, made.all.slice(3, 4), endOf(made.all[3] as Entry))).to.equal(true);
     expectWhole(log);
@@ -151,7 +151,7 @@ describe("damage that is mended in pieces", () => {
     expect(place(log, [b], endOf(b)), "the first is missing").to.equal(false);
     expect(place(log, beyond, endOf(beyond[5] as Entry)), "more than the hole").to.equal(false);
     expect(place(log, other, endOf(other[3] as Entry)), "a chain into something else").to.equal(false);
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 3 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 3 }]);
     expect(place(log, [a], endOf(a))).to.equal(true);
     expect(place(log, [a], endOf(a)), "begun anew").to.equal(true);
     expect(place(log, made.all.slice(1, 4), endOf(made.all[3] as Entry))).to.equal(true);
@@ -166,7 +166,7 @@ describe("damage that is mended in pieces", () => {
     const kept = made.all.slice(0, 3);
     log.store.truncate(3, endOfAll(kept, emptyLogEnd));
     log.disk.run();
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 2 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
     expect(place(log, made.all.slice(1, 2), endOf(made.all[1] as Entry))).to.equal(false);
     for (const entry of kept) expect(place(log, [entry], endOf(entry))).to.equal(true);
     expect(log.readAll().map(recordOf)).to.deep.equal(kept.map(recordOf));

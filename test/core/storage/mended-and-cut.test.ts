@@ -22,7 +22,7 @@ describe("a record in the place of one that was mended and cut", () => {
     const rotten = disk.crashed(() => 0);
     for (const n of [0, 2]) rotten.flip(segment, bodyOf(n));
     const mended = new TestLog(rotten, options);
-    expect(mended.mend(all.slice(2))).to.equal(true);
+    expect(mended.repair(all.slice(2))).to.equal(true);
     mended.store.truncate(2);
     mended.disk.run();
     mended.store.append(makeEntries(endOfAll(all.slice(0, 2), emptyLogEnd), 2, [700]));

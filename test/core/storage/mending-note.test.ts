@@ -53,10 +53,10 @@ function harmed(harm: (disk: MemoryDisk) => void): TestLog {
 
 /** Begins to mend everything: each hole as a whole, or from its front in pieces of one record. */
 function beginMending(log: TestLog, pieces: boolean): void {
-  for (const { first, last } of log.store.damage()) {
+  for (const { first, last } of log.store.corruptIndexes()) {
     const copies = all.slice(first, last + 1);
-    if (!pieces) log.store.mend(copies, () => undefined);
-    else for (const copy of copies) log.store.mend([copy], () => undefined, endOf(copy));
+    if (!pieces) log.store.repair(copies, () => undefined);
+    else for (const copy of copies) log.store.repair([copy], () => undefined, endOf(copy));
   }
 }
 
@@ -67,16 +67,16 @@ describe("what a mending wrote", () => {
         let steps = 0;
         for (let more = true; more; steps++) {
           const log = harmed(harm);
-          expect(log.store.damage()).to.not.deep.equal([]);
+          expect(log.store.corruptIndexes()).to.not.deep.equal([]);
           beginMending(log, pieces);
           for (let n = 0; n < steps; n++) more = log.disk.step();
           const next = new TestLog(log.disk.killed(), options);
-          const told = next.store.damage();
+          const told = next.store.corruptIndexes();
           const dark = new TestLog(
             next.disk.crashed(() => 0),
             options,
           );
-          expect(dark.store.damage(), `after ${steps} calls`).to.deep.equal(told);
+          expect(dark.store.corruptIndexes(), `after ${steps} calls`).to.deep.equal(told);
         }
         expect(steps).to.be.greaterThan(4);
       });
@@ -105,12 +105,12 @@ describe("what a mending wrote", () => {
       }
       second.fault = () => undefined;
       const third = new TestLog(second.killed(), options);
-      const told = third.store.damage();
+      const told = third.store.corruptIndexes();
       expect(
         new TestLog(
           third.disk.crashed(() => 0),
           options,
-        ).store.damage(),
+        ).store.corruptIndexes(),
       ).to.deep.equal(told);
       if (opened !== undefined) break;
     }
@@ -124,25 +124,25 @@ describe("what a mending wrote", () => {
     };
     const untouched = rewrites(whole);
     const mended = harmed(harms["two records apart"] as (disk: MemoryDisk) => void);
-    expect(mended.mend(all.slice(0, 1))).to.equal(true);
+    expect(mended.repair(all.slice(0, 1))).to.equal(true);
     expect(rewrites(mended.disk), "one hole is left").to.be.greaterThan(untouched);
-    expect(mended.mend(all.slice(2, 3))).to.equal(true);
+    expect(mended.repair(all.slice(2, 3))).to.equal(true);
     expect(rewrites(mended.disk)).to.equal(untouched);
     expect(mended.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
     const cut = harmed(harms["two records apart"] as (disk: MemoryDisk) => void);
-    expect(cut.mend(all.slice(0, 1))).to.equal(true);
+    expect(cut.repair(all.slice(0, 1))).to.equal(true);
     cut.store.truncate(2);
     cut.disk.run();
     cut.close();
     const again = new TestLog(cut.disk.killed(), options);
-    expect(again.store.damage()).to.deep.equal([]);
+    expect(again.store.corruptIndexes()).to.deep.equal([]);
     expect(again.disk.done.filter(({ kind, path }) => kind === "sync" && path === meta).length).to.equal(2);
   });
 
   it("needs no room on a full disk", () => {
     const log = harmed(harms["the headers of two batches"] as (disk: MemoryDisk) => void);
     log.disk.capacityBytes = log.disk.usedBytes;
-    expect(log.mend(all.slice(1, 3))).to.equal(true);
-    expect(log.store.damage()).to.deep.equal([]);
+    expect(log.repair(all.slice(1, 3))).to.equal(true);
+    expect(log.store.corruptIndexes()).to.deep.equal([]);
   });
 });

@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { identity } from "#bench/storage/log-script";
 import type { MemoryDisk } from "#bench/storage/memory-disk";
 import { getU64 } from "#core/base/bytes";
-import { directorySeed } from "#core/storage/batch";
-import { decodeSegmentHeader } from "#core/storage/segment";
+import { directorySeed } from "#core/storage/format/batch";
+import { decodeSegmentHeader } from "#core/storage/format/segment";
 
 import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./damaged-log.ts";
 
@@ -11,7 +11,7 @@ describe("damage by what lies in the wrong place", () => {
   const made = makeLog();
 
   it("by a batch that was written to the wrong place is never taken for a batch", () => {
-    const other = makeLog({ ...identity, incarnation: "fedcba9876543210" });
+    const other = makeLog({ ...identity, directoryId: "fedcba9876543210" });
     const names = segmentsOf(made.disk);
     const batches: { name: string; offset: number; first: number; bytes: Uint8Array; from: MemoryDisk }[] =
       [];
@@ -34,7 +34,7 @@ describe("damage by what lies in the wrong place", () => {
         const disk = made.disk.crashed(() => 0);
         const content = disk.content(target.name);
         content.set(source.bytes, target.offset);
-        disk.plant(target.name, content);
+        disk.putFile(target.name, content);
         const { damage } = recoverDamaged(disk, made.all).recovered;
         // Only batches that were written over are lost: those that come before the next whole one.
         const hit = batches.filter((one) => one.from === made.disk && one.name === target.name);
@@ -46,10 +46,10 @@ describe("damage by what lies in the wrong place", () => {
   });
 
   it("by a segment of another directory is damage, though its records are the same", () => {
-    const other = makeLog({ ...identity, incarnation: "fedcba9876543210" });
+    const other = makeLog({ ...identity, directoryId: "fedcba9876543210" });
     const name = segmentsOf(made.disk)[1] as string;
     const disk = made.disk.crashed(() => 0);
-    disk.plant(name, other.disk.content(name));
+    disk.putFile(name, other.disk.content(name));
     const log = recoverDamaged(disk, made.all);
     expect(log.recovered.damage).to.have.length(1);
     mendAll(log, made.all);
@@ -59,7 +59,7 @@ describe("damage by what lies in the wrong place", () => {
     for (const [number, name] of segmentsOf(made.disk).slice(0, 3).entries()) {
       const disk = made.disk.crashed(() => 0);
       disk.flip(name, 30);
-      const seed = directorySeed(identity.incarnation);
+      const seed = directorySeed(identity.directoryId);
       expect(decodeSegmentHeader(disk.content(name), 0, seed, number)).to.equal(undefined);
       const log = recoverDamaged(disk, made.all);
       expect(log.recovered.damage).to.deep.equal([]);

@@ -7,7 +7,7 @@ import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault } from "#core/io/disk";
-import { openStore } from "#core/storage/open-store";
+import { openStore } from "#core/storage/recovery/open-store";
 import { options } from "./damaged-log.ts";
 
 /** Segments whose next one is written ahead in many steps. */
@@ -108,7 +108,7 @@ describe("a directory of which a file is gone", () => {
     append(log, all, [3_000], 2);
     expectRefused(without(disk, nameOf(1)), nameOf(1));
     const cutShort = disk.crashed(() => 0);
-    cutShort.plant(nameOf(1), cutShort.content(nameOf(1)).slice(0, 100));
+    cutShort.putFile(nameOf(1), cutShort.content(nameOf(1)).slice(0, 100));
     expect(() => new TestLog(cutShort, options)).to.throw(LogError, /truncated to 100 bytes/);
   });
 });

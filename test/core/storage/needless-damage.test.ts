@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { recordOf, TestLog } from "#bench/storage/log-script";
 import { endOf } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
-import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format";
+import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
 import { logOf, options, reopened, segmentsOf } from "./damaged-log.ts";
 
 describe("damage that a snapshot stands for", () => {
@@ -15,16 +15,16 @@ describe("damage that a snapshot stands for", () => {
         // Of the record's header: without it nothing tells where the next one begins.
         const at = segmentHeaderBytes + batchHeaderBytes + (all[bad]?.pos ?? 0);
         content.fill(255, at, at + 8);
-        disk.plant(name, content);
+        disk.putFile(name, content);
         const log = reopened(disk);
-        expect(log.store.damage()).to.deep.equal([{ first: bad, last: 7 }]);
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: bad, last: 7 }]);
 
-        log.store.forget(endOf(all[held] as (typeof all)[number]));
-        expect(log.store.damage()).to.deep.equal([{ first: held + 1, last: 7 }]);
-        expect(log.mend(all.slice(held + 1, 8))).to.equal(true);
+        log.store.ignoreCorruptionUpTo(endOf(all[held] as (typeof all)[number]));
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: held + 1, last: 7 }]);
+        expect(log.repair(all.slice(held + 1, 8))).to.equal(true);
         for (const entry of all.slice(held + 1))
           expect(log.read(entry.index, 1).entries.map(recordOf)).to.deep.equal([recordOf(entry)]);
-        expect(log.store.damage(), `${bad} is bad, ${held} is held`).to.deep.equal([]);
+        expect(log.store.corruptIndexes(), `${bad} is bad, ${held} is held`).to.deep.equal([]);
       }
     }
   });
@@ -33,7 +33,7 @@ describe("damage that a snapshot stands for", () => {
     for (let held = 0; held < 4; held++) {
       const { disk, all } = logOf([[[1, [40, 60, 0, 17, 300]]], [[2, [10, 20]]]]);
       const log = new TestLog(disk, options);
-      log.store.forget(endOf(all[held] as (typeof all)[number]));
+      log.store.ignoreCorruptionUpTo(endOf(all[held] as (typeof all)[number]));
       const name = segmentsOf(disk)[0] as string;
       // Without the header of their batch no record of it can be read.
       const content = disk.content(name).fill(255, segmentHeaderBytes, segmentHeaderBytes + batchHeaderBytes);

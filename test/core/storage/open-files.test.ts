@@ -74,7 +74,7 @@ describe("the open files of a log", () => {
     const made = ["a", "b", "c"].map((path) => {
       let kept: DiskFile | undefined;
       disk.open(path, "new", (_error, file) => {
-        kept = files.keep(path, file);
+        kept = files.adopt(path, file);
         kept.write(0, [new Uint8Array(9)], nothing);
       });
       disk.run();

@@ -65,10 +65,10 @@ describe("a cut of a log whose disk misreads", () => {
       log.store.append(more);
       log.disk.run();
       const wanted = [...kept, ...more];
-      for (let turn = 0; log.store.damage().length > 0; turn++) {
+      for (let turn = 0; log.store.corruptIndexes().length > 0; turn++) {
         expect(turn, "mending ends").to.be.lessThan(9);
-        const [range] = log.store.damage();
-        if (range !== undefined) expect(log.mend(wanted.slice(range.first, range.last + 1))).to.equal(true);
+        const [range] = log.store.corruptIndexes();
+        if (range !== undefined) expect(log.repair(wanted.slice(range.first, range.last + 1))).to.equal(true);
       }
       expect(log.readAll().map(recordOf)).to.deep.equal(wanted.map(recordOf));
       const again = new TestLog(

@@ -10,12 +10,12 @@ import { made, misread, misreads, places } from "./misread.ts";
 function mendRange(log: TestLog, range: { first: number; last: number }, pieces: boolean): void {
   const copies = made.all.slice(range.first, range.last + 1);
   if (!pieces) {
-    expect(log.mend(copies)).to.equal(true);
+    expect(log.repair(copies)).to.equal(true);
     return;
   }
   for (const entry of copies) {
     let placed: boolean | undefined;
-    log.store.mend(
+    log.store.repair(
       [entry],
       (_error, result) => {
         placed = result;
@@ -37,13 +37,13 @@ describe("damage that a disk gave for a moment only", () => {
       );
       expect(log.recovered.damage).to.deep.equal([]);
       for (const one of all) misread(log, one);
-      const found = log.store.damage();
+      const found = log.store.corruptIndexes();
       for (const [at, range] of found.entries())
         expect(range.first, "ranges are apart").to.be.greaterThan(found[at - 1]?.last ?? -1);
       if (found.length < new Set(log.damagedRanges.map(({ first }) => first)).size) together += 1;
       const order = backwards && !pieces ? [...found].reverse() : found;
       for (const range of order) mendRange(log, range, pieces);
-      expect(log.store.damage()).to.deep.equal([]);
+      expect(log.store.corruptIndexes()).to.deep.equal([]);
       expect(log.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
       const again = new TestLog(
         log.disk.crashed(() => 0),
@@ -80,7 +80,7 @@ describe("damage that a disk gave for a moment only", () => {
       const log = new TestLog(disk, options);
       disk.fault = () => undefined;
       reads = count;
-      const found = log.store.damage();
+      const found = log.store.corruptIndexes();
       expect(found.some(({ first, last }) => first <= hurt.index && hurt.index <= last)).to.equal(true);
       for (const range of found) mendRange(log, range, false);
       expect(log.readAll().map(recordOf), `read ${misread}`).to.deep.equal(made.all.map(recordOf));

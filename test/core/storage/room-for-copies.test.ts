@@ -4,18 +4,18 @@ import { endOfAll, TestLog as Log, makeEntries, recordOf } from "#bench/storage/
 import { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
-import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format";
+import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
 import { logOf, options, reopened } from "./damaged-log.ts";
 
 const [first, second, third] = [0, 1, 2].map((n) => `g0/segment-000000000${n}`) as [string, string, string];
 
 /** Mends what is damaged with the leader's records, and looks whether the log is the leader's then and after a start. */
 function expectMended(log: TestLog, leaders: readonly Entry[]): void {
-  for (const { first: from, last } of log.store.damage())
-    expect(log.mend(leaders.slice(from, last + 1)), `copies of ${from} to ${last} fit`).to.equal(true);
+  for (const { first: from, last } of log.store.corruptIndexes())
+    expect(log.repair(leaders.slice(from, last + 1)), `copies of ${from} to ${last} fit`).to.equal(true);
   expect(log.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
   const again = reopened(log.disk);
-  expect(again.store.damage()).to.deep.equal([]);
+  expect(again.store.corruptIndexes()).to.deep.equal([]);
   expect(again.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
 }
 
@@ -24,7 +24,7 @@ function grownHole(): { log: TestLog; leaders: readonly Entry[] } {
   const { disk, all } = logOf([[[1, [800]]], [[1, [500, 500, 500]]]]);
   disk.flip(first, segmentHeaderBytes + frameBytes(848) + 5);
   const log = reopened(disk);
-  expect(log.store.damage()).to.deep.equal([{ first: 1, last: 3 }]);
+  expect(log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 3 }]);
   const kept = all.slice(0, 1);
   const others = [...kept, ...makeEntries(endOfAll(kept, emptyLogEnd), 1, [2_000, 2_000], 4)];
   const behind = makeEntries(endOfAll(others, emptyLogEnd), 9, [30, 40], 5);
@@ -42,12 +42,12 @@ describe("copies of damaged records have room", () => {
     const header = (n: number): number => segmentHeaderBytes + n * frameBytes(48) + 5;
     for (const n of [0, 1, 2]) disk.flip(first, header(n));
     const whole = reopened(disk);
-    expect(whole.mend(all.slice(0, 3))).to.equal(true);
+    expect(whole.repair(all.slice(0, 3))).to.equal(true);
     const rotten = whole.disk.crashed(() => 0);
     rotten.flip(first, segmentHeaderBytes + batchHeaderBytes + 2 * 48 + 5);
     for (const n of [3, 4]) rotten.flip(first, header(n));
     const log = reopened(rotten);
-    expect(log.store.damage()).to.deep.equal([{ first: 2, last: 4 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 2, last: 4 }]);
     const leaders = [...all.slice(0, 3), ...makeEntries(endOf(all[2] as Entry), 1, [160], 4)];
     const behind = makeEntries(endOfAll(leaders, emptyLogEnd), 9, [30], 5);
     log.store.truncate(4, endOfAll(leaders, emptyLogEnd));
@@ -96,19 +96,19 @@ describe("copies of damaged records have room", () => {
     log.store.truncate(3, endOfAll(one, emptyLogEnd));
     log.store.append(makeEntries(endOfAll(one, emptyLogEnd), 9, [30], 5));
     log.disk.run();
-    log.store.mend(one, () => undefined);
+    log.store.repair(one, () => undefined);
     log.store.truncate(2, endOfAll(two, emptyLogEnd));
     const behind = makeEntries(endOfAll(two, emptyLogEnd), 10, [35], 6);
     log.store.append(behind);
     log.disk.run();
-    expect(log.store.damage()).to.deep.equal([{ first: 0, last: 1 }]);
+    expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 1 }]);
     expectMended(log, [...two, ...behind]);
   });
 
   it("once a full disk has some, and the log does not fail for it", () => {
     const { log, leaders } = grownHole();
     log.disk.capacityBytes = log.disk.usedBytes;
-    log.store.mend(leaders.slice(1, 3), () => undefined);
+    log.store.repair(leaders.slice(1, 3), () => undefined);
     log.disk.run();
     expect(log.failures).to.deep.equal([]);
     log.disk.capacityBytes = Number.POSITIVE_INFINITY;
@@ -130,7 +130,7 @@ describe("copies of damaged records have room", () => {
       log.store.append([one]);
       log.disk.run();
     }
-    expect(log.mend(others)).to.equal(true);
+    expect(log.repair(others)).to.equal(true);
     const rotten = log.disk.crashed(() => 0);
     rotten.flip(first, segmentHeaderBytes + batchHeaderBytes + 92 + 5);
     rotten.flip(first, segmentHeaderBytes + frameBytes(184) + 5);
@@ -152,6 +152,6 @@ describe("copies of damaged records have room", () => {
     }
     log.store.truncate(3, endOf(leaders[2] as Entry));
     log.disk.run();
-    expect(reopened(log.disk).store.damage()).to.deep.equal([]);
+    expect(reopened(log.disk).store.corruptIndexes()).to.deep.equal([]);
   });
 });

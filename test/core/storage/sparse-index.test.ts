@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { placeOf } from "#core/storage/format";
+import { toFilePosition } from "#core/storage/format/format";
 import { SparseIndex } from "#core/storage/sparse-index";
 
 /** Batches as distances from one to the next, some of them first behind damage. */
@@ -26,7 +26,7 @@ describe("sparse index", () => {
         for (let i = 0; i < list.length; i++) {
           const place = index.find(i);
           expect(place, "the first batch is never forgotten").not.to.equal(undefined);
-          const known = positions.map(placeOf);
+          const known = positions.map(toFilePosition);
           const at = known.findIndex((one) => one.segment === place?.segment && one.offset === place.offset);
           expect(at).to.be.within(0, i);
           if (list[i]?.always && i % 9 === 0) expect(at, "a pinned batch is found itself").to.equal(i);
@@ -38,7 +38,7 @@ describe("sparse index", () => {
   it("forgets what is cut, and goes on", () => {
     const index = new SparseIndex(1, 4);
     for (let i = 0; i < 10; i++) index.add(i, (i + 1) * 4_096, i === 6);
-    index.cut(5 * 4_096);
+    index.truncate(5 * 4_096);
     expect(index.find(9)).to.deep.equal(index.find(3));
     index.add(4, 5 * 4_096);
     expect(index.size).to.be.at.most(5);

@@ -3,7 +3,7 @@ import type { TestLog } from "#bench/storage/log-script";
 import { endOfAll, makeEntries, recordOf } from "#bench/storage/log-script";
 import type { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd, endOf } from "#core/base/entry";
-import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format";
+import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
 import { logOf, reopened } from "./damaged-log.ts";
 
 const [first, second] = ["g0/segment-0000000000", "g0/segment-0000000001"];
@@ -19,15 +19,15 @@ function headless(): MemoryDisk {
 }
 
 function cut(log: TestLog): void {
-  expect(log.store.damage()).to.deep.equal([{ first: 0, last: 2 }]);
+  expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
   log.store.truncate(2, endOfAll(others, emptyLogEnd));
 }
 
 function expectMended(log: TestLog): void {
   expect(log.failures).to.deep.equal([]);
   const again = reopened(log.disk);
-  expect(again.store.damage()).to.deep.equal([{ first: 0, last: 1 }]);
-  expect(again.mend(others), "the leader's records fit").to.equal(true);
+  expect(again.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 1 }]);
+  expect(again.repair(others), "the leader's records fit").to.equal(true);
   expect(again.readAll().map(recordOf)).to.deep.equal([...others, ...fresh].map(recordOf));
 }
 
@@ -40,7 +40,7 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
       if (closed) log.close();
       log = reopened(log.disk);
       log.disk.run();
-      expect(log.store.damage()).to.deep.equal([{ first: 0, last: 1 }]);
+      expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 1 }]);
       log.store.append(fresh);
       log.disk.run();
       expectMended(log);
@@ -62,11 +62,11 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
         const leaders = [...all.slice(0, 1), ...others];
         const behind = makeEntries(endOfAll(leaders, emptyLogEnd), 9, [30], 5);
         const log = reopened(disk);
-        expect(log.store.damage()).to.deep.equal([{ first: 0, last: 2 }]);
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
         log.store.truncate(2, endOfAll(leaders, emptyLogEnd));
         log.store.append(behind);
         log.disk.run();
-        expect(log.mend(leaders), `${length} bytes behind ${mine}`).to.equal(true);
+        expect(log.repair(leaders), `${length} bytes behind ${mine}`).to.equal(true);
         expect(log.readAll().map(recordOf)).to.deep.equal([...leaders, ...behind].map(recordOf));
       }
     }
@@ -84,13 +84,13 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
         const leaders = makeEntries(emptyLogEnd, 1, [...lengths, length], 4);
         const behind = makeEntries(endOfAll(leaders, emptyLogEnd), 9, [30], 5);
         const log = reopened(disk);
-        expect(log.store.damage()).to.deep.equal([{ first: 0, last: 3 }]);
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 3 }]);
         log.store.truncate(3, endOfAll(leaders, emptyLogEnd));
         log.store.append(behind);
         log.disk.run();
         const placed: boolean[] = [];
         for (const piece of leaders) {
-          log.store.mend([piece], (_error, done) => placed.push(done), endOf(piece));
+          log.store.repair([piece], (_error, done) => placed.push(done), endOf(piece));
           log.disk.run();
         }
         expect(placed, `bodies of ${lengths}, ${length} bytes`).to.deep.equal([true, true, true]);

@@ -29,7 +29,7 @@ function finish<T>(disk: MemoryDisk, task: Task<T>): T {
 
 function made(): { readonly disk: MemoryDisk; readonly file: DiskFile } {
   const disk = new MemoryDisk();
-  disk.plant("g0/file", content);
+  disk.putFile("g0/file", content);
   const file = finish(disk, openFile(disk));
   disk.done.length = 0;
   return { disk, file };

@@ -5,7 +5,7 @@ import { ByteWriter } from "#core/base/bytes";
 import type { Binding } from "#core/stream/binding";
 import { bindingText, decodeBinding, encodeBinding } from "#core/stream/binding";
 import { compareDlsn, decodeDlsn, dlsnText, encodeDlsn } from "#core/stream/dlsn";
-import { unpackLz4 } from "#core/stream/lz4-block";
+import { decompressLz4 } from "#core/stream/lz4-block";
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
 import type { StreamRecord } from "#core/stream/record";
 import { decodeRecords, encodeRecords } from "#core/stream/record";
@@ -83,11 +83,11 @@ describe("formats of streams", () => {
   it("a block of LZ4 gives as many bytes as were announced, or is refused", () => {
     // "ab", then 9 bytes repeated from 2 back, then "c".
     const packed = Uint8Array.of(0x25, 0x61, 0x62, 2, 0, 0x10, 0x63);
-    expect(Buffer.from(unpackLz4(packed, 12)).toString()).to.equal("abababababac");
+    expect(Buffer.from(decompressLz4(packed, 12)).toString()).to.equal("abababababac");
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(2_000), (bytes, length) => {
         try {
-          expect(unpackLz4(bytes, length)).to.have.length(length);
+          expect(decompressLz4(bytes, length)).to.have.length(length);
         } catch (error) {
           expect(error).to.include({ code: "malformed-frame" });
         }

@@ -76,7 +76,7 @@ describe("a client of write proxies", function () {
   const clientOf = (proxies: Proxies): ProxyClient => {
     const ports = proxies.rig.ports();
     const client = new ProxyClient(ports.clock, proxies);
-    new ProxyMembers(ports, "/ns/.write_proxy", (addresses) => client.know(addresses));
+    new ProxyMembers(ports, "/ns/.write_proxy", (addresses) => client.setProxies(addresses));
     return client;
   };
   const records = (rig: StreamRig, stream: string, count: number): string[] => {

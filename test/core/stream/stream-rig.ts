@@ -44,7 +44,7 @@ export class StreamRig {
     for (let n = 0; n < bookies; n++) {
       const process = this.world.process(`b${n}`);
       const address = `10.0.1.${n}:3181`;
-      this.world.network.place(address, process);
+      this.world.network.assignAddress(address, process);
       this.bookies.push({ process, address, disk: new DiskWorld(this.world.scheduler, process, this.world) });
       this.startBookie(n);
     }
@@ -103,11 +103,11 @@ export class StreamRig {
 
   crashBookie(n: number, how: "kill" | "power"): void {
     const { process, disk } = this.machine(n);
-    this.world.network.processGone(process, how);
+    this.world.network.onProcessExit(process, how);
     process.up = false;
     process.machineUp = how === "kill";
     process.life += 1;
-    disk.processGone(how);
+    disk.onProcessExit(how);
   }
 
   /** Of a new process. */

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { joined, putU32 } from "#core/base/bytes";
+import { concatBytes, putU32 } from "#core/base/bytes";
 import type { WireProtocol } from "#core/io/wire";
 import { WireReader } from "#core/wire/wire-reader";
 
@@ -32,7 +32,7 @@ class Meter {
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.taken -= bytes;
   }
 }
@@ -44,7 +44,7 @@ describe("reader of foreign frames", () => {
     fc.assert(
       fc.property(sizes, cuts, (frames, chunks) => {
         const sent = frames.map((size, i) => new Uint8Array(size).fill(i + 1));
-        const bytes = joined(sent.flatMap((frame) => [lengthOf(frame.length), frame]));
+        const bytes = concatBytes(sent.flatMap((frame) => [lengthOf(frame.length), frame]));
         const meter = new Meter();
         const reader = new WireReader(protocol, true, meter);
         const received: Uint8Array[] = [];

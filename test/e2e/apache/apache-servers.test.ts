@@ -41,7 +41,7 @@ describe("e2e: our clients and proxies on Apache's servers", function () {
     /** The document's command that contains a word, on this test's servers. */
     const shown = (word: string): string =>
       (commands.find((text) => text.includes(word)) ?? `no command with ${word}`)
-        .replaceAll("distributedlog://old:2181/messaging/distributedlog/mynamespace", old())
+        .replaceAll("distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace", old())
         .replaceAll("zk1:2181,zk2:2181,zk3:2181", servers);
     const type = async (command: string): Promise<string> => {
       const options = { cwd: projectRoot, env: isolated, timeoutMs: 60_000 };

@@ -1,9 +1,9 @@
 import { groupId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import { appendOnceFlaw } from "#sim/checker/append-once";
-import { linearizableFlaw } from "#sim/checker/linearizable-log";
-import { tailFlaw } from "#sim/checker/tail-integrity";
+import { appendOnceFlaw } from "#sim/checker/client/append-once";
+import { linearizableFlaw } from "#sim/checker/client/linearizable-log";
+import { tailFlaw } from "#sim/checker/client/tail-integrity";
 import type { KeyedLog } from "#sim/history/history";
 import { internalKey, operationsSince } from "#sim/history/history";
 import { decodePayload, encodePayload, payloadKeyOf } from "#sim/history/payload";

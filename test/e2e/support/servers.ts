@@ -143,7 +143,7 @@ export class Servers {
   ): Promise<RemotingCommand> {
     const texts = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
     for (let tries = 0; ; tries++) {
-      const answer = await client.ask(
+      const answer = await client.send(
         `127.0.0.1:${this.ports.broker}`,
         code,
         texts,

@@ -36,7 +36,7 @@ describe("the routes of an endpoint", () => {
         clusterName: "RaftCluster",
         brokerId: "0",
       };
-      await broker.ask(address, 103, fields, topicsOf("orders"));
+      await broker.send(address, 103, fields, topicsOf("orders"));
       const known = await routes.routes("orders");
       expect(known).to.deep.equal([{ name: "RaftNode00", leader: "127.0.0.1:30911", queues: 4 }]);
       await broker.close();

@@ -42,7 +42,7 @@ describe("a broker's peer port", function () {
       () => log.close(),
     );
     const ask = (code: number, fields: Record<string, string>, text = "") =>
-      remoting.ask(`127.0.0.1:${port}`, code, fields, Buffer.from(text));
+      remoting.send(`127.0.0.1:${port}`, code, fields, Buffer.from(text));
     const send = (text: string) => ask(requests.sendMessageV2, { b: "t", c: "TBW102", e: "0" }, text);
     while ((await send("before")).code !== 0) await sleep(50);
 

@@ -16,7 +16,7 @@ describe("messages that push consumers work on", () => {
   };
   const pass = async (renewals: Renewals, from: number, to: number): Promise<void> => {
     for (let now = from; now <= to; now += 5 * second) {
-      renewals.look(now);
+      renewals.renewDue(now);
       await Promise.resolve();
       await Promise.resolve();
       await Promise.resolve();
@@ -26,7 +26,7 @@ describe("messages that push consumers work on", () => {
   it("stay with a consumer for as long as it works, but not for ever", async () => {
     const renewals = new Renewals();
     const { asked, held } = message("a");
-    renewals.came("a");
+    renewals.connected("a");
     renewals.add(held, 0);
     await pass(renewals, 0, 45 * second);
     expect(asked, "not yet").to.deep.equal([]);
@@ -43,7 +43,7 @@ describe("messages that push consumers work on", () => {
     const renewals = new Renewals();
     const [done, lost] = [message("a"), message("b", false)];
     for (const { held } of [done, lost]) {
-      renewals.came(held.client);
+      renewals.connected(held.client);
       renewals.add(held, 0);
     }
     await renewals.end(done.held.receipt);
@@ -55,13 +55,13 @@ describe("messages that push consumers work on", () => {
     const renewals = new Renewals();
     const [stays, goes, ends] = ["stays", "goes", "ends"].map((client) => message(client));
     for (const one of [stays, goes, ends]) {
-      renewals.came(one?.held.client ?? "");
+      renewals.connected(one?.held.client ?? "");
       if (one !== undefined) renewals.add(one.held, 0);
     }
-    renewals.left("stays", second);
-    renewals.left("goes", second);
-    renewals.came("stays");
-    renewals.ended("ends");
+    renewals.disconnected("stays", second);
+    renewals.disconnected("goes", second);
+    renewals.connected("stays");
+    renewals.terminated("ends");
     expect(ends?.asked).to.deep.equal([second]);
     await pass(renewals, 0, 30 * second);
     expect([stays?.asked, goes?.asked]).to.deep.equal([[], [second]]);

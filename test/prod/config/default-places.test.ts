@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { encodeCookie } from "#core/ledger/metadata/cookie";
-import { formatVersion } from "#core/storage/format";
-import { encodeIdentity } from "#core/storage/identity";
+import { formatVersion } from "#core/storage/format/format";
+import { encodeIdentity } from "#core/storage/format/identity";
 import type { ClusterAt } from "#prod/ledger/former-metadata";
 import { withOwnCluster } from "#prod/ledger/former-metadata";
 import { ConfigBench, refusal } from "../support/config-bench.ts";
@@ -143,7 +143,7 @@ describe("data in a place that the configuration does not name", () => {
         `${root}/quorumlog/log/identity`,
         encodeIdentity({
           ...{ formatVersion, cluster: "", group: groupId(group), node: nodeId(node) },
-          ...{ incarnation: "0".repeat(16), voters: [], stage: "active" },
+          ...{ directoryId: "0".repeat(16), voters: [], stage: "active" },
         }),
       );
 

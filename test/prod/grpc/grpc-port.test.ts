@@ -203,7 +203,7 @@ describe("gRPC on a node's port", function () {
       faults.push([headers["quorumlog-code"], headers["grpc-message"]]);
     }
     expect(faults).to.deep.equal([
-      ["batch-too-large", "1025%20entries,%20where%201024%20are%20allowed"],
+      ["batch-too-large", "1025%20entries%20exceed%20the%20limit%20of%201024"],
       ["batch-too-large", "more%20than%2065536%20entries%20in%20one%20message"],
       ["malformed-frame", "the%20message%20does%20not%20match%20the%20.proto%20definition"],
     ]);

@@ -79,7 +79,7 @@ describe("what calls have sent and nobody has taken", () => {
       true,
       false,
     ]);
-    part.give(30);
+    part.release(30);
     expect([part.available, whole.available]).to.deep.equal([40, 30]);
   });
 
@@ -112,7 +112,7 @@ describe("what calls have sent and nobody has taken", () => {
       call.take(message);
       call.taken();
     }
-    const { whole } = call as unknown as { readonly whole: readonly number[] };
-    expect(whole.length).to.be.lessThan(5_000);
+    const { messageCosts } = call as unknown as { readonly messageCosts: readonly number[] };
+    expect(messageCosts.length).to.be.lessThan(5_000);
   });
 });

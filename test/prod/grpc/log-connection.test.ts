@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import type { Clock } from "#core/io/clock";
-import { ReadTurns } from "#core/node/read-pace";
+import { ReadBudget } from "#core/node/read-throttle";
 import { streamsMax } from "#prod/grpc/grpc-options";
 import { LogConnection } from "#prod/grpc/log-connection";
 
@@ -16,8 +16,8 @@ describe("a connection of gRPC", () => {
     unsent = 0;
     closed = 0;
     connection = new LogConnection({
-      turns: new ReadTurns({ soon: (act: () => void) => void turns.push(act) } as unknown as Clock),
-      answerBytesMax: 32 * mebibyte,
+      turns: new ReadBudget({ soon: (act: () => void) => void turns.push(act) } as unknown as Clock),
+      responseBytesMax: 32 * mebibyte,
       unsentBytes: () => unsent,
       closed: () => {
         closed += 1;

@@ -7,11 +7,11 @@ import type { Done } from "#core/base/task";
 import { second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";
 import type { Node } from "#core/node/node";
-import { ReadTurns } from "#core/node/read-pace";
-import type { TailAnswer, TailRequest } from "#core/node/reads";
+import { ReadBudget } from "#core/node/read-throttle";
+import type { TailRequest, TailResponse } from "#core/node/reads";
 import { LogService } from "#prod/grpc/log-service";
 
-const nothing: Omit<TailAnswer, "next"> = { commitIndex: 6, entries: [] };
+const nothing: Omit<TailResponse, "next"> = { commitIndex: 6, entries: [] };
 
 /** A tail of the only group that follows from index 7, whose node says what the test wants. */
 class Followed extends EventEmitter {
@@ -20,7 +20,7 @@ class Followed extends EventEmitter {
   readonly froms: number[] = [];
   now = 0;
   ended: { readonly code: status; readonly details: string } | undefined;
-  private waiting: Done<TailAnswer> | undefined;
+  private waiting: Done<TailResponse> | undefined;
   private paused: (() => void) | undefined;
 
   constructor() {
@@ -30,7 +30,7 @@ class Followed extends EventEmitter {
     });
     const group = {
       leader: "",
-      tail: (request: TailRequest, done: Done<TailAnswer>) => {
+      tail: (request: TailRequest, done: Done<TailResponse>) => {
         this.froms.push(request.from);
         this.waiting = done;
       },
@@ -39,7 +39,7 @@ class Followed extends EventEmitter {
     const node = {
       groups: new Map([["g", group]]),
       takePlace: () => () => undefined,
-      readTurns: new ReadTurns({ soon: (act: () => void) => act() } as unknown as Clock),
+      readTurns: new ReadBudget({ soon: (act: () => void) => act() } as unknown as Clock),
       config: { limits: { connectionAnswerBytesMax: 32 * 1_024 * 1_024 } },
     } as unknown as Node;
     const service = new LogService(
@@ -64,7 +64,7 @@ class Followed extends EventEmitter {
     this.written.push(message);
   }
 
-  private take(): Done<TailAnswer> {
+  private take(): Done<TailResponse> {
     const { waiting } = this;
     this.waiting = undefined;
     if (waiting === undefined) throw new Error("the node was not asked");

@@ -38,7 +38,7 @@ describe("ZooKeeper's configuration", () => {
       ],
       "3\n",
     );
-    expect(config.doors).to.deep.equal([{ address: "127.0.0.1:2182", secure: false }]);
+    expect(config.listeners).to.deep.equal([{ address: "127.0.0.1:2182", secure: false }]);
     expect(config).to.include({ tickMs: 3_000, syncLimit: 4, connectionsPerAddressMax: 7, serverId: 3 });
     expect([config.sessionTimeoutMsMin, config.sessionTimeoutMsMax]).to.deep.equal([6_000, 60_000]);
     expect([...config.words]).to.deep.equal(["stat", "ruok"]);
@@ -73,7 +73,7 @@ describe("ZooKeeper's configuration", () => {
 
   it("lets others reach the server when somebody says so, with a warning", () => {
     const config = load(["clientPortAddress=0.0.0.0", "allowInsecure=true"]);
-    expect(config.doors[0]?.address).to.equal("0.0.0.0:2181");
+    expect(config.listeners[0]?.address).to.equal("0.0.0.0:2181");
     expect(config.warnings.join()).to.contain("without encryption");
   });
 

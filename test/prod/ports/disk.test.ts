@@ -180,7 +180,7 @@ describe("the file disk", () => {
       await settle<void>((done) => file.close(done));
       missing = Number.POSITIVE_INFINITY;
       const waiting = faultOf(settle((done) => disk.open("g0/never", "new", done)));
-      disk.waitNoMore();
+      disk.stopWaitingForDescriptors();
       expect(await waiting).to.equal("io");
       expect(starved).to.deep.equal(["g0/late", "g0", "g0/late"]);
     } finally {

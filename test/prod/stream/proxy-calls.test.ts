@@ -8,7 +8,7 @@ import { serverOptions } from "#prod/grpc/grpc-options";
 import { dialProxy } from "#prod/stream/grpc-proxy-link";
 import type { WriteCall } from "#prod/stream/proxy-calls";
 import { serveWrites } from "#prod/stream/proxy-calls";
-import { decodeAnswers, encodeWrites, streamsService } from "#prod/stream/proxy-messages";
+import { decodeResults, encodeWrites, streamsService } from "#prod/stream/proxy-messages";
 import { StreamRig, smallSegments } from "../../core/stream/stream-rig.ts";
 import { mutations, protoField, protoFields } from "../../support/field-mutations.ts";
 import { rawCall } from "../../support/raw-grpc.ts";
@@ -61,7 +61,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
   afterEach(async () => {
     expect(reported.splice(0)).to.deep.equal([]);
     const { messages } = await rawCall(client, path, [encodeWrites([write(1, "healthy")])]);
-    expect(messages.flatMap(decodeAnswers)[0]?.outcome).to.have.property("dlsn");
+    expect(messages.flatMap(decodeResults)[0]?.outcome).to.have.property("dlsn");
   });
   after(() => {
     clearInterval(simulation);
@@ -80,7 +80,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
       // grpc-js gives INTERNAL for a message that cannot be decoded.
       expect(code).to.be.oneOf([status.OK, status.INTERNAL]);
       if (code !== status.OK || operation !== "record") return;
-      const outcomes = messages.flatMap(decodeAnswers).map(({ outcome }) => outcome);
+      const outcomes = messages.flatMap(decodeResults).map(({ outcome }) => outcome);
       expect(outcomes).to.have.length(1);
       for (const outcome of outcomes)
         if ("fault" in outcome)
@@ -118,7 +118,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
       encodeWrites(writes),
       encodeWrites([write(60_000, "")]),
     ]);
-    const ids = messages.flatMap(decodeAnswers).map(({ id }) => id);
+    const ids = messages.flatMap(decodeResults).map(({ id }) => id);
     expect([code, ids.length, ids.every((id, at) => id === at)]).to.deep.equal([status.OK, 60_001, true]);
   });
 

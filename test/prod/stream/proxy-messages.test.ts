@@ -5,7 +5,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { StreamFault } from "#core/stream/fault";
 import type { ProxyOutcome } from "#core/stream/proxy-protocol";
-import { decodeAnswers, decodeWrites, encodeAnswers, encodeWrites } from "#prod/stream/proxy-messages";
+import { decodeResults, decodeWrites, encodeResults, encodeWrites } from "#prod/stream/proxy-messages";
 import { projectRoot } from "../../support/sources.ts";
 
 /** The messages as other languages see them. */
@@ -38,8 +38,8 @@ describe("messages of write proxies", () => {
           writes.map(({ txid }) => txid?.toString()),
         );
         expect(decodeWrites(Write.requestSerialize(request))).to.deep.equal(writes);
-        const response = Write.responseDeserialize(encodeAnswers(answers));
-        const read = decodeAnswers(Write.responseSerialize(response));
+        const response = Write.responseDeserialize(encodeResults(answers));
+        const read = decodeResults(Write.responseSerialize(response));
         expect(JSON.stringify(read)).to.equal(JSON.stringify(answers));
       }),
     );
@@ -48,7 +48,7 @@ describe("messages of write proxies", () => {
   it("end in an error where they are cut off or something else", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
-        for (const decode of [decodeWrites, decodeAnswers])
+        for (const decode of [decodeWrites, decodeResults])
           try {
             decode(Buffer.from(bytes));
           } catch (error) {

@@ -15,9 +15,9 @@ describe("the readiness of a write proxy", () => {
     readiness.start();
     cluster.bookies[0].kill();
     expect(later()).to.deep.equal([]);
-    session.cut = true;
+    session.partitioned = true;
     expect(later()).to.deep.equal(["no metadata server responds"]);
-    session.cut = false;
+    session.partitioned = false;
     expect(later()).to.deep.equal([]);
     cluster.bookies[1].kill();
     expect(later()).to.deep.equal(["a record needs 2 bookies; writable: 1"]);

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { LogError } from "#core/base/errors";
 import { exitCodeOf } from "#prod/base/exit-codes";
 import { loadBrokerSettings } from "#prod/broker/broker-config";
-import { loadEndpointSettings, loadNameServerSettings } from "#prod/broker/port-config";
+import { loadGrpcProxySettings, loadNameServerSettings } from "#prod/broker/port-config";
 import type { Environment } from "#prod/config/environment";
 import type { Machine } from "#prod/config/machine";
 import { loadBookieSettings } from "#prod/ledger/bookie-config";
@@ -48,7 +48,7 @@ export class ConfigBench {
       proxy: () => loadProxySettings(file, environment),
       broker: () => loadBrokerSettings(file, machine),
       nameServer: () => loadNameServerSettings(file, environment),
-      endpoint: () => loadEndpointSettings(file, environment),
+      endpoint: () => loadGrpcProxySettings(file, environment),
     }[server]();
   }
 

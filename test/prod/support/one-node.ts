@@ -2,9 +2,9 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { GroupStatus } from "#core/node/status";
-import { loadConfig } from "#prod/config/config";
-import { makeLogger } from "#prod/server/logging";
-import { QuorumServer } from "#prod/server/server";
+import { loadConfig } from "#prod/log/config";
+import { QuorumServer } from "#prod/log/server";
+import { makeLogger } from "#prod/service/logging";
 import { freePort } from "../../support/free-ports.ts";
 
 /** A group of one voter in this process, on real sockets and files. */

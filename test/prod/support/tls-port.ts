@@ -6,10 +6,10 @@ import type { ClientRequest } from "#core/commitlog/protocol";
 import { encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse } from "#core/commitlog/response-codec";
 import type { Listener, Service } from "#core/io/network";
-import { encodeHello } from "#core/node/peer-frame";
+import { encodeHello } from "#core/node/peers/peer-frame";
 import { Turns } from "#prod/base/turn";
-import { TcpNetwork } from "#prod/server/network";
-import { Gatekeeper } from "#prod/tls/gatekeeper";
+import { TcpNetwork } from "#prod/service/network";
+import { AccessControl } from "#prod/tls/access-control";
 import type { TlsMaterial } from "#prod/tls/tls-files";
 import { contextOf } from "#prod/tls/tls-files";
 import type { Authorise } from "#prod/tls/tls-identity";
@@ -36,10 +36,10 @@ export class Port {
     answers: (frame: Uint8Array) => readonly Uint8Array[] = (frame) => [frame],
   ): Promise<Port> {
     const port = new Port(await freePort());
-    const gatekeeper = new Gatekeeper({ forNodes: true, clientAuth, authorise });
+    const accessControl = new AccessControl({ acceptsPeers: true, clientAuth, authorise });
     const network = new TcpNetwork({
       turns,
-      listen: material && { material, gatekeeper },
+      listen: material && { material, accessControl },
       denied: (service, _from, why) => port.told.push(`${service}: ${why}`),
       refused: (reason, _from, why) => port.told.push(`${reason}: ${why ?? ""}`),
     });

@@ -6,7 +6,7 @@ import { errors, operations, zookeeperProtocol } from "#core/metadata/codes";
 import { connectRequest } from "#core/metadata/records";
 import { Turns } from "#prod/base/turn";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { peersOnly } from "#prod/tls/peers-only";
+import { peersOnly } from "#prod/service/peers-only";
 import { WireTcp } from "#prod/wire/wire-tcp";
 import { OwnLog, serverOn } from "../../core/metadata/support/own-log.ts";
 import { OwnCluster, validCalls } from "../broker/support/own-cluster.ts";
@@ -46,7 +46,7 @@ describe("the roles of certificates", () => {
     try {
       for (const [name, code] of Object.entries(requests))
         for (const address of [cluster.addresses.broker, cluster.addresses.names]) {
-          const answer = await client.ask(address, code);
+          const answer = await client.send(address, code);
           if (answer.code === 16 && /role|certificate/.test(answer.remark ?? "")) names.push(name);
         }
       return names;
@@ -141,7 +141,7 @@ describe("the roles of certificates", () => {
 
 describe("the peer port of a broker or metadata server", () => {
   it("asks for a node's certificate when it refuses a client", () => {
-    const { gatekeeper } = peersOnly(tlsOf(node), () => []).listen;
+    const { accessControl: gatekeeper } = peersOnly(tlsOf(node), () => []).listen;
     expect(gatekeeper.refusal({ identity: { name: "admin", roles: ["admin"] } }, "read")).to.match(
       /only a node's certificate.*"admin" \(admin\).*--tls-cert/,
     );

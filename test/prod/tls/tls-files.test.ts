@@ -6,7 +6,7 @@ import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import { exitCodeOf } from "#prod/base/exit-codes";
 import { LogClient } from "#prod/client/log-client";
-import { loadConfig } from "#prod/config/config";
+import { loadConfig } from "#prod/log/config";
 import { expiryOf } from "#prod/tls/tls-files";
 import { Authority, future, past, save, selfSigned, tomorrow, yesterday } from "../support/authority.ts";
 

@@ -97,7 +97,7 @@ describe("frames on a socket", () => {
     expect([parser.reason, taken.length]).to.deep.equal(["protocol", 0]);
   });
 
-  const noRoom = (): void => {
+  const onBudgetExceeded = (): void => {
     throw new Error("there was room");
   };
   const header = (length: number): Uint8Array => {
@@ -118,7 +118,11 @@ describe("frames on a socket", () => {
   });
 
   it("are as large as they like only behind a first one", () => {
-    const limits = { budget: new IncomingBudget(1 << 20), firstBytesMax: 100, noRoom };
+    const limits = {
+      budget: new IncomingBudget(1 << 20),
+      firstBytesMax: 100,
+      onBudgetExceeded: onBudgetExceeded,
+    };
     const taken: number[] = [];
     const parser = (): FrameParser => new FrameParser((frame) => taken.push(frame.length), limits);
     expect(parser().push(header(101))).to.equal("broken");
@@ -130,18 +134,22 @@ describe("frames on a socket", () => {
 
   it("are given up when they stand still half sent, and not while they go on or when they are whole", () => {
     const budget = new IncomingBudget(1 << 20);
-    const parser = new FrameParser(() => undefined, { budget, firstBytesMax: frameBytesMax, noRoom });
-    expect(parser.standsStill()).to.equal(false);
+    const parser = new FrameParser(() => undefined, {
+      budget,
+      firstBytesMax: frameBytesMax,
+      onBudgetExceeded,
+    });
+    expect(parser.abortIfStalled()).to.equal(false);
     parser.push(Buffer.concat([header(9_000), Buffer.alloc(1)]));
-    expect(parser.standsStill()).to.equal(false);
+    expect(parser.abortIfStalled()).to.equal(false);
     parser.push(new Uint8Array(8_999));
-    expect(parser.standsStill()).to.equal(false);
+    expect(parser.abortIfStalled()).to.equal(false);
     // Idle between two frames.
-    expect(parser.standsStill()).to.equal(false);
+    expect(parser.abortIfStalled()).to.equal(false);
     parser.push(Buffer.concat([header(9_000), Buffer.alloc(1)]));
-    expect(parser.standsStill()).to.equal(false);
+    expect(parser.abortIfStalled()).to.equal(false);
     expect(budget.available).to.be.below(1 << 20);
-    expect(parser.standsStill()).to.equal(true);
+    expect(parser.abortIfStalled()).to.equal(true);
     expect([budget.available, parser.reason, parser.push(new Uint8Array(1))]).to.deep.equal([
       1 << 20,
       "timeout",
@@ -152,7 +160,7 @@ describe("frames on a socket", () => {
   it("share the memory for what is still coming in, and give it back", () => {
     const budget = new IncomingBudget(10_000);
     let refused = 0;
-    const limits = { budget, firstBytesMax: frameBytesMax, noRoom: () => void refused++ };
+    const limits = { budget, firstBytesMax: frameBytesMax, onBudgetExceeded: () => void refused++ };
     const parser = (): FrameParser => new FrameParser(() => undefined, limits);
     const [first, second, third] = [parser(), parser(), parser()];
     // A length that is only claimed takes nothing.

@@ -3,10 +3,10 @@ import fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import type { Service } from "#core/io/network";
 import {
-  decodeAnswer,
   decodeGreeting,
-  encodeAnswer,
+  decodeGreetingResponse,
   encodeGreeting,
+  encodeGreetingResponse,
   greetingVersion,
 } from "#prod/wire/greeting";
 
@@ -22,23 +22,27 @@ describe("the greeting", () => {
   });
 
   it("is answered with a welcome or a reason, and says how long the answer is", () => {
-    expect(decodeAnswer(encodeAnswer("welcome"))).to.deep.equal({ refusal: undefined, bytes: 8 });
-    const refused = encodeAnswer("refused", "nobody knows «you»");
+    expect(decodeGreetingResponse(encodeGreetingResponse("welcome"))).to.deep.equal({
+      refusal: undefined,
+      bytes: 8,
+    });
+    const refused = encodeGreetingResponse("refused", "nobody knows «you»");
     for (let cut = 0; cut < refused.length; cut++)
-      expect(decodeAnswer(refused.subarray(0, cut)), `cut at ${cut}`).to.equal(undefined);
+      expect(decodeGreetingResponse(refused.subarray(0, cut)), `cut at ${cut}`).to.equal(undefined);
     const more = new Uint8Array([...refused, 9, 9]);
     const refusal = { code: "not-authorised", why: "nobody knows «you»" };
-    expect(decodeAnswer(more)).to.deep.equal({ refusal, bytes: refused.length });
-    expect(decodeAnswer(encodeAnswer("full", "later"))?.refusal).to.deep.equal({
+    expect(decodeGreetingResponse(more)).to.deep.equal({ refusal, bytes: refused.length });
+    expect(decodeGreetingResponse(encodeGreetingResponse("full", "later"))?.refusal).to.deep.equal({
       code: "pending-full",
       why: "later",
     });
-    expect(() => decodeAnswer(encodeAnswer("not-understood", "version 9?")))
+    expect(() => decodeGreetingResponse(encodeGreetingResponse("not-understood", "version 9?")))
       .to.throw(LogError, "version 9?")
       .with.property("code", "wrong-version");
-    const turned = decodeAnswer(encodeAnswer("refused", "\u001b[31m\u202eabc"))?.refusal?.why;
+    const turned = decodeGreetingResponse(encodeGreetingResponse("refused", "\u001b[31m\u202eabc"))?.refusal
+      ?.why;
     expect(turned).to.equal("\\u001b[31m\\u202eabc");
-    expect(encodeAnswer("refused", "x".repeat(9_999)).length).to.equal(8 + 4_096);
+    expect(encodeGreetingResponse("refused", "x".repeat(9_999)).length).to.equal(8 + 4_096);
   });
 
   it("any other bytes are no answer, and said so by name", () => {
@@ -50,7 +54,7 @@ describe("the greeting", () => {
         ),
         (bytes) => {
           try {
-            const answer = decodeAnswer(bytes);
+            const answer = decodeGreetingResponse(bytes);
             expect(answer?.bytes ?? 8).to.be.at.least(8);
           } catch (error) {
             expect(error).to.be.instanceOf(LogError);

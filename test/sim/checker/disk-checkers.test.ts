@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { emptyLogEnd } from "#core/base/entry";
-import type { LogOnDisk } from "#sim/checker/honest-sync";
+import type { LogOnDisk } from "#sim/checker/disk/honest-sync";
 import { dataEntries, group, lastOf, nodeOf, noOp, Trace } from "./trace-builder.ts";
 
 const first = noOp(emptyLogEnd, 1);
@@ -10,10 +10,10 @@ const other = noOp(lastOf(first), 2);
 /** n1 cuts what it alone has of term 1, and calls what took its place synced. */
 function cutAndSynced(disk: LogOnDisk, before: (trace: Trace) => void = () => undefined): Trace {
   const disks = {
-    look: (): LogOnDisk => disk,
-    isVoteTwice: () => true,
+    inspect: (): LogOnDisk => disk,
+    hasTwoVoteCopies: () => true,
     isWhole: () => trace.disksWhole,
-    clientRoom: () => undefined,
+    clientSpace: () => undefined,
   };
   const trace: Trace = new Trace(3, false, disks);
   trace
@@ -27,7 +27,7 @@ function cutAndSynced(disk: LogOnDisk, before: (trace: Trace) => void = () => un
 }
 
 describe("honest-sync", () => {
-  const held = { isUncut: false, record: { term: 2, settled: true } };
+  const held = { hasTruncatedData: false, record: { term: 2, settled: true } };
 
   it("passes what the disk holds as the node says", () => {
     expect(cutAndSynced(held).violation).to.equal(undefined);
@@ -36,14 +36,14 @@ describe("honest-sync", () => {
   it("fails on an entry that the disk has of another term, has not synced, or has not at all", () => {
     const records = [{ term: 1, settled: true }, { term: 2, settled: false }, undefined];
     for (const record of records) {
-      const { violation } = cutAndSynced({ isUncut: false, record });
+      const { violation } = cutAndSynced({ hasTruncatedData: false, record });
       expect(violation?.checker).to.equal("honest-sync");
       expect(violation?.message).to.contain("n1 reports index 1 of g0 as synced");
     }
   });
 
   it("fails when something of what was cut is left", () => {
-    const { violation } = cutAndSynced({ ...held, isUncut: true });
+    const { violation } = cutAndSynced({ ...held, hasTruncatedData: true });
     expect(violation?.checker).to.equal("honest-sync");
     expect(violation?.message).to.contain("truncated data is still on its disk");
   });
@@ -52,7 +52,7 @@ describe("honest-sync", () => {
     const harmed = (trace: Trace): void => {
       trace.emit({ kind: "fault", node: nodeOf(1), fault: "damage", detail: "g0 0..0 sector" });
     };
-    expect(cutAndSynced({ isUncut: true, record: undefined }, harmed).violation).to.equal(undefined);
+    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, harmed).violation).to.equal(undefined);
   });
 
   it("fails on a disk that was harmed once the node is a member again and nothing of the harm is left", () => {
@@ -63,8 +63,12 @@ describe("honest-sync", () => {
         trace.disksWhole = whole;
         trace.standing(1, "damaged").damage(1, 0, 0, "mended").standing(1, "member");
       };
-    expect(cutAndSynced({ isUncut: true, record: undefined }, mended(false)).verdict).to.equal("none");
-    expect(cutAndSynced({ isUncut: true, record: undefined }, mended(true)).verdict).to.equal("honest-sync");
+    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, mended(false)).verdict).to.equal(
+      "none",
+    );
+    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, mended(true)).verdict).to.equal(
+      "honest-sync",
+    );
   });
 });
 
@@ -73,8 +77,8 @@ describe("term and vote", () => {
   const judged = (twice: boolean, before: (trace: Trace) => void = () => undefined, found = true): Trace => {
     let stands = found;
     const disks = {
-      look: (): LogOnDisk => ({ isUncut: false, record: undefined }),
-      isVoteTwice: () => stands,
+      inspect: (): LogOnDisk => ({ hasTruncatedData: false, record: undefined }),
+      hasTwoVoteCopies: () => stands,
       isWhole: () => true,
     };
     const trace = new Trace(3, false, disks);

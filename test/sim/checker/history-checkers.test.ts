@@ -1,17 +1,17 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { groupId } from "#core/base/brand";
-import { appendOnceFlaw } from "#sim/checker/append-once";
 import type { Flaw } from "#sim/checker/checker";
-import { linearizableFlaw } from "#sim/checker/linearizable-log";
-import { refusalFlaw } from "#sim/checker/sound-refusal";
-import { tailFlaw } from "#sim/checker/tail-integrity";
+import { appendOnceFlaw } from "#sim/checker/client/append-once";
+import { linearizableFlaw } from "#sim/checker/client/linearizable-log";
+import { tailFlaw } from "#sim/checker/client/tail-integrity";
+import { refusalFlaw } from "#sim/checker/client/valid-rejections";
 import type {
   AppendOperation,
-  Crowd,
   GetOperation,
   History,
   Operation,
+  QueueFull,
   ReadIndexOperation,
   TailOperation,
 } from "#sim/history/history";
@@ -213,7 +213,7 @@ describe("checkers on the clients' history", () => {
     });
 
     it("fails on a client without room for fewer than it takes, and on one never told of room again", () => {
-      const full = (changed: Partial<Crowd>): History => ({
+      const full = (changed: Partial<QueueFull>): History => ({
         ...history(),
         crowds: [{ ...crowd, ...changed }],
       });

@@ -7,7 +7,7 @@ import type { Role, Standing, TraceEvent } from "#core/io/trace";
 import type { Checkers } from "#sim/checker/all";
 import { allCheckers } from "#sim/checker/all";
 import type { Checker, EndOfRun, Violation } from "#sim/checker/checker";
-import type { SyncedRecords } from "#sim/checker/honest-sync";
+import type { SyncedRecords } from "#sim/checker/disk/honest-sync";
 import { encodePayload } from "#sim/history/payload";
 
 export const group: GroupId = groupId("g0");

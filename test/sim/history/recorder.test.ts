@@ -38,7 +38,7 @@ describe("the recorder of a history", () => {
   it("keeps when a client was full, and until when", () => {
     const history = recorder();
     const full = { client: 1, at: 5, underWay: 6, room: 6 };
-    const ended = history.crowded(full);
+    const ended = history.queueFull(full);
     expect(history.crowds).to.deep.equal([{ ...full, until: Number.POSITIVE_INFINITY }]);
     ended(9);
     expect(history.crowds).to.deep.equal([{ ...full, until: 9 }]);

@@ -3,7 +3,7 @@ import { eventTypes } from "#core/metadata/codes";
 import type { Violation } from "#sim/checker/checker";
 import { QueueNames } from "#sim/metadata/queue-names";
 import { nameOf, Sessions } from "#sim/metadata/sessions";
-import { WatchBook, watchOf } from "#sim/metadata/watch-book";
+import { WatchChecker, watchOf } from "#sim/metadata/watch-checker";
 import { WriteOrder } from "#sim/metadata/write-order";
 import type { ServiceWorld } from "#sim/service";
 
@@ -39,11 +39,11 @@ describe("what clients of metadata servers compare", () => {
   });
 
   it("finds a write that was refused, and one that a connection left behind", () => {
-    order.over("late", 7);
+    order.recordDeadline("late", 7);
     order.value("a", "/x", { version: 1, data: "late", zxid: 7 });
     expect(found).to.deep.equal([]);
     order.value("a", "/y", { version: 1, data: "late", zxid: 8 });
-    order.over("refused", 0);
+    order.recordDeadline("refused", 0);
     order.value("a", "/x", { version: 2, data: "refused", zxid: 9 });
     expect(found).to.deep.equal(["what-is-refused-never-happens", "what-is-refused-never-happens"]);
   });
@@ -51,21 +51,21 @@ describe("what clients of metadata servers compare", () => {
   it("finds a watch that comes behind the new data, twice, or for nothing", () => {
     const what = watchOf("data", "/x");
     const event = { type: eventTypes.dataChanged, state: 3, path: "/x" };
-    const watches = new WatchBook("a", order);
+    const watches = new WatchChecker("a", order);
     watches.add(what, 3);
     order.changed(what, 5);
-    watches.answered(4);
+    watches.checkResponse(4);
     watches.event(event);
-    watches.looked(what, 5);
-    watches.answered(6);
+    watches.checkRead(what, 5);
+    watches.checkResponse(6);
     expect(found).to.deep.equal([]);
     watches.event(event);
     watches.add(what, 6);
     watches.event(event);
-    watches.looked(what, 5);
+    watches.checkRead(what, 5);
     expect(found).to.deep.equal(["watches-are-told-once", "watches-are-told-once"]);
     watches.add(what, 4);
-    watches.answered(6);
+    watches.checkResponse(6);
     expect(found).to.have.length(3).and.include("watches-come-first");
   });
 
@@ -75,16 +75,16 @@ describe("what clients of metadata servers compare", () => {
     sessions.joined(7n, 2);
     lease.until = 100;
     now = 50;
-    sessions.saw("b", new Set([nameOf(7n)]), { zxid: 2, since: 50 });
-    sessions.saw("b", new Set(), { zxid: 1, since: 50 });
+    sessions.checkListing("b", new Set([nameOf(7n)]), { zxid: 2, since: 50 });
+    sessions.checkListing("b", new Set(), { zxid: 1, since: 50 });
     expect(found).to.deep.equal([]);
-    sessions.saw("b", new Set(), { zxid: 2, since: 50 });
+    sessions.checkListing("b", new Set(), { zxid: 2, since: 50 });
     expect(found).to.deep.equal(["ephemerals-last"]);
     now = 101;
     sessions.expired(lease);
-    sessions.saw("b", new Set([nameOf(7n)]), { zxid: 3, since: 101 });
+    sessions.checkListing("b", new Set([nameOf(7n)]), { zxid: 3, since: 101 });
     expect(found).to.have.length(1);
-    sessions.saw("b", new Set([nameOf(7n)]), { zxid: 3, since: 102 });
+    sessions.checkListing("b", new Set([nameOf(7n)]), { zxid: 3, since: 102 });
     expect(found).to.deep.equal(["ephemerals-last", "ephemerals-end"]);
   });
 
@@ -102,11 +102,11 @@ describe("what clients of metadata servers compare", () => {
     queue.add("a", "/q/q-0000000000", { zxid: 1, after: -1 });
     queue.add("a", "/q/q-0000000001", { zxid: 2, after: 0 });
     queue.remove("/q/q-0000000001");
-    queue.saw("a", new Set(["/q/q-0000000000"]), 2);
+    queue.checkListing("a", new Set(["/q/q-0000000000"]), 2);
     expect(found).to.deep.equal([]);
     queue.add("b", "/q/q-0000000001", { zxid: 3, after: 1 });
     expect(found).to.deep.equal(["names-are-used-once"]);
-    queue.saw("a", new Set(), 3);
+    queue.checkListing("a", new Set(), 3);
     expect(found).to.deep.equal(["names-are-used-once", "acknowledged-znodes-stay"]);
   });
 });

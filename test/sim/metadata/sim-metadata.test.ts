@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { MetadataFault, SessionState } from "#core/io/metadata";
-import { calmEnsemble, SimEnsemble } from "#sim/metadata/ensemble";
+import { faultFreeEnsemble, SimEnsemble } from "#sim/metadata/ensemble";
 import { SimMetadata } from "#sim/metadata/sim-metadata";
 import { drawSettings } from "#sim/settings";
 import { SeededRandom } from "#sim/world/random";
@@ -12,7 +12,7 @@ const nothing = new Uint8Array(0);
 
 function worldOf(seed: number, breakEvery: number): { world: World; ensemble: SimEnsemble } {
   const world = new World({ seed, settings: drawSettings({}, new SeededRandom(seed), {}) });
-  return { world, ensemble: new SimEnsemble(world, { ...calmEnsemble, breakEvery }) };
+  return { world, ensemble: new SimEnsemble(world, { ...faultFreeEnsemble, breakEvery }) };
 }
 
 describe("the simulated ensemble", () => {
@@ -56,7 +56,7 @@ describe("the simulated ensemble", () => {
     client.create("/e", nothing, "ephemeral", () => undefined);
     world.scheduler.run(5 * second);
     expect(ensemble.tree.get("/e")?.owner).to.not.equal(undefined);
-    client.cut = true;
+    client.partitioned = true;
     let endedAt = 0;
     ensemble.watch("data", "/e", () => {
       endedAt = clock.monotonic();
@@ -64,7 +64,7 @@ describe("the simulated ensemble", () => {
     world.scheduler.run(30 * second);
     expect(endedAt).to.be.above(0);
     expect(client.leaseUntil()).to.be.at.most(endedAt);
-    client.cut = false;
+    client.partitioned = false;
     world.scheduler.run(60 * second);
     expect(states.filter((state) => state !== "suspended")).to.deep.equal([
       "connected",

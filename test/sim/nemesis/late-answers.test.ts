@@ -3,7 +3,7 @@ import { second } from "#core/base/units";
 import type { NemesisPlan } from "#sim/nemesis/plan";
 import { runSeed } from "#sim/run-seed";
 import type { NodeCount, RunResult, Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 /** A sound cluster through nothing but one disturbance. */
 function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
@@ -13,7 +13,7 @@ function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
     nodes: [nodes],
     duration: 20 * second,
     budget: "recoverable",
-    workload: ordinaryLoad,
+    workload: standardLoad,
     faults: {},
     disturbances,
   };

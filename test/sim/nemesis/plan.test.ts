@@ -1,13 +1,13 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { disturbanceNames } from "#sim/nemesis/disturbances";
+import { faultNames } from "#sim/nemesis/catalogue";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import type { NemesisPlan } from "#sim/nemesis/plan";
-import { drawPaces } from "#sim/nemesis/plan";
+import { drawIntervals } from "#sim/nemesis/plan";
 import { runSeed } from "#sim/run-seed";
 import type { RunResult, Scenario } from "#sim/scenario";
-import { nothingAsked, restlessLoad } from "#sim/workload/loads";
+import { churningLoad, noWorkload } from "#sim/workload/loads";
 import { SeededRandom } from "#sim/world/random";
 import { noLoad, toyNodes } from "../support/toy.ts";
 
@@ -17,7 +17,7 @@ const calm: Scenario = {
   nodes: [3],
   duration: 40 * second,
   budget: "unrestricted",
-  workload: nothingAsked,
+  workload: noWorkload,
   faults: {},
 };
 
@@ -34,7 +34,7 @@ const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
   it("has each disturbance under the name of its knob, in a file of that name @slow", async () => {
-    for (const name of disturbanceNames) {
+    for (const name of faultNames) {
       const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       const module: Record<string, unknown> = await import(`#sim/nemesis/${file}`);
       expect(module[name], name).to.be.a("function");
@@ -78,14 +78,14 @@ describe("a nemesis plan", () => {
 
   it("leaves transfers and clients that leave to the load, whose pace is a setting too @slow", () => {
     const asked = (overrides: Readonly<Record<string, string>>): number =>
-      runSeed({ ...calm, duration: 20 * second, workload: restlessLoad }, 1, { overrides }).elections;
+      runSeed({ ...calm, duration: 20 * second, workload: churningLoad }, 1, { overrides }).elections;
     expect(asked({}), "leadership moves").to.be.greaterThan(2);
     expect(asked({ "load.transferEvery": "0" })).to.equal(1);
   });
 
   it("lets a seed leave out what comes sometimes, and draws its pace", () => {
     const plan: NemesisPlan = { wipe: { about: 10 * second }, clog: { about: 10 * second } };
-    const paces = Array.from({ length: 200 }, (_, seed) => drawPaces(plan, new SeededRandom(seed)));
+    const paces = Array.from({ length: 200 }, (_, seed) => drawIntervals(plan, new SeededRandom(seed)));
     const wipes = paces.map((pace) => pace["nemesis.wipe"] ?? -1);
     expect(wipes.filter((pace) => pace === 0).length).to.be.within(60, 140);
     for (const pace of wipes) if (pace !== 0) expect(pace).to.be.within(5 * second, 20 * second);

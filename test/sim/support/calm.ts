@@ -1,6 +1,6 @@
 import { SimRun } from "#sim/run";
 import type { Scenario } from "#sim/scenario";
-import { ordinaryLoad } from "#sim/workload/loads";
+import { standardLoad } from "#sim/workload/loads";
 
 export const second = 1_000_000;
 
@@ -10,7 +10,7 @@ export const calm: Scenario = {
   nodes: [3],
   duration: 60 * second,
   budget: "recoverable",
-  workload: ordinaryLoad,
+  workload: standardLoad,
   faults: {},
   nemesis: () => undefined,
 };

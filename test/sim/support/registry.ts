@@ -30,7 +30,7 @@ export const registry: CreateService = ({ machines, world }) => {
     start: () => undefined,
     finish: () => undefined,
     waitingFor: () => {
-      const missing = (machines["worker"] ?? []).find((one) => ensemble.see(pathOf(one)) === undefined);
+      const missing = (machines["worker"] ?? []).find((one) => ensemble.view(pathOf(one)) === undefined);
       return missing && `${missing.node} is not registered`;
     },
   };

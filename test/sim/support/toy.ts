@@ -2,7 +2,7 @@ import { AssertionError } from "#core/base/assert";
 import type { Connection, ConnectionEvents } from "#core/io/network";
 import type { NodePorts } from "#core/node/ports";
 import type { CreateNode, NodeSpec, Scenario, SimNode, WorkloadPort, WorkloadWorld } from "#sim/scenario";
-import { nothingAsked } from "#sim/workload/loads";
+import { noWorkload } from "#sim/workload/loads";
 
 /** What a toy node does wrong, at its n-th frame. */
 export interface ToyFault {
@@ -104,7 +104,7 @@ export const toyScenario: Scenario = {
   nodes: [3, 5],
   duration: 2_000_000,
   budget: "unrestricted",
-  workload: nothingAsked,
+  workload: noWorkload,
   faults: {
     "network.loss": [0.01, 0.05],
     "network.duplicate": 0.02,

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { Chunks, chunkBytes } from "#sim/world/chunks";
-import type { Loose } from "#sim/world/contents";
+import type { Packable } from "#sim/world/contents";
 import { Contents } from "#sim/world/contents";
 import { RandomStream } from "#sim/world/random";
 
@@ -21,7 +21,7 @@ function read(contents: Contents, list: number, length: number): Uint8Array {
 
 /** Makes so much else that whatever was made before has packed itself. */
 function passTime(contents: Contents): void {
-  const nothing: Loose = { pack: () => undefined };
+  const nothing: Packable = { pack: () => undefined };
   for (let n = 0; n < 512; n++) contents.touched(nothing);
 }
 
@@ -100,17 +100,17 @@ describe("sim: chunks", () => {
     expected.set(noise(4, 50_000), 40_000);
     for (const n of [0, 1]) chunks.writable(n).set(expected.subarray(n * chunkBytes, (n + 1) * chunkBytes));
     const lent = chunks.view(40_000, 50_000);
-    expect(chunks.looseCount).to.equal(2);
+    expect(chunks.unpackedCount).to.equal(2);
     passTime(contents);
-    expect(chunks.looseCount).to.equal(0);
+    expect(chunks.unpackedCount).to.equal(0);
     expect(lent).to.deep.equal(expected.subarray(40_000, 50_000));
     expect(chunks.view(0, expected.length)).to.deep.equal(expected);
     chunks.writable(1)[5] = 99;
     expected[chunkBytes + 5] = 99;
-    expect(chunks.looseCount).to.equal(1);
+    expect(chunks.unpackedCount).to.equal(1);
     expect(chunks.view(0, expected.length)).to.deep.equal(expected);
     passTime(contents);
-    chunks.cut(60_000);
+    chunks.truncate(60_000);
     expected.fill(0, 60_000);
     expect(chunks.view(0, expected.length)).to.deep.equal(expected);
   });

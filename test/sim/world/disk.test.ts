@@ -40,7 +40,7 @@ class Bench {
 
   gone(how: "kill" | "power"): void {
     this.process.life += 1;
-    this.diskWorld.processGone(how);
+    this.diskWorld.onProcessExit(how);
     this.world.begin(this.process);
     this.disk = new SimDisk(this.diskWorld);
   }
@@ -340,21 +340,21 @@ describe("simulated disk", () => {
     write();
     bench.call<void>((done) => file.sync(done));
     kept.corrupt(510, Uint8Array.of(1, 7, 8, 1));
-    expect(kept.rottenBytes()).to.deep.equal([511, 512]);
+    expect(kept.corruptPositions()).to.deep.equal([511, 512]);
     kept.corrupt(512, Uint8Array.of(1));
-    expect(kept.rottenBytes()).to.deep.equal([511]);
+    expect(kept.corruptPositions()).to.deep.equal([511]);
     write();
-    expect(kept.rottenBytes(), "not before the sync").to.deep.equal([511]);
+    expect(kept.corruptPositions(), "not before the sync").to.deep.equal([511]);
     bench.gone("power");
     expect(bench.content("a")[511]).to.equal(7);
-    expect(kept.rottenBytes()).to.deep.equal([511]);
+    expect(kept.corruptPositions()).to.deep.equal([511]);
     const again = bench.call<DiskFile>((done) => bench.disk.open("a", "existing", done));
     bench.call<void>((done) => again.write(0, [bench.content("a").slice()], done));
     bench.call<void>((done) => again.sync(done));
-    expect(kept.rottenBytes(), "who writes again what it read mends nothing").to.deep.equal([511]);
+    expect(kept.corruptPositions(), "who writes again what it read mends nothing").to.deep.equal([511]);
     bench.call<void>((done) => again.write(0, [filled(1, 1)], done));
     bench.call<void>((done) => again.sync(done));
-    expect(kept.rottenBytes()).to.deep.equal([]);
+    expect(kept.corruptPositions()).to.deep.equal([]);
     expect(bench.content("a")[511]).to.equal(1);
   });
 

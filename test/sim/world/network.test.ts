@@ -26,7 +26,7 @@ class Wire {
     this.client = this.world.process("n1");
     this.world.begin(this.server);
     this.world.begin(this.client);
-    this.world.network.place(this.address, this.server);
+    this.world.network.assignAddress(this.address, this.server);
     this.listen();
   }
 
@@ -207,7 +207,7 @@ describe("simulated network", () => {
     const { near } = wire.connected("client");
     wire.server.up = false;
     wire.server.life += 1;
-    wire.world.network.processGone(wire.server, "kill");
+    wire.world.network.onProcessExit(wire.server, "kill");
     wire.run(100_000);
     expect(near.closes).to.deep.equal(["reset"]);
     const refused = wire.dial("client");
@@ -226,7 +226,7 @@ describe("simulated network", () => {
     wire.server.up = false;
     wire.server.machineUp = false;
     wire.server.life += 1;
-    wire.world.network.processGone(wire.server, "power");
+    wire.world.network.onProcessExit(wire.server, "power");
     near.connection.send(Uint8Array.of(1));
     wire.run(second);
     expect(near.closes).to.deep.equal([]);
@@ -246,7 +246,7 @@ describe("simulated network", () => {
     const { near } = wire.connected("client");
     wire.server.up = false;
     wire.server.life += 1;
-    wire.world.network.processGone(wire.server, "kill");
+    wire.world.network.onProcessExit(wire.server, "kill");
     wire.run(second);
     expect(near.closes).to.deep.equal([]);
     expect(wire.world.faults.get("half-open")).to.equal(1);

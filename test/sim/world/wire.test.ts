@@ -55,7 +55,7 @@ class EchoWorld {
     this.server.up = false;
     this.server.life += 1;
     this.server.machineUp = how === "kill";
-    this.world.network.processGone(this.server, how);
+    this.world.network.onProcessExit(this.server, how);
   }
 
   /** Connections that one of the two machines still holds. */
@@ -167,7 +167,7 @@ describe("simulated foreign protocols", () => {
     const closed = (reason: string): void => void closes.push(reason);
     world.networkPort(client).connect(address, "client", { ...events, closed });
     const logAddress = "10.0.0.1:20911";
-    world.network.place(logAddress, server);
+    world.network.assignAddress(logAddress, server);
     const refuse = (): never => expect.fail("nobody is accepted");
     world.networkPort(server).listen(logAddress, refuse, () => undefined);
     echo.run(second);

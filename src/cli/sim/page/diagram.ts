@@ -2,7 +2,7 @@ import type { Micros } from "../../../core/base/units.ts";
 import { wrapped } from "../story/lines.ts";
 import type { Sentence } from "../story/sentences.ts";
 import { isCause } from "../story/steps.ts";
-import type { Told } from "./messages.ts";
+import type { CapturedMessage } from "./messages.ts";
 import { frameText, isRoutine } from "./messages.ts";
 import type { NodeState } from "./node-states.ts";
 import { shown, stateNames } from "./node-states.ts";
@@ -13,7 +13,7 @@ export interface DiagramOptions {
   /** The steps, and what each changed on its node. */
   readonly steps: readonly Sentence[];
   readonly changes: ReadonlyMap<Sentence, readonly string[]>;
-  readonly messages: readonly Told[];
+  readonly messages: readonly CapturedMessage[];
   /** The violation, and each node's state at that time. */
   readonly broken: string;
   readonly brokenAt: Micros;
@@ -40,8 +40,8 @@ interface Row {
  */
 export function diagram(options: DiagramOptions): string {
   const { steps } = options;
-  const said = behind(options.messages, steps, options.nodes);
-  const messages = said.length > 0 ? said : lastOf(options.messages, options.brokenAt);
+  const causal = causalMessages(options.messages, steps, options.nodes);
+  const messages = causal.length > 0 ? causal : lastOf(options.messages, options.brokenAt);
   const nodes = [...new Set([...options.nodes, ...messages.flatMap(({ from, to }) => [from, to])])];
   const gap = nodes.length > 3 ? 104 : 150;
   const x = (node: string): number => left + gap * (nodes.indexOf(node) + 0.5);
@@ -65,8 +65,12 @@ ${end.text}
  * The messages that led to the steps: the last one that a node received before each step and after its
  * previous step. Faults are not caused by messages.
  */
-function behind(messages: readonly Told[], steps: readonly Sentence[], nodes: readonly string[]): Told[] {
-  const found = new Set<Told>();
+function causalMessages(
+  messages: readonly CapturedMessage[],
+  steps: readonly Sentence[],
+  nodes: readonly string[],
+): CapturedMessage[] {
+  const found = new Set<CapturedMessage>();
   const lastStep = new Map<string, Micros>();
   for (const { at, event } of steps) {
     const since = lastStep.get(event.node) ?? Number.NEGATIVE_INFINITY;
@@ -86,11 +90,11 @@ function behind(messages: readonly Told[], steps: readonly Sentence[], nodes: re
 }
 
 /** A custom service traces no steps, so its last messages show how it reached the failure. */
-function lastOf(messages: readonly Told[], brokenAt: Micros): Told[] {
+function lastOf(messages: readonly CapturedMessage[], brokenAt: Micros): CapturedMessage[] {
   return messages.filter(({ takenAt }) => takenAt !== undefined && takenAt <= brokenAt).slice(-lastMax);
 }
 
-function rowsOf(steps: readonly Sentence[], messages: readonly Told[]): Row[] {
+function rowsOf(steps: readonly Sentence[], messages: readonly CapturedMessage[]): Row[] {
   const times = new Set([
     ...steps.map(({ at }) => at),
     ...messages.flatMap(({ sentAt, takenAt }) => [sentAt, takenAt ?? sentAt]),
@@ -115,7 +119,7 @@ function lifeline(node: string, x: number, bottom: number): string {
 }
 
 function arrow(
-  { from, to, sentAt, takenAt, frame }: Told,
+  { from, to, sentAt, takenAt, frame }: CapturedMessage,
   { x, y }: { readonly x: (node: string) => number; readonly y: (at: Micros) => number },
 ): string {
   const [x1, x2] = [x(from), x(to)];
@@ -150,8 +154,8 @@ function rowMarks(
       return tspan;
     });
     // A network fault belongs to no single node.
-    const places = step.nodes.map(x).filter((cx) => cx > left);
-    const mark = places
+    const positions = step.nodes.map(x).filter((cx) => cx > left);
+    const mark = positions
       .map((cx) => (cause ? cross(cx, y) : `<circle cx="${cx}" cy="${y}" r="4.5"/>`))
       .join("");
     const changed = (changes.get(step) ?? []).join("; ");
@@ -190,11 +194,11 @@ function ending(
     ];
   });
   const lines = wrapped("", `${seconds(brokenAt)} s: ${what}`, textColumns - 6);
-  const told = lines.map(
+  const spans = lines.map(
     (line, i) => `<tspan x="${textX}" y="${top + 22 + i * lineHeight}">${escaped(line)}</tspan>`,
   );
   const bottom = top + 22 + Math.max(parts.length, lines.length) * lineHeight;
-  const text = `<line class="end" x1="8" y1="${top}" x2="100%" y2="${top}"/>${table.join("")}<text class="broken">${told.join("")}</text>`;
+  const text = `<line class="end" x1="8" y1="${top}" x2="100%" y2="${top}"/>${table.join("")}<text class="broken">${spans.join("")}</text>`;
   return { text, bottom };
 }
 

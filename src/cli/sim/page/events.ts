@@ -21,7 +21,7 @@ export interface Listed {
  * These occur for every entry and would hide all other events. Only the last ones are shown, because they may
  * explain the ending.
  */
-const everyday: ReadonlySet<TraceKind> = new Set([
+const routineKinds: ReadonlySet<TraceKind> = new Set([
   "append",
   "sync",
   "match",
@@ -31,7 +31,7 @@ const everyday: ReadonlySet<TraceKind> = new Set([
   "session",
   "duplicate",
 ]);
-const everydayKept = 200;
+const routineKept = 200;
 
 /**
  * A page holds this many characters of full events, and as many again of older events reduced to time, node
@@ -43,9 +43,11 @@ const bytesMax = 350_000;
 export function listedEvents(moments: readonly Moment[], several: boolean): Listed[] {
   const states = new NodeStates();
   const changes = new Map(moments.map(({ event }) => [event, states.listen(event)]));
-  const usual = moments.filter(({ event }) => everyday.has(event.kind));
-  const last = new Set(usual.slice(-everydayKept));
-  const kept = moments.filter((one) => (!everyday.has(one.event.kind) || last.has(one)) && !isAdopting(one));
+  const routine = moments.filter(({ event }) => routineKinds.has(event.kind));
+  const last = new Set(routine.slice(-routineKept));
+  const kept = moments.filter(
+    (one) => (!routineKinds.has(one.event.kind) || last.has(one)) && !isAdopting(one),
+  );
   return sentencesOf(kept, several).map(({ at, event, text }, id) => ({
     id,
     at,
@@ -71,7 +73,7 @@ export function eventList(events: readonly Listed[]): string {
   for (const one of [...events].reverse()) {
     const whole = bytes < bytesMax;
     const line = whole
-      ? wholeLine(one)
+      ? fullLine(one)
       : `<li data-e="${one.id}"><time>${seconds(one.at)}</time> ${escaped(`${one.node} ${one.kind}`)}</li>`;
     if (bytes + line.length > 2 * bytesMax) {
       left += 1;
@@ -89,7 +91,7 @@ export function eventList(events: readonly Listed[]): string {
   return `<p class="note">${notes.join("")}</p><ol id="events">${lines.reverse().join("\n")}</ol>`;
 }
 
-function wholeLine({ id, at, text, changed, fault }: Listed): string {
+function fullLine({ id, at, text, changed, fault }: Listed): string {
   const change = changed === "" ? "" : ` data-changed="${escaped(changed)}"`;
   return `<li data-e="${id}"${change}${fault ? ' class="fault"' : ""} tabindex="0"><time>${seconds(at)}</time> ${escaped(text)}</li>`;
 }

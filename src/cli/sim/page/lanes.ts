@@ -1,6 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
-import type { Course, Outage } from "../story/course.ts";
-import type { Standstill } from "../story/standstills.ts";
+import type { Outage, RunTimeline } from "../story/run-timeline.ts";
+import type { Stall } from "../story/stalls.ts";
 import type { Listed } from "./events.ts";
 import { escaped } from "./text.ts";
 
@@ -30,8 +30,8 @@ function ticks(until: Micros): Micros[] {
 interface Run {
   readonly nodes: readonly string[];
   readonly groups: readonly string[];
-  readonly course: Course;
-  readonly standstills: readonly Standstill[];
+  readonly course: RunTimeline;
+  readonly standstills: readonly Stall[];
   readonly events: readonly Listed[];
   readonly until: Micros;
 }
@@ -65,7 +65,7 @@ function appendLanes({ groups, standstills }: Run): Lane[] {
 }
 
 function nodeLane({ groups, course, events }: Run, node: string): Lane {
-  const leads = course.reigns
+  const leads = course.leaderships
     .filter((one) => one.node === node)
     .map(({ from, to, term, group }): Bar => {
       const title = `${node} leads${groups.length > 1 ? ` ${group}` : ""}, in term ${term}`;

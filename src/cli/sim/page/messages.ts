@@ -1,14 +1,14 @@
 import { ByteReader } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
-import { readFrameHeader } from "../../../core/node/peer-frame.ts";
+import { readFrameHeader } from "../../../core/node/peers/peer-frame.ts";
 import { decodeMessage } from "../../../core/raft/codec.ts";
 import type { Message } from "../../../core/raft/message.ts";
 import type { SimRun } from "../../../sim/run.ts";
 import type { Wiretap } from "../../../sim/world/network.ts";
-import { spanText } from "../story/event-words.ts";
+import { spanText } from "../story/event-text.ts";
 
 /** A message between two machines. `takenAt` is undefined for one that was lost. */
-export interface Told {
+export interface CapturedMessage {
   readonly from: string;
   readonly to: string;
   readonly sentAt: Micros;
@@ -18,8 +18,8 @@ export interface Told {
 
 /** Captures the messages of a short run, which the trace does not contain. */
 export class Messages implements Wiretap {
-  readonly all: Told[] = [];
-  private readonly onTheWay = new Map<Uint8Array, Told>();
+  readonly all: CapturedMessage[] = [];
+  private readonly inFlight = new Map<Uint8Array, CapturedMessage>();
   private readonly run: SimRun;
 
   constructor(run: SimRun) {
@@ -28,16 +28,16 @@ export class Messages implements Wiretap {
   }
 
   sent(from: string, to: string, frame: Uint8Array): void {
-    const message: Told = { from, to, sentAt: this.run.now, takenAt: undefined, frame };
+    const message: CapturedMessage = { from, to, sentAt: this.run.now, takenAt: undefined, frame };
     this.all.push(message);
-    this.onTheWay.set(frame, message);
+    this.inFlight.set(frame, message);
   }
 
   taken(frame: Uint8Array): void {
-    const message = this.onTheWay.get(frame);
+    const message = this.inFlight.get(frame);
     if (message === undefined) return;
     message.takenAt = this.run.now;
-    this.onTheWay.delete(frame);
+    this.inFlight.delete(frame);
   }
 }
 

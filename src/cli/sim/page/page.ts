@@ -3,28 +3,28 @@ import * as path from "node:path";
 import type { History } from "../../../sim/history/history.ts";
 import type { RunResult, RunViolation } from "../../../sim/scenario.ts";
 import { formatKnob, knobPaths, knobs } from "../../../sim/settings.ts";
-import { root } from "../../called.ts";
-import type { Course } from "../story/course.ts";
+import { root } from "../../command/invocation.ts";
 import { happened } from "../story/failure.ts";
 import { focusOf } from "../story/focus.ts";
 import { count } from "../story/lines.ts";
 import { propertyOf } from "../story/properties.ts";
+import type { RunTimeline } from "../story/run-timeline.ts";
 import type { Moment } from "../story/sentences.ts";
-import { longerThan, standstillsOf } from "../story/standstills.ts";
+import { longerThan, stallsOf } from "../story/stalls.ts";
 import { stepsOf, withoutText } from "../story/steps.ts";
 import { diagram } from "./diagram.ts";
 import { eventList, listedEvents } from "./events.ts";
 import { lanes } from "./lanes.ts";
-import type { Told } from "./messages.ts";
+import type { CapturedMessage } from "./messages.ts";
 import { NodeStates } from "./node-states.ts";
 import { style } from "./style.ts";
 import { escaped } from "./text.ts";
 
 /** A run as its listener observed it. */
-export interface Heard {
+export interface ObservedRun {
   readonly result: RunResult;
   readonly moments: readonly Moment[];
-  readonly course: Course;
+  readonly course: RunTimeline;
   readonly histories: readonly History[];
 }
 
@@ -33,7 +33,7 @@ export interface ShortRun {
   readonly violation: RunViolation;
   readonly nodes: readonly string[];
   readonly moments: readonly Moment[];
-  readonly messages: readonly Told[];
+  readonly messages: readonly CapturedMessage[];
   readonly faults: number;
   /** How many of them are known to be needed. */
   readonly needed: number;
@@ -42,7 +42,7 @@ export interface ShortRun {
 }
 
 export interface PageOptions {
-  readonly run: Heard;
+  readonly run: ObservedRun;
   readonly short?: ShortRun | undefined;
   readonly summary: string;
   /** The command that repeats the run. */
@@ -52,7 +52,7 @@ export interface PageOptions {
   readonly seeds?: { readonly failed: number; readonly of: number } | undefined;
 }
 
-const stillMin = 100_000;
+const stallMin = 100_000;
 
 /** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
@@ -60,7 +60,7 @@ export function page(options: PageOptions): string {
   const { result, moments, course, histories } = run;
   const groups = histories.map(({ group }) => group as string).filter((group) => group !== "");
   const events = listedEvents(moments, groups.length > 1);
-  const standstills = longerThan(histories.flatMap(standstillsOf), stillMin);
+  const standstills = longerThan(histories.flatMap(stallsOf), stallMin);
   const title = `${result.scenario}, seed ${result.seed}`;
   const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
   const script = fs

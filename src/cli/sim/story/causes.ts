@@ -2,12 +2,12 @@ import { failuresTolerated } from "../../../core/base/quorum.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import type { FaultEvent, TraceEvent } from "../../../core/io/trace.ts";
-import type { Course, Reign } from "./course.ts";
 import { together, took } from "./lines.ts";
 import { parseLinks } from "./links.ts";
+import type { Leadership, RunTimeline } from "./run-timeline.ts";
 import type { Moment } from "./sentences.ts";
-import type { Standstill } from "./standstills.ts";
-import { lengthOf } from "./standstills.ts";
+import type { Stall } from "./stalls.ts";
+import { lengthOf } from "./stalls.ts";
 
 /** A fault that occurs just before appends resume did not stall them. */
 const tooLateWithin: Micros = 20 * millisecond;
@@ -30,26 +30,26 @@ const clausesMax = 5;
  * event explains it.
  */
 export function causesOf(
-  still: Standstill,
+  stall: Stall,
   moments: readonly Moment[],
-  { course, nodes }: { readonly course: Course; readonly nodes: number },
+  { course, nodes }: { readonly course: RunTimeline; readonly nodes: number },
 ): string {
-  const last = course.reignAt(still.group, still.from - noticedWithin);
+  const last = course.leadershipAt(stall.group, stall.from - noticedWithin);
   // If there was no leader, the stall began with whatever happened to the last one.
-  const before = Math.min(still.from - noticedWithin, last?.to ?? 0);
+  const before = Math.min(stall.from - noticedWithin, last?.to ?? 0);
   let leader = last?.node;
-  const held = last === undefined || last.to <= still.from ? undefined : stillInForce(moments, last, before);
+  const held = last === undefined || last.to <= stall.from ? undefined : stillInForce(moments, last, before);
   const clauses: Clause[] = held === undefined ? [] : [{ who: held.who, leads: false, ends: held }];
   for (const { at, event } of moments) {
-    if (at < before || at > still.to) continue;
+    if (at < before || at > stall.to) continue;
     if (event.kind === "role" && event.role === "leader") {
-      if (event.group !== still.group) continue;
+      if (event.group !== stall.group) continue;
       leader = event.node;
       clauses.push({ who: leader, leads: true, ends: undefined });
       continue;
     }
-    const step = stepOf(event, { group: still.group, leader });
-    if (step === undefined || at > still.to - tooLateWithin) continue;
+    const step = stepOf(event, { group: stall.group, leader });
+    if (step === undefined || at > stall.to - tooLateWithin) continue;
     const clause = clauses.at(-1);
     if (clause?.who !== step.who) clauses.push({ who: step.who, leads: false, ends: step });
     else if (step.weight > (clause.ends?.weight ?? 0)) clause.ends = step;
@@ -57,7 +57,7 @@ export function causesOf(
   const texts = clauses.map(clauseText);
   if (texts.length > clausesMax)
     texts.splice(3, texts.length - 4, `${texts.length - 4} more similar changes`);
-  texts.push(...shortagesOf(still, course, nodes));
+  texts.push(...shortagesOf(stall, course, nodes));
   if (texts.length === 0 && leader !== undefined) return `${leader} leads throughout`;
   return texts.join("; ");
 }
@@ -68,30 +68,30 @@ export function causesOf(
  */
 const shortages = [
   [
-    { whys: ["down", "frozen"], text: "too few nodes are up", spared: failuresTolerated },
+    { reasons: ["down", "frozen"], text: "too few nodes are up", tolerated: failuresTolerated },
     {
-      whys: ["down", "frozen", "unfit"],
+      reasons: ["down", "frozen", "unfit"],
       text: "too few nodes have an intact log",
-      spared: failuresTolerated,
+      tolerated: failuresTolerated,
     },
   ],
-  [{ whys: ["full"], text: "too few disks have space", spared: failuresTolerated }],
+  [{ reasons: ["full"], text: "too few disks have space", tolerated: failuresTolerated }],
   // One writable node is enough: it leads, and the others follow.
-  [{ whys: ["read-only"], text: "all nodes are read-only", spared: (nodes: number) => nodes - 1 }],
+  [{ reasons: ["read-only"], text: "all nodes are read-only", tolerated: (nodes: number) => nodes - 1 }],
 ] as const;
 
-function shortagesOf(still: Standstill, course: Course, nodes: number): string[] {
+function shortagesOf(stall: Stall, course: RunTimeline, nodes: number): string[] {
   return shortages.flatMap((line) => {
-    for (const { whys, text, spared } of line) {
-      const lasted = course.timeOf(still, whys, spared(nodes) + 1);
-      if (lasted * 10 > lengthOf(still)) return [`${text} for ${together(took(lasted))}`];
+    for (const { reasons, text, tolerated } of line) {
+      const lasted = course.timeOf(stall, reasons, tolerated(nodes) + 1);
+      if (lasted * 10 > lengthOf(stall)) return [`${text} for ${together(took(lasted))}`];
     }
     return [];
   });
 }
 
 /** An earlier fault or leadership transfer that still affects the leader. */
-function stillInForce(moments: readonly Moment[], reign: Reign, until: Micros): Step | undefined {
+function stillInForce(moments: readonly Moment[], reign: Leadership, until: Micros): Step | undefined {
   const steps = new Map<string, Step>();
   for (const { at, event } of moments) {
     if (at < reign.from || at >= until || event.kind === "role") continue;

@@ -1,6 +1,6 @@
 import type { History } from "../../../sim/history/history.ts";
 import type { RunViolation } from "../../../sim/scenario.ts";
-import { spanText } from "./event-words.ts";
+import { spanText } from "./event-text.ts";
 import type { Focus } from "./focus.ts";
 import { focusOf, momentsThatMatter, timesPattern } from "./focus.ts";
 import { timeHead, wrapped } from "./lines.ts";

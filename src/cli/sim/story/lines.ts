@@ -14,14 +14,14 @@ export function wrapped(head: string, text: string, columns: number = columnsMax
       line = " ".repeat(head.length) + word;
     } else line += begins ? word : ` ${word}`;
   }
-  return [...lines, line].map((one) => one.replaceAll(unbroken, " "));
+  return [...lines, line].map((one) => one.replaceAll(nonBreakingSpace, " "));
 }
 
 /** Keeps the words of a phrase on one line. */
 export function together(text: string): string {
-  return text.replaceAll(" ", unbroken);
+  return text.replaceAll(" ", nonBreakingSpace);
 }
-const unbroken = "\u00a0";
+const nonBreakingSpace = "\u00a0";
 
 /** `  15.490 s  `, as a line prefix. */
 export function timeHead(at: Micros): string {

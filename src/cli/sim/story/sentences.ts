@@ -1,7 +1,7 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { FaultEvent, TraceEvent } from "../../../core/io/trace.ts";
-import { eventText } from "./event-words.ts";
-import { faultText, sameFault, sumsUp } from "./fault-words.ts";
+import { eventText } from "./event-text.ts";
+import { faultText, sameFault, sumsUp } from "./fault-text.ts";
 
 /** An event and its time. */
 export interface Moment {
@@ -25,13 +25,13 @@ export function sentencesOf(moments: readonly Moment[], several: boolean): Sente
     const { at } = moments[i] as Moment;
     const events: TraceEvent[] = [];
     for (; moments[i]?.at === at; i++) events.push((moments[i] as Moment).event);
-    const told = new Set<TraceEvent>();
+    const reported = new Set<TraceEvent>();
     const faults = events.filter((event) => event.kind === "fault");
     const sum = faults.find(sumsUp);
     for (const event of events) {
-      if (told.has(event)) continue;
+      if (reported.has(event)) continue;
       const equal = event.kind === "fault" ? faultsLike(event, faults, sum) : [];
-      for (const one of equal) told.add(one);
+      for (const one of equal) reported.add(one);
       const nodes = [...new Set([event, ...equal].map(({ node }) => node))];
       if (event.kind === "fault")
         sentences.push({ at, event: sum ?? event, nodes, text: faultText(equal, sum) });

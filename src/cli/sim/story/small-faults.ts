@@ -2,7 +2,7 @@ import type { FaultEvent } from "../../../core/io/trace.ts";
 import { took } from "./lines.ts";
 
 /** Where a fault of one frame or one disk operation occurred, and its duration if it has one. */
-interface Place {
+interface FaultSite {
   readonly node: string;
   readonly from: string;
   readonly to: string;
@@ -14,7 +14,7 @@ interface Place {
  * matters. `detail` holds the site, the sequence number and the random value: `n0>n2/peer-bulk#3`, `n1#14
  * 88041`.
  */
-const sentences: { readonly [fault: string]: (place: Place) => string } = {
+const sentences: { readonly [fault: string]: (place: FaultSite) => string } = {
   loss: ({ from, to }) => `a message from ${from} to ${to} is lost`,
   duplicate: ({ from, to }) => `a message from ${from} to ${to} arrives twice`,
   reset: ({ from, to }) => `the connection from ${from} to ${to} breaks`,

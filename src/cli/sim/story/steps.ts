@@ -23,8 +23,8 @@ export function isCause(event: TraceEvent): event is FaultEvent {
 /** Every fault of a shrunk run, and the node events that are relevant to its failure. */
 export function stepsOf(moments: readonly Moment[], focus: Focus): readonly Sentence[] {
   const matters = new Set(momentsThatMatter(moments, focus));
-  const told = moments.filter((one) => one.at <= focus.until && (matters.has(one) || isCause(one.event)));
-  return latest(sentencesOf(told, false));
+  const shown = moments.filter((one) => one.at <= focus.until && (matters.has(one) || isCause(one.event)));
+  return latest(sentencesOf(shown, false));
 }
 
 /**
@@ -45,8 +45,8 @@ export function withoutText(needed: number): string {
 
 /** All faults, and as many of the latest other steps as fit. */
 function latest(sentences: readonly Sentence[]): readonly Sentence[] {
-  let room = stepsMax - sentences.filter(({ event }) => isCause(event)).length;
+  let remaining = stepsMax - sentences.filter(({ event }) => isCause(event)).length;
   const kept = new Set<Sentence>();
-  for (const one of [...sentences].reverse()) if (isCause(one.event) || room-- > 0) kept.add(one);
+  for (const one of [...sentences].reverse()) if (isCause(one.event) || remaining-- > 0) kept.add(one);
   return sentences.filter((one) => kept.has(one));
 }

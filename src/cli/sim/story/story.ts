@@ -4,17 +4,17 @@ import type { TraceEvent } from "../../../core/io/trace.ts";
 import type { History } from "../../../sim/history/history.ts";
 import type { RunResult, RunViolation } from "../../../sim/scenario.ts";
 import type { TimedTraceEvent } from "../../../sim/world/trace-sink.ts";
-import { brokenText } from "./broken.ts";
 import { causesOf } from "./causes.ts";
-import { Course } from "./course.ts";
 import { failureLines, shortFailureLines } from "./failure.ts";
-import { isTold } from "./fault-words.ts";
+import { faultSummary } from "./fault-summary.ts";
+import { isReported } from "./fault-text.ts";
 import { count, timeHead, together, took, wrapped } from "./lines.ts";
-import { Memory } from "./memory.ts";
+import { RecentEvents } from "./recent-events.ts";
+import { RunTimeline } from "./run-timeline.ts";
 import type { Moment } from "./sentences.ts";
 import { sentencesOf } from "./sentences.ts";
-import type { Standstill } from "./standstills.ts";
-import { lengthOf, longerThan, standstillAt, standstillsOf } from "./standstills.ts";
+import type { Stall } from "./stalls.ts";
+import { lengthOf, longerThan, stallAt, stallsOf } from "./stalls.ts";
 import { timelineLines } from "./timeline.ts";
 
 /**
@@ -25,35 +25,35 @@ const momentLinesMax = 22;
 const longestLinesMax = 15;
 const othersLinesMax = 3;
 /** Clients hardly notice a shorter wait. */
-const standstillMin: Micros = 100 * millisecond;
+const stallMin: Micros = 100 * millisecond;
 /** Every new cluster begins with these state changes. */
 const adopting = /adopted/;
 
 /** Listens to a run and reports it on one screen: leaders, faults, and how long appends stalled. */
 export class Story {
   private readonly moments: Moment[] = [];
-  readonly course: Course = new Course();
-  private readonly memory: Memory;
+  readonly course: RunTimeline = new RunTimeline();
+  private readonly recent: RecentEvents;
 
   /**
    * @param small whether to also report the faults of single frames and disk operations, for a run that has
    * few.
    */
   constructor(small = false) {
-    this.memory = new Memory(small);
+    this.recent = new RecentEvents(small);
   }
 
   /** The last events of the run, for the HTML report. */
   get remembered(): readonly Moment[] {
-    return this.memory.moments;
+    return this.recent.moments;
   }
 
   listen({ at, event }: TimedTraceEvent): void {
-    this.memory.listen(at, event);
+    this.recent.listen(at, event);
     this.course.listen(at, event);
     if (event.kind !== "fault" && event.kind !== "role" && event.kind !== "transfer" && !isRare(event))
       return;
-    if (event.kind === "fault" && !isTold(event)) return;
+    if (event.kind === "fault" && !isReported(event)) return;
     // Campaigns and votes add nothing once the elected leader is shown.
     if (event.kind === "role" && event.role !== "leader" && event.reason !== "check-quorum") return;
     if (event.kind === "transfer" && (event.change === "sent" || event.change === "done")) return;
@@ -62,7 +62,7 @@ export class Story {
 
   /** The report of a run that ended with a violation. */
   failure(violation: RunViolation, histories: readonly History[]): string[] {
-    return failureLines(violation, this.memory.moments, histories);
+    return failureLines(violation, this.recent.moments, histories);
   }
 
   /** The same for a shrunk run. */
@@ -70,73 +70,73 @@ export class Story {
     violation: RunViolation,
     options: { readonly histories: readonly History[]; readonly needed: number },
   ): string[] {
-    return shortFailureLines(violation, this.memory.moments, options);
+    return shortFailureLines(violation, this.recent.moments, options);
   }
 
   lines({ nodes, simulatedMicros }: RunResult, histories: readonly History[]): string[] {
-    const standstills = histories.flatMap(standstillsOf);
-    const groups = [...new Set(this.course.reigns.map(({ group }) => group))].sort();
-    const told = this.momentLines(standstills, groups.length > 1);
-    if (told.length <= momentLinesMax) return told;
-    const broken = wrapped("Faults: ", brokenText(this.moments) || "none");
+    const stalls = histories.flatMap(stallsOf);
+    const groups = [...new Set(this.course.leaderships.map(({ group }) => group))].sort();
+    const described = this.momentLines(stalls, groups.length > 1);
+    if (described.length <= momentLinesMax) return described;
+    const faultLines = wrapped("Faults: ", faultSummary(this.moments) || "none");
     // A service without a Raft group has no leaders to show.
-    if (groups.length === 0) return broken;
-    const long = longerThan(standstills, standstillMin).sort((a, b) => a.from - b.from);
+    if (groups.length === 0) return faultLines;
+    const long = longerThan(stalls, stallMin).sort((a, b) => a.from - b.from);
     return [
       ...timelineLines({
         course: this.course,
-        standstills: long,
+        stalls: long,
         groups,
         nodes,
         until: simulatedMicros,
       }),
       "",
-      ...broken,
+      ...faultLines,
       "",
-      ...this.standstillLines(long, { nodes, several: groups.length > 1 }),
+      ...this.stallLines(long, { nodes, several: groups.length > 1 }),
     ];
   }
 
   /** One line per event. Identical faults at the same instant share one. */
-  private momentLines(standstills: readonly Standstill[], several: boolean): string[] {
+  private momentLines(stalls: readonly Stall[], several: boolean): string[] {
     return sentencesOf(this.moments, several).flatMap(({ at, event, text }) => {
-      let told = text;
+      let described = text;
       if (event.kind === "fault" && event.fault === "crash" && this.hasLed(event.node, at))
-        told = told.replace(event.node, `${event.node}, the leader,`);
+        described = described.replace(event.node, `${event.node}, the leader,`);
       else if (event.kind === "role" && event.role === "leader")
-        told += this.waitText(event.group, at, standstills);
-      return wrapped(timeHead(at), told);
+        described += this.waitText(event.group, at, stalls);
+      return wrapped(timeHead(at), described);
     });
   }
 
   private hasLed(node: string, at: Micros): boolean {
-    return this.course.reigns.some((one) => one.node === node && one.to === at);
+    return this.course.leaderships.some((one) => one.node === node && one.to === at);
   }
 
   /** How long appends stalled around an election. Reported with the last election of the stall. */
-  private waitText(group: string, at: Micros, standstills: readonly Standstill[]): string {
-    const still = standstillAt(standstills, group, at);
-    const again = this.course.reigns.some(
-      (one) => one.group === group && one.from > at && one.from < (still?.to ?? 0),
+  private waitText(group: string, at: Micros, stalls: readonly Stall[]): string {
+    const stall = stallAt(stalls, group, at);
+    const again = this.course.leaderships.some(
+      (one) => one.group === group && one.from > at && one.from < (stall?.to ?? 0),
     );
-    if (again || at < (standstills[0]?.from ?? at + 1)) return "";
-    return still === undefined ? "; no append waited" : `; appends stalled for ${took(lengthOf(still))}`;
+    if (again || at < (stalls[0]?.from ?? at + 1)) return "";
+    return stall === undefined ? "; no append waited" : `; appends stalled for ${took(lengthOf(stall))}`;
   }
 
-  private standstillLines(
-    long: readonly Standstill[],
+  private stallLines(
+    long: readonly Stall[],
     { nodes, several }: { readonly nodes: number; readonly several: boolean },
   ): string[] {
     if (long.length === 0) return ["Appends never stalled for 0.1 s or more."];
     const total = long.reduce((sum, one) => sum + lengthOf(one), 0);
-    const blocks = new Map<Standstill, string[]>();
-    let room = longestLinesMax;
+    const blocks = new Map<Stall, string[]>();
+    let remaining = longestLinesMax;
     for (const one of [...long].sort((a, b) => lengthOf(b) - lengthOf(a))) {
       const why = causesOf(one, this.moments, { course: this.course, nodes });
       const where = several ? `${one.group}: ` : "";
       const block = wrapped(`${timeHead(one.from)}${took(lengthOf(one)).padStart(7)}  `, `${where}${why}`);
-      if (block.length > room) break;
-      room -= block.length;
+      if (block.length > remaining) break;
+      remaining -= block.length;
       blocks.set(one, block);
     }
     const others = long.filter((one) => !blocks.has(one));
@@ -149,7 +149,7 @@ export class Story {
 }
 
 /** The shorter stalls, without their causes. If there are too many, the shortest are only counted. */
-function shorterLines(others: readonly Standstill[]): string[] {
+function shorterLines(others: readonly Stall[]): string[] {
   const byLength = [...others].sort((a, b) => lengthOf(b) - lengthOf(a));
   for (let kept = others.length; ; kept--) {
     const named = new Set(byLength.slice(0, kept));

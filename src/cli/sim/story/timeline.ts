@@ -1,17 +1,17 @@
 import type { Micros } from "../../../core/base/units.ts";
 import { second } from "../../../core/base/units.ts";
-import type { Course, Span } from "./course.ts";
-import type { Standstill } from "./standstills.ts";
+import type { RunTimeline, Span } from "./run-timeline.ts";
+import type { Stall } from "./stalls.ts";
 
 /** The most columns that fit in 80 characters together with the label. */
 const columnsMax = 66;
 const labelWidth = 11;
 /** Samples per column, for counting the nodes that were unreachable at the same time. */
-const looksPerColumn = 10;
+const samplesPerColumn = 10;
 
 export interface TimelineOptions {
-  readonly course: Course;
-  readonly standstills: readonly Standstill[];
+  readonly course: RunTimeline;
+  readonly stalls: readonly Stall[];
   readonly groups: readonly string[];
   readonly nodes: number;
   readonly until: Micros;
@@ -21,7 +21,7 @@ export interface TimelineOptions {
  * The whole run as a few rows of characters, with a second or more per column: the leader, whether appends
  * succeeded, and how many nodes were unreachable.
  */
-export function timelineLines({ course, standstills, groups, nodes, until }: TimelineOptions): string[] {
+export function timelineLines({ course, stalls, groups, nodes, until }: TimelineOptions): string[] {
   const width = Math.ceil(until / columnsMax / second) * second;
   const columns = Array.from({ length: Math.ceil(until / width) }, (_, i): Span => {
     return { from: i * width, to: Math.min(until, (i + 1) * width) };
@@ -35,9 +35,9 @@ export function timelineLines({ course, standstills, groups, nodes, until }: Tim
   ];
   for (const group of groups) {
     const of = groups.length === 1 ? "" : ` ${group}`;
-    const reigns = course.reigns.filter((one) => one.group === group);
+    const reigns = course.leaderships.filter((one) => one.group === group);
     lines.push(row(`leader${of}`, (column) => longest(reigns, column)?.node.replace(/^n/, "") ?? "-"));
-    const waits = standstills.filter((one) => one.group === group);
+    const waits = stalls.filter((one) => one.group === group);
     lines.push(
       row(`appends${of}`, (column) =>
         waits.reduce((sum, one) => sum + overlap(one, column), 0) * 2 > column.to - column.from ? "-" : "+",
@@ -69,7 +69,10 @@ function longest<T extends Span>(spans: readonly T[], column: Span): T | undefin
   return best !== undefined && overlap(best, column) >= rest ? best : undefined;
 }
 
-function mostOut(course: Course, { from, to }: Span): number {
-  const looks = Array.from({ length: looksPerColumn }, (_, i) => from + ((to - from) * i) / looksPerColumn);
-  return Math.max(...looks.map((at) => course.outAt(at).size));
+function mostOut(course: RunTimeline, { from, to }: Span): number {
+  const samples = Array.from(
+    { length: samplesPerColumn },
+    (_, i) => from + ((to - from) * i) / samplesPerColumn,
+  );
+  return Math.max(...samples.map((at) => course.unreachableAt(at).size));
 }

@@ -21,32 +21,32 @@ export function readBatch(
   done: (status: Status, entries: readonly Uint8Array[]) => void,
 ): void {
   const entries: Uint8Array[] = [];
-  const room = Math.min(bytesMax, batchBytesMax);
+  const responseBytesMax = Math.min(bytesMax, batchBytesMax);
   let bytes = batchHeadBytes;
-  let isOver = false;
+  let isDone = false;
   /** @returns whether the batch continues. */
   const take = (answer: BookieResponse): boolean => {
     const body = answer.type === "read" && answer.status === "EOK" ? answer.body : undefined;
     const more = (body?.length ?? 0) + batchEntryBytes;
-    const fits = body !== undefined && (entries.length === 0 || bytes + more <= room);
+    const fits = body !== undefined && (entries.length === 0 || bytes + more <= responseBytesMax);
     if (fits) entries.push(body);
     bytes += more;
     // No entry follows the last one.
-    isOver = !fits || entries.length === entriesMax || first.entryId === lastEntry;
-    if (isOver) done(entries.length > 0 ? "EOK" : answer.status, entries);
-    return !isOver;
+    isDone = !fits || entries.length === entriesMax || first.entryId === lastEntry;
+    if (isDone) done(entries.length > 0 ? "EOK" : answer.status, entries);
+    return !isDone;
   };
   const proceed = (): void => {
     // Entries in memory are returned synchronously. Loop instead of recursing, or a long run would overflow
     // the stack.
-    for (let isAnswered = true; isAnswered && !isOver; ) {
+    for (let isAnswered = true; isAnswered && !isDone; ) {
       isAnswered = false;
-      let isInside = true;
+      let isInCall = true;
       handle({ ...first, entryId: first.entryId + entries.length }, (answer) => {
         isAnswered = true;
-        if (take(answer) && !isInside) proceed();
+        if (take(answer) && !isInCall) proceed();
       });
-      isInside = false;
+      isInCall = false;
     }
   };
   proceed();

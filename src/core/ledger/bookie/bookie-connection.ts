@@ -4,8 +4,8 @@ import type { CloseReason } from "../../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
 import { contain } from "../../wire/containment.ts";
 import { decodeRequest, encodeResponse } from "../protocol/frames.ts";
-import type { EarlierRequest } from "../protocol/frames-v2.ts";
-import { decodeEarlierRequest } from "../protocol/frames-v2.ts";
+import type { V2Request } from "../protocol/frames-v2.ts";
+import { decodeV2Request } from "../protocol/frames-v2.ts";
 import type { Status } from "../protocol/status.ts";
 import { readBatch } from "./batch-read.ts";
 import type { Bookie } from "./bookie.ts";
@@ -20,7 +20,7 @@ import { ReadQueue } from "./read-queue.ts";
  */
 const overheadBytesMax: number = 16 * kibibyte;
 
-function refusalFrame(asked: EarlierRequest, status: Status): Uint8Array {
+function refusalFrame(asked: V2Request, status: Status): Uint8Array {
   return asked.type === "batch" ? asked.encode(status, []) : asked.encode(refusal(asked.request, status));
 }
 
@@ -36,7 +36,7 @@ export class BookieConnection implements AcceptedEvents {
   private readonly unsent: Uint8Array[] = [];
   private readonly reads: ReadQueue;
   private outstanding = 0;
-  private isEarlier = false;
+  private isV2 = false;
   private open = true;
   /** The client has half-closed the connection and is waiting for its responses. */
   private ending = false;
@@ -50,7 +50,7 @@ export class BookieConnection implements AcceptedEvents {
   }
 
   frame(frame: Uint8Array): void {
-    let asked: EarlierRequest;
+    let asked: V2Request;
     try {
       asked = this.read(frame);
     } catch (error) {
@@ -88,11 +88,7 @@ export class BookieConnection implements AcceptedEvents {
     contain(this.connection, () => this.serve(asked, respond, schedule), fail);
   }
 
-  private serve(
-    asked: EarlierRequest,
-    respond: (encode: () => Uint8Array) => void,
-    schedule: ScheduleRead,
-  ): void {
+  private serve(asked: V2Request, respond: (encode: () => Uint8Array) => void, schedule: ScheduleRead): void {
     const { bookie } = this;
     if (asked.type === "single")
       return bookie.handle(asked.request, (response) => respond(() => asked.encode(response)), schedule);
@@ -105,7 +101,7 @@ export class BookieConnection implements AcceptedEvents {
     );
   }
 
-  private refusalOf(asked: EarlierRequest, frameBytes: number): Status | undefined {
+  private refusalOf(asked: V2Request, frameBytes: number): Status | undefined {
     const request = asked.type === "batch" ? asked.batch.first : asked.request;
     if (this.outstanding >= this.limits.connectionRequestsMax) {
       this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
@@ -129,16 +125,16 @@ export class BookieConnection implements AcceptedEvents {
   /**
    * A connection uses protocol version 3 until a frame fails to decode as such, and version 2 from then on.
    */
-  private read(frame: Uint8Array): EarlierRequest {
-    if (!this.isEarlier) {
+  private read(frame: Uint8Array): V2Request {
+    if (!this.isV2) {
       try {
         return { type: "single", request: decodeRequest(frame), encode: encodeResponse };
       } catch (error) {
         if (!(error instanceof LogError)) throw error;
       }
     }
-    const asked = decodeEarlierRequest(frame);
-    this.isEarlier = true;
+    const asked = decodeV2Request(frame);
+    this.isV2 = true;
     return asked;
   }
 

@@ -13,22 +13,22 @@ import type { StoreLimits } from "../../storage/options.ts";
 import type { BookieService } from "../metadata/registration.ts";
 import { bookieProtocol } from "../protocol/frames.ts";
 import type { Status } from "../protocol/status.ts";
+import type { AutoRecoveryEvents, AutoRecoveryOptions } from "./auto-recovery.ts";
+import { AutoRecovery } from "./auto-recovery.ts";
 import { Bookie } from "./bookie.ts";
 import { BookieConnection } from "./bookie-connection.ts";
-import { Collector } from "./collector.ts";
 import type { BookieDirectories } from "./directories.ts";
 import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
 import { EntryStore } from "./entry-store.ts";
-import { checkIdentity, finishReturn } from "./identity.ts";
+import { GarbageCollector } from "./garbage-collector.ts";
+import { checkIdentity, finishRejoin } from "./identity.ts";
 import type { BookieLimits } from "./limits.ts";
 import { MetadataGuard } from "./metadata-guard.ts";
-import type { MutualAidEvents, MutualAidOptions } from "./mutual-aid.ts";
-import { MutualAid } from "./mutual-aid.ts";
 import type { Availability } from "./registrar.ts";
 import { Registrar } from "./registrar.ts";
 import { RequestGate } from "./request-gate.ts";
 
-export interface BookieConfig extends MutualAidOptions, BookieDirectories {
+export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly listen: Address;
   readonly service: BookieService;
   /** Read-only mode, forced by the operator. */
@@ -52,7 +52,7 @@ export interface BookiePorts {
   capacity(): { readonly total: number; readonly free: number };
 }
 
-export interface BookieEvents extends MutualAidEvents {
+export interface BookieEvents extends AutoRecoveryEvents {
   /** The disk failed. The bookie no longer acknowledges anything. */
   failed(error: Error): void;
   /** The bookie became writable, or read-only. A read-only bookie still accepts recovery adds. */
@@ -64,7 +64,7 @@ export interface BookieEvents extends MutualAidEvents {
 }
 
 const idleMarkDelay: Micros = 500 * millisecond;
-const roomInterval: Micros = second;
+const diskSpaceInterval: Micros = second;
 
 /**
  * A complete bookie: storage, request handling and registration. Production and simulation run the same
@@ -79,10 +79,10 @@ export class BookieNode {
   private readonly timers = new Map<string, Timer>();
   private lock: DiskLock | undefined;
   private store: EntryStore | undefined;
-  private served: Bookie | undefined;
+  private serving: Bookie | undefined;
   private listener: Listener | undefined;
-  private collector: Collector | undefined;
-  private aid: MutualAid | undefined;
+  private collector: GarbageCollector | undefined;
+  private autoRecovery: AutoRecovery | undefined;
   private guard: MetadataGuard | undefined;
   private reportedProblem: string | undefined;
   private failure: Error | undefined;
@@ -99,7 +99,7 @@ export class BookieNode {
 
   /** Undefined until the bookie starts serving. */
   get bookie(): Bookie | undefined {
-    return this.served;
+    return this.serving;
   }
 
   get entries(): EntryStore | undefined {
@@ -107,8 +107,8 @@ export class BookieNode {
   }
 
   /** Under-replicated ledgers in the cluster; undefined while that is unknown. */
-  get lackingLedgers(): number | undefined {
-    return this.aid?.lackingCount;
+  get underReplicatedLedgers(): number | undefined {
+    return this.autoRecovery?.underReplicatedCount;
   }
 
   /**
@@ -118,7 +118,7 @@ export class BookieNode {
   get notReady(): readonly string[] {
     const problem = this.failure?.message ?? this.reportedProblem;
     if (problem !== undefined) return [problem];
-    const reasons = this.aid?.notReady ?? ["the bookie is starting"];
+    const reasons = this.autoRecovery?.notReady ?? ["the bookie is starting"];
     return this.full ? [...reasons, "the disk is full, so the bookie is read-only"] : reasons;
   }
 
@@ -152,7 +152,7 @@ export class BookieNode {
   private *open(): Task<void> {
     const { config, ports, events } = this;
     const { disk, clock } = ports;
-    const { store, aid, guard } = yield* this.recover();
+    const { store, autoRecovery, guard } = yield* this.recover();
     const bookie = new Bookie({
       clock,
       store,
@@ -161,14 +161,14 @@ export class BookieNode {
       capacity: () => ports.capacity(),
       refused: (operation, status, why) => events.refused?.(operation, status, why),
     });
-    this.served = bookie;
+    this.serving = bookie;
     bookie.readOnly = config.readOnly;
     yield* wait<Address>((done) => this.listen(bookie, done));
     yield* wait<void>((done) => this.registrar.begin(() => this.availability(), done));
-    this.collector = new Collector({
+    this.collector = new GarbageCollector({
       clock,
       guard,
-      ledgers: aid.ledgers,
+      ledgers: autoRecovery.ledgers,
       interval: config.collectInterval,
       held: () => [...store.ledgers.keys()],
       forget: (ledgerId) => bookie.forget(ledgerId),
@@ -177,19 +177,19 @@ export class BookieNode {
         events.collected?.(ledgers);
       },
     });
-    if (guard.verdict.state === "verified") aid.begin(disk);
+    if (guard.verdict.state === "verified") autoRecovery.begin(disk);
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
-    this.repeat("room", roomInterval, () => {
-      if (this.full) store.journal.lookForRoom();
-      this.lookForRoom();
+    this.repeat("room", diskSpaceInterval, () => {
+      if (this.full) store.journal.checkDiskSpace();
+      this.checkDiskSpace();
     });
   }
 
   /** Checks the directories and the metadata, and recovers what is stored. */
   private *recover(): Task<{
     readonly store: EntryStore;
-    readonly aid: MutualAid;
+    readonly autoRecovery: AutoRecovery;
     readonly guard: MetadataGuard;
   }> {
     const { config, ports, events } = this;
@@ -199,13 +199,13 @@ export class BookieNode {
     yield* wait<void>((done) => disk.makeDirectory(directory, done));
     this.lock = yield* wait<DiskLock>((done) => disk.lock(directory, done));
     const hasJournal = yield* inspectDirectories(disk, config);
-    const own = { id, root, journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
-    let enrolment = yield* checkIdentity(ports, directory, own, hasJournal);
-    const aid = yield* MutualAid.open({ ...ports, network: ports.wire }, config, events);
-    this.aid = aid;
+    const identity = { id, root, journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
+    let enrolment = yield* checkIdentity(ports, directory, identity, hasJournal);
+    const autoRecovery = yield* AutoRecovery.open({ ...ports, network: ports.wire }, config, events);
+    this.autoRecovery = autoRecovery;
     const storeEvents = {
       failed: (error: Error): void => this.failed(error),
-      spaceChanged: (): void => this.lookForRoom(),
+      spaceChanged: (): void => this.checkDiskSpace(),
       ledgerAdded: (ledgerId: bigint): void => this.guard?.ledgerAdded(ledgerId),
     };
     const store = yield* wait<EntryStore>((done) => EntryStore.open(ports, config, storeEvents, done));
@@ -213,18 +213,18 @@ export class BookieNode {
     if (this.failure !== undefined) store.fail(this.failure);
     yield* bindJournal(disk, config);
     if (enrolment === undefined) {
-      yield* aid.prepareReturn(store);
-      enrolment = yield* finishReturn(ports, directory, own);
+      yield* autoRecovery.prepareRejoin(store);
+      enrolment = yield* finishRejoin(ports, directory, identity);
     }
     const guard = new MetadataGuard({
-      ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: aid.ledgers },
+      ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: autoRecovery.ledgers },
       checked: () => this.metadataChecked(),
       failed: (error) => store.fail(error),
     });
     this.guard = guard;
     if (this.stopped) guard.stop();
     yield* guard.start();
-    return { store, aid, guard };
+    return { store, autoRecovery, guard };
   }
 
   private filesLost(fault: Error): void {
@@ -243,11 +243,11 @@ export class BookieNode {
 
   /** Undefined until the metadata has been checked on this connection. */
   private availability(): Availability | undefined {
-    const { guard, served } = this;
+    const { guard, serving } = this;
     if (this.failure !== undefined) return "none";
-    if (guard?.isCurrent !== true || served === undefined) return undefined;
+    if (guard?.isCurrent !== true || serving === undefined) return undefined;
     if (guard.verdict.state === "foreign") return "none";
-    return served.readOnly || guard.verdict.state === "restored" ? "readonly" : "writable";
+    return serving.readOnly || guard.verdict.state === "restored" ? "readonly" : "writable";
   }
 
   private metadataChecked(): void {
@@ -256,9 +256,9 @@ export class BookieNode {
     if (problem === this.reportedProblem) return;
     this.reportedProblem = problem;
     // Auto-recovery acts on the metadata, so it runs only while the metadata is verified.
-    if (problem !== undefined) this.aid?.pause();
-    else if (this.collector !== undefined) this.aid?.begin(this.ports.disk);
-    if (this.served !== undefined || this.guard?.verdict.state !== "foreign")
+    if (problem !== undefined) this.autoRecovery?.pause();
+    else if (this.collector !== undefined) this.autoRecovery?.begin(this.ports.disk);
+    if (this.serving !== undefined || this.guard?.verdict.state !== "foreign")
       this.events.metadataProblem?.(problem);
   }
 
@@ -294,21 +294,21 @@ export class BookieNode {
    * A full disk makes the bookie read-only until space is freed. Writers move to other bookies; reads are
    * still served.
    */
-  private lookForRoom(): void {
-    const { store, served } = this;
-    if (store === undefined || served === undefined || this.stopped) return;
+  private checkDiskSpace(): void {
+    const { store, serving } = this;
+    if (store === undefined || serving === undefined || this.stopped) return;
     const { entryBytesMax } = this.config.limits;
-    const full = store.isFull || store.journal.room < 2 * entryBytesMax;
+    const full = store.isFull || store.journal.availableBytes < 2 * entryBytesMax;
     if (full === this.full) return;
     this.full = full;
     this.setReadOnly(full, full ? "the disk is full" : "disk space is available again");
   }
 
   private setReadOnly(readOnly: boolean, reason: string): void {
-    const { served } = this;
+    const { serving } = this;
     const wanted = readOnly || this.config.readOnly;
-    if (served === undefined || served.readOnly === wanted) return;
-    served.readOnly = wanted;
+    if (serving === undefined || serving.readOnly === wanted) return;
+    serving.readOnly = wanted;
     this.registrar.update();
     this.events.readOnly(wanted, reason);
   }
@@ -319,9 +319,9 @@ export class BookieNode {
     this.registrar.stop();
     this.collector?.stop();
     this.guard?.stop();
-    this.aid?.stop();
+    this.autoRecovery?.stop();
     for (const timer of this.timers.values()) timer.cancel();
-    this.served?.stop();
+    this.serving?.stop();
     this.listener?.close();
     const release = (): void => {
       if (this.lock === undefined) this.ports.clock.soon(done);

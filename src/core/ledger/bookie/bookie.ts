@@ -27,7 +27,7 @@ import type { LedgerState } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
 import { LongPolls } from "./long-polls.ts";
 import type { ScheduleRead } from "./read-queue.ts";
-import { readAtOnce } from "./read-queue.ts";
+import { readImmediately } from "./read-queue.ts";
 import type { RequestGate } from "./request-gate.ts";
 import { shapeFlawOf } from "./request-shape.ts";
 
@@ -42,7 +42,7 @@ export interface BookieOptions {
   refused?(operation: string, status: Status, why?: string): void;
 }
 
-type Answer = (response: BookieResponse) => void;
+type Respond = (response: BookieResponse) => void;
 
 /** The plugin name that a bookie without authentication returns for any auth request. */
 const noAuthentication = "AuthDisabledPlugin";
@@ -84,55 +84,55 @@ export class Bookie {
   }
 
   /** @param respond is called exactly once. */
-  handle(request: BookieRequest, answer: Answer, reads: ScheduleRead = readAtOnce): void {
+  handle(request: BookieRequest, respond: Respond, reads: ScheduleRead = readImmediately): void {
     const { gate, limits } = this.options;
     if (request.version !== undefined && request.version !== 3)
-      return this.refuse(request, "EBADVERSION", answer);
+      return this.refuse(request, "EBADVERSION", respond);
     const flaw = shapeFlawOf(request, limits.entryBytesMax);
-    if (flaw !== undefined) return this.refuse(request, "EBADREQ", answer, flaw);
-    if (gate === undefined || gate.isOpen) return this.serve(request, answer, reads);
+    if (flaw !== undefined) return this.refuse(request, "EBADREQ", respond, flaw);
+    if (gate === undefined || gate.isOpen) return this.serve(request, respond, reads);
     gate.check(
       request,
-      (checked) => this.serve(checked, answer, reads),
-      (status) => this.refuse(request, status, answer),
+      (checked) => this.serve(checked, respond, reads),
+      (status) => this.refuse(request, status, respond),
     );
   }
 
-  private serve(request: BookieRequest, answer: Answer, reads: ScheduleRead): void {
+  private serve(request: BookieRequest, respond: Respond, reads: ScheduleRead): void {
     const { txnId } = request;
     switch (request.type) {
       case "add":
-        return this.add(request, answer);
+        return this.add(request, respond);
       case "read":
-        return this.read(request, answer, reads);
+        return this.read(request, respond, reads);
       case "write-lac":
-        return this.writeLac(request, answer);
+        return this.writeLac(request, respond);
       case "read-lac":
-        return reads((finished) => this.readLac(request, followedBy(answer, finished)));
+        return reads((finished) => this.readLac(request, followedBy(respond, finished)));
       case "force": {
         const { ledgerId } = request;
         const { journal } = this.store;
         return journal.whenDurable(journal.lastIndex, () =>
-          answer({ type: "force", txnId, status: "EOK", ledgerId }),
+          respond({ type: "force", txnId, status: "EOK", ledgerId }),
         );
       }
       case "list-entries":
-        return reads((finished) => this.listEntries(request, followedBy(answer, finished)));
+        return reads((finished) => this.listEntries(request, followedBy(respond, finished)));
       case "bookie-info":
-        return answer(this.info(request));
+        return respond(this.info(request));
       case "auth": {
         const payload = new Uint8Array(0);
-        return answer({ type: "auth", txnId, status: "EOK", authPluginName: noAuthentication, payload });
+        return respond({ type: "auth", txnId, status: "EOK", authPluginName: noAuthentication, payload });
       }
       default:
-        return this.refuse(request, "EBADREQ", answer, "the operation is not supported");
+        return this.refuse(request, "EBADREQ", respond, "the operation is not supported");
     }
   }
 
-  private refuse(request: BookieRequest, status: Status, answer: Answer, why?: string): void {
+  private refuse(request: BookieRequest, status: Status, respond: Respond, why?: string): void {
     const ledger = "ledgerId" in request ? `ledger ${request.ledgerId}` : undefined;
     this.noteRefusal(request.type, status, ledger && why ? `${ledger}: ${why}` : (ledger ?? why));
-    answer(refusal(request, status));
+    respond(refusal(request, status));
   }
 
   /** Counts and logs a refusal. A connection reports those that never reach `handle`. */
@@ -150,45 +150,45 @@ export class Bookie {
 
   // ---- Writes
 
-  private add(request: AddRequest, answer: Answer): void {
+  private add(request: AddRequest, respond: Respond): void {
     const { txnId, ledgerId, entryId, masterKey, body, flag } = request;
-    const recovers = flag === "RECOVERY_ADD";
-    const flaw = this.flawOf(request, recovers);
-    if (flaw !== undefined) return this.refuse(request, flaw, answer);
+    const isRecoveryAdd = flag === "RECOVERY_ADD";
+    const flaw = this.refusalOf(request, isRecoveryAdd);
+    if (flaw !== undefined) return this.refuse(request, flaw, respond);
     const ledger = this.ledgerFor(ledgerId, masterKey);
-    if (ledger === undefined) return this.refuse(request, "EUA", answer);
-    if (ledger.fenced && !recovers) return this.refuse(request, "EFENCED", answer);
+    if (ledger === undefined) return this.refuse(request, "EUA", respond);
+    if (ledger.fenced && !isRecoveryAdd) return this.refuse(request, "EFENCED", respond);
     const index = critical("journaling an entry", () => this.store.add(ledger, body));
-    const added = (): void => answer({ type: "add", txnId, status: "EOK", ledgerId, entryId });
-    const told = (): void => this.polls.confirmed(ledgerId, ledger.lac);
+    const added = (): void => respond({ type: "add", txnId, status: "EOK", ledgerId, entryId });
+    const notify = (): void => this.polls.confirmed(ledgerId, ledger.lac);
     if (((request.writeFlags ?? 0) & deferredSync) !== 0) {
       added();
-      return this.store.journal.whenDurable(index, told);
+      return this.store.journal.whenDurable(index, notify);
     }
     this.store.journal.whenDurable(index, () => {
       added();
-      told();
+      notify();
     });
   }
 
-  private flawOf({ body, priority }: AddRequest, recovers: boolean): Status | undefined {
+  private refusalOf({ body, priority }: AddRequest, isRecoveryAdd: boolean): Status | undefined {
     const { limits } = this.options;
-    const urgent = recovers || (priority ?? 0) >= highPriority;
+    const urgent = isRecoveryAdd || (priority ?? 0) >= highPriority;
     if (this.readOnly && !urgent) return "EREADONLY";
     const { journal, memoryBytes } = this.store;
-    if (body.length > (urgent ? journal.recoveryRoom : journal.room)) return "EREADONLY";
-    const tooMuch =
+    if (body.length > (urgent ? journal.recoveryAvailableBytes : journal.availableBytes)) return "EREADONLY";
+    const isOverloaded =
       journal.unsyncedBytes > limits.unsyncedBytesMax || memoryBytes > 3 * limits.memtableBytesMax;
-    return tooMuch ? "ETOOMANYREQUESTS" : undefined;
+    return isOverloaded ? "ETOOMANYREQUESTS" : undefined;
   }
 
-  private writeLac(request: WriteLacRequest, answer: Answer): void {
+  private writeLac(request: WriteLacRequest, respond: Respond): void {
     const { txnId, ledgerId, masterKey, lac, body } = request;
     const ledger = this.ledgerFor(ledgerId, masterKey);
-    if (ledger === undefined) return this.refuse(request, "EUA", answer);
+    if (ledger === undefined) return this.refuse(request, "EUA", respond);
     const index = critical("journaling a last add confirmed", () => this.store.writeLac(ledger, lac, body));
     this.store.journal.whenDurable(index, () =>
-      answer({ type: "write-lac", txnId, status: "EOK", ledgerId }),
+      respond({ type: "write-lac", txnId, status: "EOK", ledgerId }),
     );
     // An ack quorum has already synced the entries, so readers need not wait for this bookie to sync the LAC
     // record.
@@ -197,24 +197,24 @@ export class Bookie {
 
   // ---- Reads
 
-  private read(request: ReadRequest, answer: Answer, reads: ScheduleRead): void {
+  private read(request: ReadRequest, respond: Respond, reads: ScheduleRead): void {
     const find = (ledger: LedgerState, withLac: boolean): void =>
-      reads((finished) => this.find(ledger, request, withLac, followedBy(answer, finished)));
-    if (request.flag === "FENCE_LEDGER") return this.fence(request, answer, (ledger) => find(ledger, false));
+      reads((finished) => this.find(ledger, request, withLac, followedBy(respond, finished)));
+    if (request.flag === "FENCE_LEDGER") return this.fence(request, respond, (ledger) => find(ledger, false));
     const { ledgerId, entryId, previousLac, timeoutMs = 0, flag } = request;
     const ledger = this.store.ledgers.get(ledgerId);
-    if (ledger === undefined) return this.refuse(request, "ENOLEDGER", answer);
-    if (entryId < lastEntry) return this.refuse(request, "EBADREQ", answer);
+    if (ledger === undefined) return this.refuse(request, "ENOLEDGER", respond);
+    if (entryId < lastEntry) return this.refuse(request, "EBADREQ", respond);
     if (previousLac === undefined) return find(ledger, true);
     const piggyback = flag === "ENTRY_PIGGYBACK";
-    if (piggyback && entryId !== lastEntry) return this.refuse(request, "EBADREQ", answer);
+    if (piggyback && entryId !== lastEntry) return this.refuse(request, "EBADREQ", respond);
     const arrived = (waited: boolean): void =>
       piggyback
-        ? reads((finished) => this.next(ledger, request, waited, followedBy(answer, finished)))
+        ? reads((finished) => this.answerLongPoll(ledger, request, waited, followedBy(respond, finished)))
         : find(ledger, true);
     if (ledger.lac > previousLac || timeoutMs <= 0) return arrived(false);
     if (this.polls.count >= this.options.limits.longPollsMax)
-      return this.refuse(request, "ETOOMANYREQUESTS", answer);
+      return this.refuse(request, "ETOOMANYREQUESTS", respond);
     const timeout = Math.min(timeoutMs, this.options.limits.longPollMsMax) * millisecond;
     this.polls.wait(ledgerId, previousLac, timeout, () => arrived(true));
   }
@@ -223,37 +223,44 @@ export class Bookie {
    * Responds to a long poll, with the entry after the reader's LAC if that entry is confirmed and stored
    * here.
    */
-  private next(ledger: LedgerState, request: ReadRequest, waited: boolean, answer: Answer): void {
+  private answerLongPoll(ledger: LedgerState, request: ReadRequest, waited: boolean, respond: Respond): void {
     const { txnId, ledgerId, previousLac = -1 } = request;
     const maxLac = ledger.lac;
-    const alone: ReadResponse = { type: "read", txnId, status: "EOK", ledgerId, entryId: lastEntry, maxLac };
-    if (maxLac <= previousLac) return answer(alone);
+    const lacOnly: ReadResponse = {
+      type: "read",
+      txnId,
+      status: "EOK",
+      ledgerId,
+      entryId: lastEntry,
+      maxLac,
+    };
+    if (maxLac <= previousLac) return respond(lacOnly);
     const entryId = previousLac + 1;
     const lacUpdateTimestamp = waited ? Math.floor(this.options.clock.wall() / millisecond) : undefined;
     this.store.read(ledgerId, entryId, (error, body) => {
-      if (error !== undefined || body === undefined) return answer(alone);
-      answer({ ...alone, entryId, body, lacUpdateTimestamp });
+      if (error !== undefined || body === undefined) return respond(lacOnly);
+      respond({ ...lacOnly, entryId, body, lacUpdateTimestamp });
     });
   }
 
-  private find(ledger: LedgerState, request: ReadRequest, withLac: boolean, answer: Answer): void {
+  private find(ledger: LedgerState, request: ReadRequest, withLac: boolean, respond: Respond): void {
     const { txnId, ledgerId } = request;
     const entryId = request.entryId === lastEntry ? ledger.lastEntryId : request.entryId;
-    if (entryId < 0) return this.refuse(request, "ENOENTRY", answer);
+    if (entryId < 0) return this.refuse(request, "ENOENTRY", respond);
     this.store.read(ledgerId, entryId, (error, body) => {
-      if (error !== undefined) return this.refuse(request, "EIO", answer, error.message);
-      if (body === undefined) return this.refuse(request, "ENOENTRY", answer);
+      if (error !== undefined) return this.refuse(request, "EIO", respond, error.message);
+      if (body === undefined) return this.refuse(request, "ENOENTRY", respond);
       const maxLac = withLac ? ledger.lac : undefined;
-      answer({ type: "read", txnId, status: "EOK", ledgerId, entryId: request.entryId, body, maxLac });
+      respond({ type: "read", txnId, status: "EOK", ledgerId, entryId: request.entryId, body, maxLac });
     });
   }
 
-  private fence(request: ReadRequest, answer: Answer, fenced: (ledger: LedgerState) => void): void {
+  private fence(request: ReadRequest, respond: Respond, fenced: (ledger: LedgerState) => void): void {
     const { ledgerId, masterKey } = request;
     if (masterKey === undefined || masterKey.length === 0 || ledgerId < 0n)
-      return this.refuse(request, "EUA", answer);
+      return this.refuse(request, "EUA", respond);
     const ledger = this.ledgerFor(ledgerId, masterKey);
-    if (ledger === undefined) return this.refuse(request, "EUA", answer);
+    if (ledger === undefined) return this.refuse(request, "EUA", respond);
     if (!ledger.fenced) {
       this.fences.set(
         ledgerId,
@@ -269,29 +276,29 @@ export class Bookie {
     });
   }
 
-  private readLac(request: ReadLacRequest, answer: Answer): void {
+  private readLac(request: ReadLacRequest, respond: Respond): void {
     const { txnId, ledgerId } = request;
     const ledger = this.store.ledgers.get(ledgerId);
     const lacBody = ledger?.explicitLac;
-    const told = (status: Status, lastEntryBody: Uint8Array | undefined): void =>
-      answer({ type: "read-lac", txnId, status, ledgerId, lacBody, lastEntryBody });
+    const notify = (status: Status, lastEntryBody: Uint8Array | undefined): void =>
+      respond({ type: "read-lac", txnId, status, ledgerId, lacBody, lastEntryBody });
     if (ledger === undefined || (ledger.lastEntryId < 0 && lacBody === undefined))
-      return this.refuse(request, "ENOENTRY", answer);
-    if (ledger.lastEntryId < 0) return told("EOK", undefined);
+      return this.refuse(request, "ENOENTRY", respond);
+    if (ledger.lastEntryId < 0) return notify("EOK", undefined);
     this.store.read(ledgerId, ledger.lastEntryId, (error, body) =>
-      told(error === undefined ? "EOK" : "EIO", body),
+      notify(error === undefined ? "EOK" : "EIO", body),
     );
   }
 
-  private listEntries(request: ListEntriesRequest, answer: Answer): void {
+  private listEntries(request: ListEntriesRequest, respond: Respond): void {
     const { txnId, ledgerId } = request;
-    if (!this.store.ledgers.has(ledgerId)) return this.refuse(request, "ENOLEDGER", answer);
+    if (!this.store.ledgers.has(ledgerId)) return this.refuse(request, "ENOLEDGER", respond);
     this.store.entryIds(ledgerId, (error, ids) => {
-      if (error !== undefined) return this.refuse(request, "EIO", answer, error.message);
+      if (error !== undefined) return this.refuse(request, "EIO", respond, error.message);
       const availability = encodeAvailability(ids);
       if (availability.length > entryBytesMax)
-        return this.refuse(request, "EIO", answer, "the list of entries does not fit in a frame");
-      answer({ type: "list-entries", txnId, status: "EOK", ledgerId, availability });
+        return this.refuse(request, "EIO", respond, "the list of entries does not fit in a frame");
+      respond({ type: "list-entries", txnId, status: "EOK", ledgerId, availability });
     });
   }
 
@@ -307,9 +314,9 @@ export class Bookie {
   }
 }
 
-function followedBy(answer: Answer, finished: () => void): Answer {
+function followedBy(respond: Respond, finished: () => void): Respond {
   return (response) => {
-    answer(response);
+    respond(response);
     finished();
   };
 }

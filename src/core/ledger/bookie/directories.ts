@@ -3,11 +3,11 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
-import { directorySeed } from "../../storage/batch.ts";
-import { identityName, readIdentity } from "../../storage/identity.ts";
-import { decodeSlot, slotBytes } from "../../storage/meta.ts";
+import { directorySeed } from "../../storage/format/batch.ts";
+import { identityName, readIdentity } from "../../storage/format/identity.ts";
+import { decodeSlot, slotBytes } from "../../storage/format/meta.ts";
+import { segmentNumber } from "../../storage/format/segment.ts";
 import { metaName } from "../../storage/meta-file.ts";
-import { segmentNumber } from "../../storage/segment.ts";
 import { readCheckpoint } from "./checkpoint.ts";
 import { isEntryLogName } from "./entry-log.ts";
 import { isMissing, readWholeFile, replaceFile } from "./small-file.ts";
@@ -91,15 +91,15 @@ export function* inspectDirectories(disk: Disk, directories: BookieDirectories):
 /** The journal must be this bookie's, and must reach back to the checkpoint. */
 function* checkJournal(disk: Disk, directories: BookieDirectories): Task<void> {
   const { journalDirectory, ledgerDirectory, journalName, ledgerName } = directories;
-  const { incarnation } = yield* readIdentity(disk, journalDirectory);
+  const { directoryId } = yield* readIdentity(disk, journalDirectory);
   const expected = yield* readJournalId(disk, ledgerDirectory);
-  if (expected !== undefined && expected !== incarnation)
+  if (expected !== undefined && expected !== directoryId)
     throw refusal(
       `the journal in ${journalName} does not belong to the ledgers in ${ledgerName}`,
       "Correct journalDirectory or ledgerDirectories",
     );
   const meta = (yield* readWholeFile(disk, `${journalDirectory}/${metaName}`)) ?? new Uint8Array(0);
-  const seed = directorySeed(incarnation);
+  const seed = directorySeed(directoryId);
   const slots = [0, 1].map((at) => decodeSlot(meta.subarray(at * slotBytes, (at + 1) * slotBytes), seed, at));
   const trimmedTo = Math.max(...slots.map((slot) => slot?.start?.previous.index ?? -1));
   const checkpoint = yield* readCheckpoint(disk, ledgerDirectory);
@@ -126,10 +126,10 @@ export function* bindJournal(
   disk: Disk,
   { journalDirectory, ledgerDirectory }: BookieDirectories,
 ): Task<void> {
-  const { incarnation } = yield* readIdentity(disk, journalDirectory);
-  if ((yield* readJournalId(disk, ledgerDirectory)) === incarnation) return;
+  const { directoryId } = yield* readIdentity(disk, journalDirectory);
+  if ((yield* readJournalId(disk, ledgerDirectory)) === directoryId) return;
   try {
-    yield* replaceFile(disk, ledgerDirectory, ledgerFiles.journalId, new TextEncoder().encode(incarnation));
+    yield* replaceFile(disk, ledgerDirectory, ledgerFiles.journalId, new TextEncoder().encode(directoryId));
   } catch (error) {
     // A bookie must start on a full disk. The next start tries again.
     if (!isFull(error)) throw error;

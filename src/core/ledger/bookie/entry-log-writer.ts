@@ -1,4 +1,4 @@
-import { ByteWriter, joined, putU32, putU64 } from "../../base/bytes.ts";
+import { ByteWriter, concatBytes, putU32, putU64 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { bodyChecksumOf, bodyOf } from "../../base/entry.ts";
 import type { Task } from "../../base/task.ts";
@@ -60,7 +60,7 @@ export class EntryLogWriter {
     this.pieces = [];
     this.written += this.pieceBytes;
     this.pieceBytes = 0;
-    yield* wait<void>((done) => this.file.writeSynced(written, [joined(pieces)], done));
+    yield* wait<void>((done) => this.file.writeSynced(written, [concatBytes(pieces)], done));
   }
 
   /**

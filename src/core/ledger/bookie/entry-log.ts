@@ -27,8 +27,8 @@ export const tableRowBytes = 44;
 export const footerBytes = 24;
 /** "QLE2" */
 export const magic = 0x51_4c_45_32;
-const firstMagic = 0x51_4c_45_31;
-const firstTableRowBytes = 36;
+const magicV1 = 0x51_4c_45_31;
+const tableRowBytesV1 = 36;
 
 /** One ledger's part of an entry log. */
 export interface EntryLogPart {
@@ -41,7 +41,7 @@ export interface EntryLogPart {
 }
 
 /** The location of an entry in an entry log. */
-export interface EntryPlace {
+export interface EntryLocation {
   readonly entryId: number;
   readonly offset: number;
   readonly length: number;
@@ -59,38 +59,42 @@ export function entryLogName(number: number): string {
  * @throws LogError damaged if the file is incomplete or corrupt. It was intact when the checkpoint listed it.
  */
 export function* readEntryLog(number: number, file: DiskFile): Task<EntryLog> {
-  const damaged = (what: string): LogError =>
+  const corruptionError = (what: string): LogError =>
     new LogError("damaged", `${entryLogName(number)}: ${what}`, { retry: "never" });
   const size = yield* wait<number>((done) => file.size(done));
-  if (size < footerBytes) throw damaged("the file is truncated");
+  if (size < footerBytes) throw corruptionError("the file is truncated");
   const footer = yield* wait<Uint8Array>((done) => file.read(size - footerBytes, footerBytes, done));
-  if (getU32(footer, 20) !== crc32c(footer, 0, 20)) throw damaged("its footer does not match its checksum");
-  const isFirst = getU32(footer, 16) === firstMagic;
-  if (!isFirst && getU32(footer, 16) !== magic)
+  if (getU32(footer, 20) !== crc32c(footer, 0, 20))
+    throw corruptionError("its footer does not match its checksum");
+  const isV1 = getU32(footer, 16) === magicV1;
+  if (!isV1 && getU32(footer, 16) !== magic)
     throw new LogError("wrong-version", `${entryLogName(number)} was written by a newer version`, {
       retry: "never",
     });
-  const rowBytes = isFirst ? firstTableRowBytes : tableRowBytes;
+  const rowBytes = isV1 ? tableRowBytesV1 : tableRowBytes;
   const tableOffset = getU64(footer, 0);
   const ledgers = getU32(footer, 8);
   const table = yield* wait<Uint8Array>((done) => file.read(tableOffset, ledgers * rowBytes, done));
   if (table.length !== ledgers * rowBytes || crc32c(table) !== getU32(footer, 12))
-    throw damaged("its table does not match its checksum");
+    throw corruptionError("its table does not match its checksum");
   const parts = new Map<bigint, EntryLogPart>();
   const r = new ByteReader(table);
   for (let n = 0; n < ledgers; n++) {
     const id = getId(r);
     const row = { indexOffset: r.u64(), count: r.u32(), first: r.u64(), last: r.u64() };
-    parts.set(id, { ...row, bytes: isFirst ? 0 : r.u64() });
+    parts.set(id, { ...row, bytes: isV1 ? 0 : r.u64() });
   }
-  return new EntryLog(number, { file, parts: isFirst ? withShares(parts, size) : parts, bytes: size });
+  return new EntryLog(number, { file, parts: isV1 ? withEstimatedSizes(parts, size) : parts, bytes: size });
 }
 
 /**
  * Estimates each ledger's size from its entry count, because version 1 does not record it. Only compaction
  * uses the sizes.
  */
-function withShares(parts: ReadonlyMap<bigint, EntryLogPart>, size: number): Map<bigint, EntryLogPart> {
+function withEstimatedSizes(
+  parts: ReadonlyMap<bigint, EntryLogPart>,
+  size: number,
+): Map<bigint, EntryLogPart> {
   let entries = 0;
   for (const { count } of parts.values()) entries += count;
   const bytesOf = (count: number): number => Math.floor((size * count) / entries);
@@ -103,11 +107,11 @@ export class EntryLog {
   /** Bytes that belong to ledgers that have not been deleted. */
   liveBytes = 0;
   /** A read from this log has failed. */
-  isDamaged = false;
+  isCorrupt = false;
   private readonly file: DiskFile;
   private readonly parts: Map<bigint, EntryLogPart>;
   private readers = 0;
-  private whenUnread: (() => void) | undefined;
+  private onReleased: (() => void) | undefined;
 
   constructor(
     number: number,
@@ -150,8 +154,14 @@ export class EntryLog {
   *read(ledgerId: bigint, entryId: number, cache: ReadCache): Task<Uint8Array | undefined> {
     const part = this.parts.get(ledgerId);
     if (part === undefined || entryId < part.first || entryId > part.last) return undefined;
-    const index = yield* cache.whole(this.number, this.file, part.indexOffset, indexBytes(part), isSound);
-    if (index === undefined) throw this.damaged(ledgerId, entryId);
+    const index = yield* cache.readValidated(
+      this.number,
+      this.file,
+      part.indexOffset,
+      indexBytes(part),
+      hasValidChecksum,
+    );
+    if (index === undefined) throw this.corruptionError(ledgerId, entryId);
     const row = rowOf(index, part.count, entryId);
     if (row === undefined) return undefined;
     const record = yield* cache.read(this.number, this.file, row.offset, recordHeadBytes + row.length);
@@ -161,19 +171,20 @@ export class EntryLog {
   /**
    * The locations of all entries of a ledger, in order. @throws LogError damaged if the index is unreadable.
    */
-  *places(ledgerId: bigint): Task<readonly EntryPlace[]> {
+  *locations(ledgerId: bigint): Task<readonly EntryLocation[]> {
     const part = this.parts.get(ledgerId);
     if (part === undefined) return [];
     const index = yield* this.readAt(part.indexOffset, indexBytes(part));
-    if (index.length !== indexBytes(part) || !isSound(index)) throw this.damaged(ledgerId, part.first);
-    return Array.from({ length: part.count }, (_, row) => placeAt(index, row * indexRowBytes));
+    if (index.length !== indexBytes(part) || !hasValidChecksum(index))
+      throw this.corruptionError(ledgerId, part.first);
+    return Array.from({ length: part.count }, (_, row) => locationAt(index, row * indexRowBytes));
   }
 
   *readAt(offset: number, length: number): Task<Uint8Array> {
     try {
       return yield* wait<Uint8Array>((done) => this.file.read(offset, length, done));
     } catch (error) {
-      this.isDamaged = true;
+      this.isCorrupt = true;
       throw error;
     }
   }
@@ -182,15 +193,15 @@ export class EntryLog {
    * @param record the record as stored in the file. @throws LogError damaged if its length or checksum is
    * wrong.
    */
-  entryOf(record: Uint8Array, ledgerId: bigint, { entryId, length }: EntryPlace): Uint8Array {
-    const isWhole = record.length === recordHeadBytes + length && getU32(record, 0) === length;
-    if (!isWhole || crc32c(record, recordHeadBytes) !== getU32(record, 4))
-      throw this.damaged(ledgerId, entryId);
+  entryOf(record: Uint8Array, ledgerId: bigint, { entryId, length }: EntryLocation): Uint8Array {
+    const isComplete = record.length === recordHeadBytes + length && getU32(record, 0) === length;
+    if (!isComplete || crc32c(record, recordHeadBytes) !== getU32(record, 4))
+      throw this.corruptionError(ledgerId, entryId);
     return record.subarray(recordHeadBytes);
   }
 
-  private damaged(ledgerId: bigint, entryId: number): LogError {
-    this.isDamaged = true;
+  private corruptionError(ledgerId: bigint, entryId: number): LogError {
+    this.isCorrupt = true;
     const text = `entry ${entryId} of ledger ${ledgerId} cannot be read from ${entryLogName(this.number)}`;
     return new LogError("damaged", text);
   }
@@ -202,14 +213,14 @@ export class EntryLog {
 
   release(): void {
     this.readers -= 1;
-    if (this.readers === 0) this.whenUnread?.();
+    if (this.readers === 0) this.onReleased?.();
   }
 
   /** Waits for all readers to finish, then closes the file. */
   *close(): Task<void> {
     if (this.readers > 0)
       yield* wait<void>((done) => {
-        this.whenUnread = () => done(undefined, undefined);
+        this.onReleased = () => done(undefined, undefined);
       });
     yield* wait<void>((done) => this.file.close(done));
   }
@@ -219,24 +230,24 @@ function indexBytes({ count }: EntryLogPart): number {
   return count * indexRowBytes + 4;
 }
 
-function isSound(index: Uint8Array): boolean {
+function hasValidChecksum(index: Uint8Array): boolean {
   const end = index.length - 4;
   return getU32(index, end) === crc32c(index, 0, end);
 }
 
-function placeAt(index: Uint8Array, at: number): EntryPlace {
+function locationAt(index: Uint8Array, at: number): EntryLocation {
   return { entryId: getU64(index, at), offset: getU64(index, at + 8), length: getU32(index, at + 16) };
 }
 
 /** Undefined when the index has no such entry. */
-function rowOf(index: Uint8Array, count: number, entryId: number): EntryPlace | undefined {
+function rowOf(index: Uint8Array, count: number, entryId: number): EntryLocation | undefined {
   let low = 0;
   let high = count - 1;
   while (low <= high) {
     const middle = (low + high) >>> 1;
     const at = middle * indexRowBytes;
     const found = getU64(index, at);
-    if (found === entryId) return placeAt(index, at);
+    if (found === entryId) return locationAt(index, at);
     if (found < entryId) low = middle + 1;
     else high = middle - 1;
   }

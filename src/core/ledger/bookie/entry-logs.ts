@@ -4,11 +4,11 @@ import { runTask, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import { OpenFiles, openSegmentsDefault } from "../../storage/open-files.ts";
+import { copyEntries, selectForCompaction } from "./compaction.ts";
 import { EntryLog, entryLogName, isEntryLogName, readEntryLog } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 import { addMemtable, writeFile } from "./entry-log-writer.ts";
 import type { Memtable } from "./memtable.ts";
-import { copyEntries, worthMerging } from "./merging.ts";
 import { ReadCache } from "./read-cache.ts";
 import { isMissing, removeFile } from "./small-file.ts";
 
@@ -22,7 +22,7 @@ export interface EntryLogsOptions {
 }
 
 /** A set of logs that compaction replaces with a single one. */
-interface Merge {
+interface Compaction {
   readonly from: ReadonlySet<EntryLog>;
   /** The replacement, once it is written. The next checkpoint lists it. */
   log: EntryLog | undefined;
@@ -32,7 +32,7 @@ interface Merge {
 export interface LogsChange {
   readonly logs: readonly EntryLog[];
   /** The compaction that this change completes. */
-  readonly merge: Merge | undefined;
+  readonly compaction: Compaction | undefined;
 }
 
 /**
@@ -46,11 +46,11 @@ export class EntryLogs {
   /** Oldest first. If recovery has rewritten an entry, the newest copy wins. */
   private logs: readonly EntryLog[] = [];
   private nextNumber: number;
-  private merge: Merge | undefined;
+  private compaction: Compaction | undefined;
   /** Size limit for the next compacted log. Halved after a compaction runs out of disk space. */
-  private mergeBytesMax: number;
+  private compactedBytesMax: number;
   private isClosing = false;
-  private whenMerged: (() => void) | undefined;
+  private onCompacted: (() => void) | undefined;
 
   private constructor(disk: Disk, options: EntryLogsOptions, numbers: readonly number[]) {
     this.disk = disk;
@@ -58,7 +58,7 @@ export class EntryLogs {
     this.cache = new ReadCache(options.readCacheBytesMax);
     this.files = new OpenFiles(disk, openSegmentsDefault);
     this.nextNumber = 1 + numbers.reduce((highest, number) => Math.max(highest, number), -1);
-    this.mergeBytesMax = options.bytesMax;
+    this.compactedBytesMax = options.bytesMax;
   }
 
   /** @param numbers the logs that the checkpoint lists. @throws LogError damaged. */
@@ -67,7 +67,7 @@ export class EntryLogs {
     const logs: EntryLog[] = [];
     for (const number of numbers) {
       const path = all.pathOf(number);
-      logs.push(yield* readEntryLog(number, all.files.keep(path, yield* openNamed(disk, path))));
+      logs.push(yield* readEntryLog(number, all.files.adopt(path, yield* openListed(disk, path))));
     }
     for (const log of logs) all.forgetDeleted(log);
     all.logs = logs;
@@ -79,7 +79,7 @@ export class EntryLogs {
    * deleted. The caller has replayed the journal from the checkpoint on, which proves that they hold no other
    * data.
    */
-  *removeUnnamed(): Task<void> {
+  *removeOrphans(): Task<void> {
     const { directory } = this.options;
     const names = new Set(this.logs.map(({ number }) => entryLogName(number)));
     for (const name of yield* wait<readonly string[]>((done) => this.disk.list(directory, done)))
@@ -100,7 +100,7 @@ export class EntryLogs {
 
   forget(ledgerId: bigint): void {
     for (const log of this.logs) log.forget(ledgerId);
-    this.merge?.log?.forget(ledgerId);
+    this.compaction?.log?.forget(ledgerId);
   }
 
   /** Drops the ledgers that were deleted while the log was being written, or since. */
@@ -127,7 +127,7 @@ export class EntryLogs {
     const { logs } = this;
     return yield* holding(logs, function* () {
       const ids = new Set<number>();
-      for (const log of logs) for (const { entryId } of yield* log.places(ledgerId)) ids.add(entryId);
+      for (const log of logs) for (const { entryId } of yield* log.locations(ledgerId)) ids.add(entryId);
       return ids;
     });
   }
@@ -136,37 +136,40 @@ export class EntryLogs {
 
   /** Whether a checkpoint would free files. */
   get hasChange(): boolean {
-    return this.merge?.log !== undefined || this.logs.some((log) => log.isEmpty && !this.isMerged(log));
+    return (
+      this.compaction?.log !== undefined ||
+      this.logs.some((log) => log.isEmpty && !this.isBeingCompacted(log))
+    );
   }
 
-  private isMerged(log: EntryLog): boolean {
-    return this.merge?.from.has(log) === true;
+  private isBeingCompacted(log: EntryLog): boolean {
+    return this.compaction?.from.has(log) === true;
   }
 
   /** Omits the logs that are empty or have been compacted. */
   change(): LogsChange {
-    const merge = this.merge?.log === undefined ? undefined : this.merge;
+    const compaction = this.compaction?.log === undefined ? undefined : this.compaction;
     const logs: EntryLog[] = [];
     let isPlaced = false;
     for (const log of this.logs) {
-      if (merge?.log !== undefined && merge.from.has(log)) {
-        if (!isPlaced && !merge.log.isEmpty) logs.push(merge.log);
+      if (compaction?.log !== undefined && compaction.from.has(log)) {
+        if (!isPlaced && !compaction.log.isEmpty) logs.push(compaction.log);
         isPlaced = true;
-      } else if (!log.isEmpty || this.isMerged(log)) logs.push(log);
+      } else if (!log.isEmpty || this.isBeingCompacted(log)) logs.push(log);
     }
-    return { logs, merge };
+    return { logs, compaction };
   }
 
   /**
    * Call once a checkpoint that lists these logs is durable. @param added a new log, which is appended to
    * them.
    */
-  *carryOut({ logs, merge }: LogsChange, added: EntryLog | undefined): Task<void> {
+  *applyChange({ logs, compaction }: LogsChange, added: EntryLog | undefined): Task<void> {
     const kept = new Set(logs);
-    const known = merge?.log === undefined ? this.logs : [...this.logs, merge.log];
+    const known = compaction?.log === undefined ? this.logs : [...this.logs, compaction.log];
     this.logs = added === undefined ? logs : [...logs, added];
     if (added !== undefined) this.forgetDeleted(added);
-    if (merge !== undefined) this.merge = undefined;
+    if (compaction !== undefined) this.compaction = undefined;
     for (const log of known) if (!kept.has(log)) yield* this.remove(log);
   }
 
@@ -191,7 +194,7 @@ export class EntryLogs {
     const path = this.pathOf(number);
     try {
       const { file, ...written } = yield* writeFile(this.disk, path, fill);
-      return new EntryLog(number, { ...written, file: this.files.keep(path, file) });
+      return new EntryLog(number, { ...written, file: this.files.adopt(path, file) });
     } catch (error) {
       // Delete the partial file to free its disk space.
       if (isFull(error)) yield* removeFile(this.disk, path);
@@ -200,7 +203,7 @@ export class EntryLogs {
   }
 
   /** Deletes a new log after the checkpoint that would have listed it ran out of disk space. */
-  takeBack(log: EntryLog): Task<void> {
+  discard(log: EntryLog): Task<void> {
     return this.remove(log);
   }
 
@@ -209,40 +212,42 @@ export class EntryLogs {
    * @param done is called when the next checkpoint can apply the result, or with the error if the disk cannot
    * be written.
    */
-  mergeIfWorth(done: (error: Error | undefined) => void): void {
-    if (this.merge !== undefined || this.isClosing) return;
-    const from = worthMerging(this.logs, this.mergeBytesMax);
+  compactIfWorthwhile(done: (error: Error | undefined) => void): void {
+    if (this.compaction !== undefined || this.isClosing) return;
+    const from = selectForCompaction(this.logs, this.compactedBytesMax);
     if (from.length === 0) {
-      this.mergeBytesMax = this.options.bytesMax;
+      this.compactedBytesMax = this.options.bytesMax;
       return;
     }
-    const merge: Merge = { from: new Set(from), log: undefined };
-    this.merge = merge;
-    runTask(this.merged(from), (error, log) => {
-      merge.log = log;
-      if (log === undefined) this.merge = undefined;
+    const compaction: Compaction = { from: new Set(from), log: undefined };
+    this.compaction = compaction;
+    runTask(this.compacted(from), (error, log) => {
+      compaction.log = log;
+      if (log === undefined) this.compaction = undefined;
       else this.forgetDeleted(log);
-      this.whenMerged?.();
+      this.onCompacted?.();
       if (this.isClosing) return;
-      if (isFull(error)) this.mergeBytesMax /= 2;
-      else if (log !== undefined || !from.some(({ isDamaged }) => isDamaged)) done(error);
+      if (isFull(error)) this.compactedBytesMax /= 2;
+      else if (log !== undefined || !from.some(({ isCorrupt }) => isCorrupt)) done(error);
     });
   }
 
-  private merged(from: readonly EntryLog[]): Task<EntryLog> {
-    const goesOn = (): boolean => !this.isClosing;
-    return holding(from, () => this.write(this.newNumber(), (writer) => copyEntries(from, writer, goesOn)));
+  private compacted(from: readonly EntryLog[]): Task<EntryLog> {
+    const shouldContinue = (): boolean => !this.isClosing;
+    return holding(from, () =>
+      this.write(this.newNumber(), (writer) => copyEntries(from, writer, shouldContinue)),
+    );
   }
 
   *close(): Task<void> {
     this.isClosing = true;
-    if (this.merge !== undefined && this.merge.log === undefined)
+    if (this.compaction !== undefined && this.compaction.log === undefined)
       yield* wait<void>((done) => {
-        this.whenMerged = () => done(undefined, undefined);
+        this.onCompacted = () => done(undefined, undefined);
       });
     for (const log of this.logs) yield* log.close();
-    const merged = this.merge?.log;
-    if (merged !== undefined) yield* merged.close();
+    const compacted = this.compaction?.log;
+    if (compacted !== undefined) yield* compacted.close();
   }
 }
 
@@ -256,7 +261,7 @@ function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Task<T> {
   }
 }
 
-function* openNamed(disk: Disk, path: string): Task<DiskFile> {
+function* openListed(disk: Disk, path: string): Task<DiskFile> {
   try {
     return yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
   } catch (cause) {

@@ -1,4 +1,4 @@
-import { joined } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes.ts";
 import type { Entry } from "../../base/entry.ts";
 import { unchainedRecord } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
@@ -47,7 +47,7 @@ export class PartJoiner {
     this.pieces.push(part.bytes);
     this.bytes += part.bytes.length;
     if (this.bytes < part.entryBytes) return undefined;
-    const record = recordOfParts(joined(this.pieces), first, written);
+    const record = recordOfParts(concatBytes(this.pieces), first, written);
     this.reset(undefined);
     return record;
   }

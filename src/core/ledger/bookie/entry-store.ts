@@ -57,7 +57,7 @@ export class EntryStore {
   private failure: Error | undefined;
   /** The last checkpoint ran out of disk space. */
   isFull = false;
-  private readonly idle: (() => void)[] = [];
+  private readonly onIdle: (() => void)[] = [];
 
   private constructor(
     ports: Ports,
@@ -107,7 +107,7 @@ export class EntryStore {
       Journal.open(ports, journal, journalEvents, replay, done),
     );
     store.markPosition ??= store.journal.position;
-    yield* logs.removeUnnamed();
+    yield* logs.removeOrphans();
     return store;
   }
 
@@ -122,7 +122,7 @@ export class EntryStore {
       const head = headOf(written);
       const ledger = this.ledgers.get(head.ledgerId);
       // Skip the entry if its ledger was deleted and a later checkpoint has dropped it.
-      if (ledger !== undefined) this.keep(ledger, head, written);
+      if (ledger !== undefined) this.cacheEntry(ledger, head, written);
       return;
     }
     const { ledgerId } = record;
@@ -147,7 +147,7 @@ export class EntryStore {
   add(ledger: LedgerState, entry: Uint8Array): number {
     const record = this.journal.append({ kind: "entry", entry });
     // The memtable shares the journal's buffers, which hold little else, instead of copying the entry.
-    this.keep(ledger, headOf(record), record);
+    this.cacheEntry(ledger, headOf(record), record);
     this.checkpointIfFull();
     return record.index;
   }
@@ -158,12 +158,12 @@ export class EntryStore {
   }
 
   writeLac(ledger: LedgerState, lac: number, packet: Uint8Array): number {
-    const own = packet.slice();
-    noteLac(ledger, lac, own);
-    return this.journal.append({ kind: "lac", ledgerId: ledger.id, lac, packet: own }).index;
+    const copy = packet.slice();
+    noteLac(ledger, lac, copy);
+    return this.journal.append({ kind: "lac", ledgerId: ledger.id, lac, packet: copy }).index;
   }
 
-  private keep(ledger: LedgerState, head: EntryHead, record: Entry): void {
+  private cacheEntry(ledger: LedgerState, head: EntryHead, record: Entry): void {
     this.active.add(ledger.id, head.entryId, record);
     ledger.lastEntryId = Math.max(ledger.lastEntryId, head.entryId);
     ledger.lac = Math.max(ledger.lac, head.lastAddConfirmed);
@@ -225,7 +225,7 @@ export class EntryStore {
     const grown = this.journal.position - (this.markPosition ?? 0);
     const isLarge = grown >= this.options.limits.memtableBytesMax / 4;
     if (isLarge || this.isFull || this.logs.hasChange) this.checkpoint();
-    this.logs.mergeIfWorth((error) => {
+    this.logs.compactIfWorthwhile((error) => {
       if (error === undefined) this.checkpoint();
       else this.fail(error);
     });
@@ -252,30 +252,30 @@ export class EntryStore {
       this.frozen = undefined;
       // A full disk loses nothing. The checkpoint is retried when space is available.
       this.isFull = isFull(error);
-      if (this.isFull) this.takeBack(frozen);
+      if (this.isFull) this.unfreeze(frozen);
       else if (error !== undefined) this.fail(error);
-      for (const done of this.idle.splice(0)) done();
+      for (const done of this.onIdle.splice(0)) done();
       if (error === undefined) this.checkpointIfFull();
     });
   }
 
-  private *save({ frozen, number, mark, position, bytes, change }: Saving): Task<void> {
+  private *save({ frozen, number, mark, position, bytes, change }: PendingCheckpoint): Task<void> {
     // The checkpoint must not cover journal records that a crash could still lose.
     yield* wait<void>((done) => this.journal.whenDurable(mark, () => done(undefined, undefined)));
     const added = number === undefined ? undefined : yield* this.logs.add(number, frozen);
     try {
       yield* writeCheckpoint(this.disk, this.options.ledgerDirectory, bytes);
     } catch (error) {
-      if (isFull(error) && added !== undefined) yield* this.logs.takeBack(added);
+      if (isFull(error) && added !== undefined) yield* this.logs.discard(added);
       throw error;
     }
     this.mark = mark;
     this.markPosition = position;
     this.journal.trim(mark);
-    yield* this.logs.carryOut(change, added);
+    yield* this.logs.applyChange(change, added);
   }
 
-  private takeBack(frozen: Memtable): void {
+  private unfreeze(frozen: Memtable): void {
     for (const { ledgerId, entries } of frozen.sorted())
       for (const [entryId, stored] of entries)
         if (this.active.get(ledgerId, entryId) === undefined) this.active.add(ledgerId, entryId, stored);
@@ -299,7 +299,7 @@ export class EntryStore {
         this.journal.close(done);
       });
     if (this.frozen === undefined || this.failure !== undefined) close();
-    else this.idle.push(close);
+    else this.onIdle.push(close);
   }
 }
 
@@ -310,7 +310,7 @@ interface Recovered {
   readonly logs: EntryLogs;
 }
 
-interface Saving {
+interface PendingCheckpoint {
   readonly frozen: Memtable;
   /** Number of the new entry log. Undefined if the memtable is empty. */
   readonly number: number | undefined;

@@ -4,7 +4,7 @@ import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
-import { identityName } from "../../storage/identity.ts";
+import { identityName } from "../../storage/format/identity.ts";
 import { readInstanceId } from "../metadata/cluster.ts";
 import type { Cookie } from "../metadata/cookie.ts";
 import { decodeCookie, encodeCookie } from "../metadata/cookie.ts";
@@ -55,8 +55,8 @@ export function* checkIdentity(
   const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
   const own = yield* read(ledgerFiles.cookie);
   const cookie = own === undefined ? undefined : ownCookie(own, identity);
-  const isReturning = (yield* read(ledgerFiles.returning)) !== undefined;
-  if (isReturning || (cookie === undefined && !hasJournal)) {
+  const isRejoining = (yield* read(ledgerFiles.returning)) !== undefined;
+  if (isRejoining || (cookie === undefined && !hasJournal)) {
     const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
     // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
     yield* replaceFile(disk, directory, ledgerFiles.returning, new Uint8Array(0));
@@ -76,7 +76,10 @@ export function* checkIdentity(
   const unknown = whyUnknown({ id, root, instanceId }, evidence);
   if (unknown !== undefined || evidence.cookie === undefined)
     throw new LogError("wrong-cluster", unknown ?? "");
-  return { instanceId, born: yield* checkBorn(ports, directory, identity, { born, known: evidence.cookie }) };
+  return {
+    instanceId,
+    born: yield* checkCookieZxid(ports, directory, identity, { born, known: evidence.cookie }),
+  };
 }
 
 /** @throws LogError wrong-directory, damaged. */
@@ -100,7 +103,7 @@ function ownCookie(
  * Call once nothing depends on the data that the bookie lost. Recreates its cookie, which marks the bookie as
  * newer than all existing ledgers.
  */
-export function* finishReturn(
+export function* finishRejoin(
   ports: IdentityPorts,
   directory: string,
   identity: BookieIdentity,
@@ -118,7 +121,7 @@ export function* finishReturn(
   // Older versions, which do not record the cookie's zxid, never modify a cookie. `checkCookieZxid` uses this
   // write to distinguish their disks from ours.
   yield* wait<ZnodeStat>((done) => metadata.set(`${root}/cookies/${id}`, bytes, anyVersion, done));
-  yield* noteBorn(disk, directory, known.stat.createdIn);
+  yield* saveCookieZxid(disk, directory, known.stat.createdIn);
   yield* removeFile(disk, `${directory}/${ledgerFiles.returning}`);
   yield* wait<void>((done) => disk.syncDirectory(directory, done));
   return { instanceId, born: known.stat.createdIn };
@@ -148,7 +151,7 @@ export function* recreateCookie(
 }
 
 /** A disk that has since been replaced lacks the entries and fences that its successor acknowledged. */
-function* checkBorn(
+function* checkCookieZxid(
   { disk }: IdentityPorts,
   directory: string,
   identity: BookieIdentity,
@@ -157,11 +160,11 @@ function* checkBorn(
   const text = born === undefined ? "" : new TextDecoder().decode(born);
   const since = /^\d{1,20}$/.test(text) ? BigInt(text) : undefined;
   if (isReplaced(since ?? -1n, known)) throw new LogError("wrong-directory", replacedDisk(identity.id));
-  if (since === undefined) yield* noteBorn(disk, directory, known.stat.createdIn);
+  if (since === undefined) yield* saveCookieZxid(disk, directory, known.stat.createdIn);
   return since ?? known.stat.createdIn;
 }
 
-export function* noteBorn(disk: Disk, directory: string, createdIn: bigint): Task<void> {
+export function* saveCookieZxid(disk: Disk, directory: string, createdIn: bigint): Task<void> {
   yield* replaceFile(disk, directory, ledgerFiles.born, new TextEncoder().encode(String(createdIn)));
 }
 
@@ -179,8 +182,8 @@ function* instanceOf(metadata: Metadata, root: string): Task<string> {
     return yield* readInstanceId(metadata, root);
   } catch (fault) {
     if (isMetadataFault(fault, "no-node")) {
-      const todo = "create one with `bkshell metaformat`";
-      throw new LogError("wrong-cluster", `there is no cluster of bookies at ${root}; ${todo}`, {
+      const remedy = "create one with `bkshell metaformat`";
+      throw new LogError("wrong-cluster", `there is no cluster of bookies at ${root}; ${remedy}`, {
         cause: fault,
       });
     }

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { groupId, nodeId } from "../../base/brand.ts";
-import { BlockSpace, ByteReader, ByteWriter } from "../../base/bytes.ts";
+import { ByteReader, ByteWriter, SlabAllocator } from "../../base/bytes.ts";
 import type { Entry, LogEnd } from "../../base/entry.ts";
 import { bodyOf, encodeEntries, endOf, entryBodyBytesMax } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
@@ -8,14 +8,14 @@ import type { Done } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
-import { trimmedFormatVersion } from "../../storage/format.ts";
+import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
-import type { Recovered } from "../../storage/open-store.ts";
-import { openStore } from "../../storage/open-store.ts";
 import type { StoreLimits } from "../../storage/options.ts";
+import type { Recovered } from "../../storage/recovery/open-store.ts";
+import { openStore } from "../../storage/recovery/open-store.ts";
 import type { EntryPart } from "./entry-parts.ts";
 import { PartJoiner, partBytesMax, partsOf, recordOfParts } from "./entry-parts.ts";
-import { getId, noteBytesMax, putId } from "./ledger-state.ts";
+import { controlFieldBytesMax, getId, putId } from "./ledger-state.ts";
 
 /**
  * A journal record. An entry is written verbatim; the other kinds are control records that describe a ledger.
@@ -35,7 +35,7 @@ export interface JournalEvents {
   spaceChanged(): void;
 }
 
-interface Waiting {
+interface Waiter {
   readonly index: number;
   readonly durable: () => void;
 }
@@ -54,21 +54,21 @@ const group = groupId("journal");
 export class Journal {
   private readonly store: LogStore;
   private end: LogEnd;
-  private readonly space = new BlockSpace(blockBytes);
+  private readonly space = new SlabAllocator(blockBytes);
   private readonly writer = new ByteWriter(1_024);
   private readonly joiner = new PartJoiner();
-  private waiting: Waiting[] = [];
-  private waited = 0;
+  private waiting: Waiter[] = [];
+  private nextWaiter = 0;
   private durableIndex: number;
   private unsynced: { index: number; bytes: number }[] = [];
   /** Bytes that have been appended but not yet synced. */
   unsyncedBytes = 0;
 
-  private readonly noteReserveBytes: number;
+  private readonly controlReserveBytes: number;
 
   private constructor(store: LogStore, end: LogEnd, reserveBytes: number) {
     this.store = store;
-    this.noteReserveBytes = Math.floor(reserveBytes / 2);
+    this.controlReserveBytes = Math.floor(reserveBytes / 2);
     this.end = end;
     this.durableIndex = end.index;
   }
@@ -92,7 +92,7 @@ export class Journal {
       cluster: "",
       group,
       node,
-      incarnation: `${random(0)}${random(1)}`,
+      directoryId: `${random(0)}${random(1)}`,
       voters: [node],
       stage: "empty" as const,
     };
@@ -139,9 +139,10 @@ export class Journal {
       try {
         for (const entry of value.entries) {
           const record = decodeRecord(entry);
-          const whole = record.kind === "part" ? this.joiner.add(record, entry) : undefined;
+          const joinedEntry = record.kind === "part" ? this.joiner.add(record, entry) : undefined;
           if (record.kind !== "part") replay(record, entry);
-          else if (whole !== undefined) replay({ kind: "entry", entry: bodyOf(whole) }, whole);
+          else if (joinedEntry !== undefined)
+            replay({ kind: "entry", entry: bodyOf(joinedEntry) }, joinedEntry);
         }
       } catch (fault) {
         if (!(fault instanceof LogError)) throw fault;
@@ -166,7 +167,7 @@ export class Journal {
   }
 
   /** Bytes still available for entries. Number.MAX_SAFE_INTEGER unless the disk is short of space. */
-  get room(): number {
+  get availableBytes(): number {
     return this.store.space().clientBytes;
   }
 
@@ -174,9 +175,9 @@ export class Journal {
    * Bytes available for recovery adds, which may also use half of the reserve. The other half is for fences
    * and other control records.
    */
-  get recoveryRoom(): number {
+  get recoveryAvailableBytes(): number {
     const { clientBytes, reserveBytes } = this.store.space();
-    return clientBytes + Math.max(0, reserveBytes - this.noteReserveBytes);
+    return clientBytes + Math.max(0, reserveBytes - this.controlReserveBytes);
   }
 
   /** @returns the record. Pass its index to `whenDurable` to wait for the sync. */
@@ -188,7 +189,7 @@ export class Journal {
 
   private write(record: WrittenRecord): Entry {
     const isEntry = record.kind === "entry";
-    const body = isEntry ? record.entry : encodeNote(this.writer, record);
+    const body = isEntry ? record.entry : encodeControlRecord(this.writer, record);
     const content = {
       kind: isEntry ? ("data" as const) : ("configuration" as const),
       body,
@@ -209,7 +210,7 @@ export class Journal {
     if (index <= this.durableIndex) return durable();
     // Keep the waiters sorted. A writer waits for the newest record, but a reader may wait for an older one.
     let at = this.waiting.length;
-    while (at > this.waited && (this.waiting[at - 1] as Waiting).index > index) at -= 1;
+    while (at > this.nextWaiter && (this.waiting[at - 1] as Waiter).index > index) at -= 1;
     if (at === this.waiting.length) this.waiting.push({ index, durable });
     else this.waiting.splice(at, 0, { index, durable });
   }
@@ -223,15 +224,15 @@ export class Journal {
       done += 1;
     }
     this.unsynced.splice(0, done);
-    while (this.waited < this.waiting.length) {
-      const next = this.waiting[this.waited] as Waiting;
+    while (this.nextWaiter < this.waiting.length) {
+      const next = this.waiting[this.nextWaiter] as Waiter;
       if (next.index > index) break;
-      this.waited += 1;
+      this.nextWaiter += 1;
       next.durable();
     }
-    if (this.waited * 2 < this.waiting.length) return;
-    this.waiting = this.waiting.slice(this.waited);
-    this.waited = 0;
+    if (this.nextWaiter * 2 < this.waiting.length) return;
+    this.waiting = this.waiting.slice(this.nextWaiter);
+    this.nextWaiter = 0;
   }
 
   /** Discards the records up to `index`. */
@@ -244,7 +245,7 @@ export class Journal {
     return this.store.markIdle();
   }
 
-  lookForRoom(): void {
+  checkDiskSpace(): void {
     this.store.lookForRoom();
   }
 
@@ -261,10 +262,10 @@ function flawOf({ damage: [damage], start, end }: Recovered, mark: number): stri
   return `the checkpoint covers the journal up to record ${mark}, but the journal holds ${held}: one of them is an old copy`;
 }
 
-const noteKinds = { ledger: 1, fence: 2, lac: 3, part: 4 } as const;
+const controlKinds = { ledger: 1, fence: 2, lac: 3, part: 4 } as const;
 
-function encodeNote(w: ByteWriter, record: Exclude<WrittenRecord, { kind: "entry" }>): Uint8Array {
-  w.u8(noteKinds[record.kind]);
+function encodeControlRecord(w: ByteWriter, record: Exclude<WrittenRecord, { kind: "entry" }>): Uint8Array {
+  w.u8(controlKinds[record.kind]);
   if (record.kind === "part") return w.u32(record.offset).u32(record.entryBytes).bytes(record.bytes).finish();
   putId(w, record.ledgerId);
   if (record.kind === "ledger") w.bytes(record.masterKey);
@@ -277,16 +278,16 @@ function decodeRecord(entry: Entry): WrittenRecord {
   if (entry.kind === "data") return { kind: "entry", entry: bodyOf(entry) };
   const r = new ByteReader(bodyOf(entry));
   const kind = r.u8();
-  if (kind === noteKinds.part)
+  if (kind === controlKinds.part)
     return { kind: "part", offset: r.u32(), entryBytes: r.u32(), bytes: r.bytes(partBytesMax) };
   const ledgerId = getId(r);
   switch (kind) {
-    case noteKinds.ledger:
-      return { kind: "ledger", ledgerId, masterKey: r.bytes(noteBytesMax) };
-    case noteKinds.fence:
+    case controlKinds.ledger:
+      return { kind: "ledger", ledgerId, masterKey: r.bytes(controlFieldBytesMax) };
+    case controlKinds.fence:
       return { kind: "fence", ledgerId };
-    case noteKinds.lac:
-      return { kind: "lac", ledgerId, lac: r.u64() - 1, packet: r.bytes(noteBytesMax) };
+    case controlKinds.lac:
+      return { kind: "lac", ledgerId, lac: r.u64() - 1, packet: r.bytes(controlFieldBytesMax) };
     default:
       throw new LogError(
         "wrong-version",

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
 
 /** Size limit for a master key and for an explicit LAC packet. */
-export const noteBytesMax = 1_024;
+export const controlFieldBytesMax = 1_024;
 
 /** A bookie's state for one ledger, apart from its entries. */
 export interface LedgerState {
@@ -36,10 +36,10 @@ export function putLedger(w: ByteWriter, ledger: LedgerState): void {
 export function getLedger(r: ByteReader): LedgerState {
   const id = getId(r);
   const fenced = r.u8() === 1;
-  const masterKey = r.bytes(noteBytesMax);
+  const masterKey = r.bytes(controlFieldBytesMax);
   const lastEntryId = r.u64() - 1;
   const lac = r.u64() - 1;
-  const explicit = r.bytes(noteBytesMax);
+  const explicit = r.bytes(controlFieldBytesMax);
   const explicitLac = explicit.length === 0 ? undefined : explicit;
   return { id, masterKey, fenced, lastEntryId, lac, explicitLac };
 }

@@ -1,7 +1,7 @@
 import type { Micros } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 
-interface Waiting {
+interface Waiter {
   readonly above: number;
   readonly timer: Timer;
   readonly done: () => void;
@@ -10,7 +10,7 @@ interface Waiting {
 /** Readers that are waiting for a ledger's last add confirmed to advance. */
 export class LongPolls {
   private readonly clock: Clock;
-  private readonly ledgers = new Map<bigint, Set<Waiting>>();
+  private readonly ledgers = new Map<bigint, Set<Waiter>>();
   count = 0;
 
   constructor(clock: Clock) {
@@ -22,7 +22,7 @@ export class LongPolls {
    * expires.
    */
   wait(ledgerId: bigint, above: number, timeout: Micros, done: () => void): void {
-    const waiting: Waiting = {
+    const waiting: Waiter = {
       above,
       done,
       timer: this.clock.at(this.clock.monotonic() + timeout, () => this.end(ledgerId, waiting)),
@@ -32,7 +32,7 @@ export class LongPolls {
     this.count += 1;
   }
 
-  private end(ledgerId: bigint, waiting: Waiting): void {
+  private end(ledgerId: bigint, waiting: Waiter): void {
     const readers = this.ledgers.get(ledgerId);
     if (readers?.delete(waiting) !== true) return;
     if (readers.size === 0) this.ledgers.delete(ledgerId);

@@ -12,9 +12,9 @@ import { counterIdMax } from "../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
 import { RestoreRecords } from "../metadata/restore.ts";
 import type { EntryStore } from "./entry-store.ts";
-import { noteBorn } from "./identity.ts";
+import { saveCookieZxid } from "./identity.ts";
 import type { Expectation, Verdict } from "./metadata-verdict.ts";
-import { judge, readEvidence } from "./metadata-verdict.ts";
+import { readEvidence, verifyMetadata } from "./metadata-verdict.ts";
 import type { Survey } from "./restore-survey.ts";
 import { fenceAll, reportOf, survey } from "./restore-survey.ts";
 import type { Watermark } from "./watermark.ts";
@@ -70,7 +70,7 @@ export class MetadataGuard {
   private confirmations: Done<boolean>[] = [];
   private timer: Timer | undefined;
   private dueAt: Micros = Number.POSITIVE_INFINITY;
-  private begunAt: Micros = Number.NEGATIVE_INFINITY;
+  private startedAt: Micros = Number.NEGATIVE_INFINITY;
   private isWorking = true;
   private isStopped = false;
 
@@ -133,7 +133,7 @@ export class MetadataGuard {
   ledgerAdded(id: bigint): void {
     this.noteId(id);
     this.newestLedgerIndex = this.options.store.journal.lastIndex;
-    if (this.isVerified) this.schedule(this.begunAt + busyInterval - this.options.clock.monotonic());
+    if (this.isVerified) this.schedule(this.startedAt + busyInterval - this.options.clock.monotonic());
   }
 
   private noteId(id: bigint): void {
@@ -158,7 +158,7 @@ export class MetadataGuard {
     const confirmations = this.confirmations.splice(0);
     this.isWorking = true;
     this.dueAt = Number.POSITIVE_INFINITY;
-    this.begunAt = this.options.clock.monotonic();
+    this.startedAt = this.options.clock.monotonic();
     runTask(this.step(confirmations.length > 0), (error) => {
       this.isWorking = false;
       if (this.isStopped) return runTask(this.file.close(), () => undefined);
@@ -188,7 +188,10 @@ export class MetadataGuard {
       this.checkRunning();
       if (connections !== this.connections) continue;
       const { born, file } = this;
-      this.last = judge({ id, root, instanceId, born, layout: ledgers.layout, mark: file.mark }, evidence);
+      this.last = verifyMetadata(
+        { id, root, instanceId, born, layout: ledgers.layout, mark: file.mark },
+        evidence,
+      );
       this.checkedOn = connections;
       break;
     }
@@ -259,7 +262,7 @@ export class MetadataGuard {
     this.checkRunning();
     const kept = decision.orphans === "keep" ? { token, ids: found.orphans } : noneKept;
     yield* this.file.replace(this.markOf(stat, this.highestLedgerId), kept);
-    yield* noteBorn(disk, directory, stat.createdIn);
+    yield* saveCookieZxid(disk, directory, stat.createdIn);
     this.born = stat.createdIn;
     yield* this.verify();
   }

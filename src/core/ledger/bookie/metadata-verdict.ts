@@ -51,7 +51,8 @@ function find(metadata: Metadata, path: string): Task<Znode | undefined> {
 }
 
 const checkServers = "Check zkServers, zkLedgersRootPath and the data directory of the metadata servers";
-const vouch = "To use this disk as it is, run `dlog bkshell restorecookie` with this bookie's configuration";
+const restoreCookieRemedy =
+  "To use this disk as it is, run `dlog bkshell restorecookie` with this bookie's configuration";
 
 /** @returns why the metadata does not know this bookie, or undefined if it does. */
 export function whyUnknown(
@@ -69,20 +70,20 @@ export function whyUnknown(
   if (cookie === undefined || attempt(() => decodeCookie(cookie.data).bookieHost) !== id)
     return (
       `the cluster at ${root} has no valid cookie for bookie ${id}: it was deleted, or the metadata was restored from a backup ` +
-      `that is older than this bookie. ${vouch}`
+      `that is older than this bookie. ${restoreCookieRemedy}`
     );
   return undefined;
 }
 
 export function replacedDisk(id: BookieId): string {
-  return `bookie ${id} has served from another disk since it last used this one, which is out of date. ${replaceDiskRemedy}. ${vouch}`;
+  return `bookie ${id} has served from another disk since it last used this one, which is out of date. ${replaceDiskRemedy}. ${restoreCookieRemedy}`;
 }
 
 /**
  * Only a bookie itself writes its cookie, and only while the metadata is verified. So the cookie's zxid and version date the
  * metadata exactly. The server's latest zxid would not: after a restore, other clients and elections soon raise it again.
  */
-export function judge(expected: Expectation, found: Evidence): Verdict {
+export function verifyMetadata(expected: Expectation, found: Evidence): Verdict {
   const { id, root, born, mark } = expected;
   const { cookie } = found;
   const foreign = (reason: string): Verdict => ({ state: "foreign", reason });
@@ -113,7 +114,7 @@ export function judge(expected: Expectation, found: Evidence): Verdict {
   // The watermark is saved between any two writes, so at most one is unrecorded.
   if (version > mark.version + 1)
     return foreign(
-      `the directories of bookie ${id} are an old copy, and may lack entries that it has acknowledged since. ${replaceDiskRemedy}. ${vouch}`,
+      `the directories of bookie ${id} are an old copy, and may lack entries that it has acknowledged since. ${replaceDiskRemedy}. ${restoreCookieRemedy}`,
     );
   return { state: "verified", reason: "", cookie };
 }

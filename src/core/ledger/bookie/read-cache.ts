@@ -7,7 +7,7 @@ const blockBytes = 64 * kibibyte;
 
 const nothing: Uint8Array = new Uint8Array(0);
 
-interface Place {
+interface FileRange {
   readonly file: DiskFile;
   readonly offset: number;
   readonly length: number;
@@ -28,7 +28,7 @@ export class ReadCache {
     this.bytesMax = bytesMax;
   }
 
-  private keep(key: string, piece: Uint8Array): void {
+  private insert(key: string, piece: Uint8Array): void {
     this.drop(key);
     this.pieces.set(key, piece);
     this.bytes += piece.length;
@@ -56,8 +56,8 @@ export class ReadCache {
    */
   private load(
     key: string,
-    { file, offset, length }: Place,
-    sound: (bytes: Uint8Array) => boolean,
+    { file, offset, length }: FileRange,
+    isValid: (bytes: Uint8Array) => boolean,
   ): Task<Uint8Array | undefined> {
     return wait<Uint8Array | undefined>((done) => {
       const waiting = this.loading.get(key);
@@ -66,9 +66,9 @@ export class ReadCache {
       this.loading.set(key, all);
       file.read(offset, length, (error, bytes) => {
         this.loading.delete(key);
-        const isSound = error === undefined && sound(bytes);
-        if (isSound) this.keep(key, bytes);
-        for (const tell of all) tell(error, isSound ? bytes : undefined);
+        const isUsable = error === undefined && isValid(bytes);
+        if (isUsable) this.insert(key, bytes);
+        for (const notify of all) notify(error, isUsable ? bytes : undefined);
       });
     });
   }
@@ -76,16 +76,16 @@ export class ReadCache {
   /**
    * Reads a piece that is cached as a unit. @returns undefined, and caches nothing, if `isValid` rejects it.
    */
-  *whole(
+  *readValidated(
     log: number,
     file: DiskFile,
     offset: number,
     length: number,
-    sound: (bytes: Uint8Array) => boolean,
+    isValid: (bytes: Uint8Array) => boolean,
   ): Task<Uint8Array | undefined> {
     const key = `${log}/${offset}`;
-    const isWhole = (bytes: Uint8Array): boolean => bytes.length === length && sound(bytes);
-    return this.find(key) ?? (yield* this.load(key, { file, offset, length }, isWhole));
+    const isIntact = (bytes: Uint8Array): boolean => bytes.length === length && isValid(bytes);
+    return this.find(key) ?? (yield* this.load(key, { file, offset, length }, isIntact));
   }
 
   /** Reads a range and caches the surrounding block. Returns fewer bytes only at the end of the file. */
@@ -94,8 +94,8 @@ export class ReadCache {
     const from = offset - block * blockBytes;
     if (from + length > blockBytes) return yield* wait<Uint8Array>((done) => file.read(offset, length, done));
     const key = `${log}:${block}`;
-    const place = { file, offset: block * blockBytes, length: blockBytes };
-    const bytes = this.find(key) ?? (yield* this.load(key, place, () => true));
+    const range = { file, offset: block * blockBytes, length: blockBytes };
+    const bytes = this.find(key) ?? (yield* this.load(key, range, () => true));
     return bytes?.subarray(from, from + length) ?? nothing;
   }
 

@@ -1,7 +1,7 @@
 /** Runs a read now or later. The read calls `finished` once its response has been handed to the connection. */
 export type ScheduleRead = (read: (finished: () => void) => void) => void;
 
-export const readAtOnce: ScheduleRead = (read) => read(() => undefined);
+export const readImmediately: ScheduleRead = (read) => read(() => undefined);
 
 /**
  * The reads of one connection. A request of a few bytes can cause a response of megabytes, so only a few load their entries at a time,

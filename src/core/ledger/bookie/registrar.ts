@@ -30,7 +30,7 @@ export class Registrar {
   private readonly metadata: Metadata;
   private readonly clock: Clock;
   private readonly registration: Registration;
-  private readonly forgetSession: () => void;
+  private readonly unsubscribe: () => void;
   private wanted: () => Availability | undefined = () => undefined;
   /** The registration in the current session, as far as this bookie knows. */
   private registered: Availability = "none";
@@ -43,7 +43,7 @@ export class Registrar {
     this.metadata = metadata;
     this.clock = clock;
     this.registration = registration;
-    this.forgetSession = metadata.onSession((state) => {
+    this.unsubscribe = metadata.onSession((state) => {
       if (state === "expired") this.registered = "none";
     });
   }
@@ -81,14 +81,14 @@ export class Registrar {
 
   private *register(wanted: Availability): Task<void> {
     const { id, root } = this.registration;
-    const places = { writable: `available/${id}`, readonly: `available/readonly/${id}` };
+    const paths = { writable: `available/${id}`, readonly: `available/readonly/${id}` };
     // Create before deleting. Clients may briefly see the bookie twice, but never miss it.
-    if (wanted !== "none") yield* this.take(places[wanted]);
+    if (wanted !== "none") yield* this.createEphemeral(paths[wanted]);
     for (const other of ["writable", "readonly"] as const)
-      if (other !== wanted) yield* this.drop(`${root}/${places[other]}`);
+      if (other !== wanted) yield* this.drop(`${root}/${paths[other]}`);
   }
 
-  private *take(below: string): Task<void> {
+  private *createEphemeral(below: string): Task<void> {
     const { root, service } = this.registration;
     const data = encodeBookieService(service);
     for (;;) {
@@ -111,6 +111,6 @@ export class Registrar {
   stop(): void {
     this.stopped = true;
     this.retry?.cancel();
-    this.forgetSession();
+    this.unsubscribe();
   }
 }

@@ -50,8 +50,8 @@ export class RequestGate {
     const mayReplace = ledger !== undefined && !ledger.fenced && request.entryId <= ledger.lastEntryId;
     if (!mayReplace || !sameBytes(ledger.masterKey, request.masterKey)) return decide(request);
     if (this.refusalOf(request) !== undefined) return decide(request);
-    const own = { ...request, body: Uint8Array.from(request.body), masterKey: ledger.masterKey };
-    this.compare(own, ledger, (status) => (status === undefined ? decide(own) : refuse(status)));
+    const copy = { ...request, body: Uint8Array.from(request.body), masterKey: ledger.masterKey };
+    this.compare(copy, ledger, (status) => (status === undefined ? decide(copy) : refuse(status)));
   }
 
   private compare(

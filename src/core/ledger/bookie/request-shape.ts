@@ -1,6 +1,6 @@
 import { entryHeadBytes, entryHeadOf, getBigint, lacHeadBytes } from "../protocol/entry.ts";
 import type { AddRequest, BookieRequest, WriteLacRequest } from "../protocol/request.ts";
-import { noteBytesMax } from "./ledger-state.ts";
+import { controlFieldBytesMax } from "./ledger-state.ts";
 
 /** The journal and the checkpoint store an entry id plus one. */
 const entryIdMax = Number.MAX_SAFE_INTEGER - 1;
@@ -25,7 +25,9 @@ export function shapeFlawOf(request: BookieRequest, entryBytesMax: number): stri
 
 function keyFlawOf(masterKey: Uint8Array | undefined): string | undefined {
   const bytes = masterKey?.length ?? 0;
-  return bytes > noteBytesMax ? `the master key has ${bytes} bytes; the limit is ${noteBytesMax}` : undefined;
+  return bytes > controlFieldBytesMax
+    ? `the master key has ${bytes} bytes; the limit is ${controlFieldBytesMax}`
+    : undefined;
 }
 
 function writeFlawOf({ ledgerId, masterKey }: AddRequest | WriteLacRequest): string | undefined {

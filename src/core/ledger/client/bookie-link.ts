@@ -2,25 +2,25 @@ import { NumberMap } from "../../base/number-map.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { DialledWire, WireNetwork } from "../../io/wire.ts";
-import type { Question } from "../protocol/frames.ts";
-import { bookieProtocol, decodeResponse, encodeQuestion } from "../protocol/frames.ts";
+import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
+import type { OutgoingRequest } from "../protocol/frames.ts";
+import { bookieProtocol, decodeResponse, encodeOutgoingRequest } from "../protocol/frames.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
 /**
  * @param response undefined if none arrived. The bookie may have executed the request, or may still do so.
  */
-export type Answered = (answer: BookieResponse | undefined) => void;
+export type ResponseHandler = (response: BookieResponse | undefined) => void;
 
-interface Asked {
+interface PendingRequest {
   /** 0 until it is sent. */
   txnId: number;
-  readonly question: Question;
+  readonly request: OutgoingRequest;
   /** The request's body, if it is already encoded. */
   readonly part: Uint8Array | undefined;
   readonly since: Micros;
   readonly deadline: Micros;
-  readonly answered: Answered;
+  readonly onResponse: ResponseHandler;
 }
 
 /** The resolution of timeouts. */
@@ -42,19 +42,19 @@ export class BookieLink {
   private readonly idleMax: Micros;
   /** Resolves the bookie's address; undefined if it is unknown. */
   private readonly resolve: (done: (address: string | undefined) => void) => void;
-  private wire: DialledWire | undefined;
+  private wire: OutboundWire | undefined;
   /** Identifies the current connection, so that events from earlier ones are ignored. */
-  private dial = 0;
+  private generation = 0;
   private isOpen = false;
-  private isDialling = false;
+  private isConnecting = false;
   /** The connection's send buffer is full. */
   private isFull = false;
-  private unsent: Asked[] = [];
-  private readonly waiting = new NumberMap<Asked>();
+  private unsent: PendingRequest[] = [];
+  private readonly waiting = new NumberMap<PendingRequest>();
   private nextTxnId = 1;
   private sweeper: Timer | undefined;
   /** When the connection opened or last received a response. */
-  private heardAt: Micros = 0;
+  private lastActivityAt: Micros = 0;
 
   constructor(
     ports: LinkPorts,
@@ -67,53 +67,58 @@ export class BookieLink {
   }
 
   /** @param onResponse is called once, asynchronously. */
-  ask(question: Question, timeout: Micros, answered: Answered, part?: Uint8Array): void {
+  sendRequest(
+    request: OutgoingRequest,
+    timeout: Micros,
+    onResponse: ResponseHandler,
+    part?: Uint8Array,
+  ): void {
     const since = this.ports.clock.monotonic();
-    this.unsent.push({ txnId: 0, question, part, since, deadline: since + timeout, answered });
+    this.unsent.push({ txnId: 0, request, part, since, deadline: since + timeout, onResponse });
     if (this.waiting.size === 0 && this.unsent.length === 1) this.sweepAfter(sweepInterval);
     if (this.isOpen && !this.isFull) this.flush();
-    else if (!this.isOpen && !this.isDialling) this.connect();
+    else if (!this.isOpen && !this.isConnecting) this.connect();
   }
 
   /** Completes all pending requests without a response. */
   close(): void {
     this.sweeper?.cancel();
     this.sweeper = undefined;
-    this.broken();
+    this.failAll();
   }
 
-  private hangUp(): void {
-    this.dial += 1;
+  private disconnect(): void {
+    this.generation += 1;
     this.isOpen = false;
-    this.isDialling = false;
+    this.isConnecting = false;
     this.isFull = false;
     this.wire?.close();
     this.wire = undefined;
   }
 
   private connect(): void {
-    this.isDialling = true;
-    this.dial += 1;
-    const dial = this.dial;
+    this.isConnecting = true;
+    this.generation += 1;
+    const generation = this.generation;
     this.resolve((address) => {
-      if (dial !== this.dial) return;
-      if (address === undefined) return this.broken();
+      if (generation !== this.generation) return;
+      if (address === undefined) return this.failAll();
       this.wire = this.ports.network.connect(address, bookieProtocol, {
         opened: () => {
-          if (dial !== this.dial) return;
+          if (generation !== this.generation) return;
           this.isOpen = true;
-          this.isDialling = false;
-          this.heardAt = this.ports.clock.monotonic();
+          this.isConnecting = false;
+          this.lastActivityAt = this.ports.clock.monotonic();
           this.flush();
         },
         frame: (frame) => {
-          if (dial === this.dial) this.receive(frame);
+          if (generation === this.generation) this.receive(frame);
         },
         drained: () => {
-          if (dial === this.dial) this.flush();
+          if (generation === this.generation) this.flush();
         },
         closed: () => {
-          if (dial === this.dial) this.broken();
+          if (generation === this.generation) this.failAll();
         },
       });
     });
@@ -122,24 +127,24 @@ export class BookieLink {
   private flush(): void {
     let sent = 0;
     this.isFull = false;
-    for (const asked of this.unsent) {
+    for (const pending of this.unsent) {
       const txnId = this.nextTxnId;
-      this.isFull = !this.send(asked, BigInt(txnId));
+      this.isFull = !this.send(pending, BigInt(txnId));
       if (this.isFull) break;
       this.nextTxnId += 1;
-      asked.txnId = txnId;
-      this.waiting.set(txnId, asked);
+      pending.txnId = txnId;
+      this.waiting.set(txnId, pending);
       sent += 1;
     }
     if (sent > 0) this.unsent.splice(0, sent);
   }
 
-  private send({ question, part }: Asked, txnId: bigint): boolean {
+  private send({ request, part }: PendingRequest, txnId: bigint): boolean {
     const { wire } = this;
     if (wire === undefined) return false;
-    if (part === undefined) return wire.send(encodeQuestion(question, txnId));
+    if (part === undefined) return wire.send(encodeOutgoingRequest(request, txnId));
     // The encoded body is shared by all bookies that receive this request.
-    return wire.send(encodeQuestion(question, txnId, nothing), [part]);
+    return wire.send(encodeOutgoingRequest(request, txnId, nothing), [part]);
   }
 
   private receive(frame: Uint8Array): void {
@@ -148,24 +153,24 @@ export class BookieLink {
       response = decodeResponse(frame);
     } catch {
       // The peer does not speak the bookie protocol.
-      return this.broken();
+      return this.failAll();
     }
-    this.heardAt = this.ports.clock.monotonic();
+    this.lastActivityAt = this.ports.clock.monotonic();
     const txnId = Number(response.txnId);
-    const asked = this.waiting.get(txnId);
-    if (asked === undefined) return;
+    const pending = this.waiting.get(txnId);
+    if (pending === undefined) return;
     this.waiting.delete(txnId);
-    asked.answered(response);
+    pending.onResponse(response);
   }
 
   /** Disconnects, and completes all pending requests without a response. */
-  private broken(): void {
-    this.hangUp();
+  private failAll(): void {
+    this.disconnect();
     const waiting = this.waiting.values().sort((a, b) => a.txnId - b.txnId);
     for (const { txnId } of waiting) this.waiting.delete(txnId);
     const ended = [...waiting, ...this.unsent];
     this.unsent = [];
-    for (const { answered } of ended) answered(undefined);
+    for (const { onResponse } of ended) onResponse(undefined);
   }
 
   private sweepAfter(delay: Micros): void {
@@ -181,22 +186,22 @@ export class BookieLink {
   }
 
   private sweep(now: Micros): void {
-    const late: Asked[] = [];
-    for (const asked of this.waiting.values()) {
-      if (asked.deadline > now) continue;
-      this.waiting.delete(asked.txnId);
-      late.push(asked);
+    const expired: PendingRequest[] = [];
+    for (const pending of this.waiting.values()) {
+      if (pending.deadline > now) continue;
+      this.waiting.delete(pending.txnId);
+      expired.push(pending);
     }
     if (this.unsent.some(({ deadline }) => deadline <= now)) {
-      late.push(...this.unsent.filter(({ deadline }) => deadline <= now));
+      expired.push(...this.unsent.filter(({ deadline }) => deadline <= now));
       this.unsent = this.unsent.filter(({ deadline }) => deadline > now);
     }
     // A bookie that has been silent since an expired request was issued is down or partitioned. The next
     // request reconnects.
-    const isSilent = late.some(({ since }) => since >= this.heardAt);
-    if (isSilent) this.broken();
-    else if (this.waiting.size === 0 && this.unsent.length === 0 && now - this.heardAt >= this.idleMax)
-      this.hangUp();
-    for (const { answered } of late) answered(undefined);
+    const isSilent = expired.some(({ since }) => since >= this.lastActivityAt);
+    if (isSilent) this.failAll();
+    else if (this.waiting.size === 0 && this.unsent.length === 0 && now - this.lastActivityAt >= this.idleMax)
+      this.disconnect();
+    for (const { onResponse } of expired) onResponse(undefined);
   }
 }

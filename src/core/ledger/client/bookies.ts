@@ -9,12 +9,12 @@ import type { WireNetwork } from "../../io/wire.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds, readBookie } from "../metadata/registration.ts";
-import type { Question } from "../protocol/frames.ts";
+import type { OutgoingRequest } from "../protocol/frames.ts";
 import type { BookieResponse } from "../protocol/response.ts";
-import type { Answered } from "./bookie-link.ts";
+import type { ResponseHandler } from "./bookie-link.ts";
 import { BookieLink } from "./bookie-link.ts";
 import type { LedgerClientLimits } from "./limits.ts";
-import { placed } from "./placement.ts";
+import { chooseBookies } from "./placement.ts";
 
 export interface LedgerPorts {
   readonly clock: Clock;
@@ -29,7 +29,7 @@ export interface LedgerPorts {
 }
 
 /** Timeout for looking up a bookie's address in the metadata. */
-const addressPatience: Micros = second;
+const resolveTimeout: Micros = second;
 
 /** Registrations and ledgers are written by others, and the network throws on an address that is not `host:port`. */
 function isAddress(text: string): boolean {
@@ -47,7 +47,7 @@ export class Bookies {
   private readonly addresses = new Map<BookieId, string>();
   private readonly suspectedAt = new Map<BookieId, Micros>();
   private draws = 0;
-  private isOver = false;
+  private isStopped = false;
 
   constructor(ports: LedgerPorts, root: string, limits: LedgerClientLimits) {
     this.ports = ports;
@@ -59,18 +59,24 @@ export class Bookies {
    * @param onResponse is called once, asynchronously.
    * @param part the encoded request body, if several bookies receive the same request.
    */
-  ask(bookie: BookieId, question: Question, timeout: Micros, answered: Answered, part?: Uint8Array): void {
-    if (this.isOver) return this.ports.clock.soon(() => answered(undefined));
+  sendRequest(
+    bookie: BookieId,
+    request: OutgoingRequest,
+    timeout: Micros,
+    onResponse: ResponseHandler,
+    part?: Uint8Array,
+  ): void {
+    if (this.isStopped) return this.ports.clock.soon(() => onResponse(undefined));
     let link = this.links.get(bookie);
     if (link === undefined) {
       link = new BookieLink(this.ports, this.limits.linkIdleMax, (done) => this.resolve(bookie, done));
       this.links.set(bookie, link);
     }
-    const told = (answer: BookieResponse | undefined): void => {
-      if (answer === undefined) this.suspect(bookie);
-      answered(answer);
+    const handleResponse = (response: BookieResponse | undefined): void => {
+      if (response === undefined) this.suspect(bookie);
+      onResponse(response);
     };
-    link.ask(question, timeout, told, part);
+    link.sendRequest(request, timeout, handleResponse, part);
   }
 
   /**
@@ -86,9 +92,9 @@ export class Bookies {
     const end = (): void => {
       if (isOpen) done(last());
       isOpen = false;
-      patience.cancel();
+      timer.cancel();
     };
-    const patience = clock.at(clock.monotonic() + addressPatience, end);
+    const timer = clock.at(clock.monotonic() + resolveTimeout, end);
     runTask(readBookie(metadata, this.root, bookie), (_, found) => {
       if (found !== undefined && isAddress(found.address)) this.addresses.set(bookie, found.address);
       end();
@@ -98,7 +104,7 @@ export class Bookies {
   /** Avoids the bookie for a while, if there are alternatives. */
   suspect(bookie: BookieId): void {
     this.suspectedAt.set(bookie, this.ports.clock.monotonic());
-    if (!this.isOver) this.ports.suspected?.(bookie);
+    if (!this.isStopped) this.ports.suspected?.(bookie);
   }
 
   isSuspect(bookie: BookieId): boolean {
@@ -117,29 +123,29 @@ export class Bookies {
    */
   *pick(
     count: number,
-    without: ReadonlySet<BookieId>,
+    excluded: ReadonlySet<BookieId>,
     beside: readonly BookieId[],
   ): Task<readonly BookieId[]> {
     const { writable } = yield* bookieIds(this.ports.metadata, this.root);
-    const candidates = writable.filter((id) => !without.has(id));
+    const candidates = writable.filter((id) => !excluded.has(id));
     if (candidates.length < count) {
-      const others = without.size === 0 ? "" : `, excluding ${without.size} that failed or are in use`;
+      const others = excluded.size === 0 ? "" : `, excluding ${excluded.size} that failed or are in use`;
       throw new LedgerFault(
         "not-enough-bookies",
         `${count} bookies are needed, but only ${candidates.length} are writable${others}`,
       );
     }
-    const draw = (): number => this.ports.random.draw("ledger.placement", this.draws++);
-    return placed(candidates, { count, beside, isSuspect: (id) => this.isSuspect(id), draw });
+    const nextRandom = (): number => this.ports.random.draw("ledger.placement", this.draws++);
+    return chooseBookies(candidates, { count, beside, isSuspect: (id) => this.isSuspect(id), nextRandom });
   }
 
   get isClosed(): boolean {
-    return this.isOver;
+    return this.isStopped;
   }
 
   /** Closes all connections. Pending and future requests complete without a response. */
   close(): void {
-    this.isOver = true;
+    this.isStopped = true;
     for (const link of this.links.values()) link.close();
     this.links.clear();
   }

@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { BlockSpace } from "../../base/bytes.ts";
+import { SlabAllocator } from "../../base/bytes.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
@@ -9,7 +9,7 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import { MetadataFault } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment } from "../metadata/ledger-metadata.ts";
-import type { Question } from "../protocol/frames.ts";
+import type { OutgoingRequest } from "../protocol/frames.ts";
 import { encodePart } from "../protocol/frames.ts";
 import { deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
@@ -18,7 +18,7 @@ import { forceAt } from "./force.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { entrySpaceBytes, portableRequestBytes } from "./limits.ts";
 import type { Quorums } from "./schedule.ts";
-import { placeInWriteSet, writeSet } from "./schedule.ts";
+import { positionInWriteSet, writeSet } from "./schedule.ts";
 
 export interface EnsembleWriterOptions {
   readonly ledgerId: bigint;
@@ -37,7 +37,7 @@ export interface EnsembleWriterOptions {
   /** Publishes a new ensemble before any entry depends on it. An error fails the writer. */
   readonly publish: (fragment: Fragment) => Task<void>;
   /** Called when the number of pending entries drops, and when the writer ends. */
-  readonly room?: () => void;
+  readonly onCapacity?: () => void;
 }
 
 export interface EnsembleWriterPorts {
@@ -64,7 +64,7 @@ interface PendingEntry {
   /** Bit mask of the write set positions that have stored the entry. */
   acked: number;
   /** Bit mask of the positions with a request in flight. */
-  open: number;
+  outstanding: number;
   stored: Done<void> | undefined;
 }
 
@@ -84,11 +84,11 @@ export class EnsembleWriter {
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
   /** Template for the frame header of each request. */
-  private readonly head: Question;
+  private readonly head: OutgoingRequest;
   private slots: Slot[];
   /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
-  private readonly space = new BlockSpace(entrySpaceBytes);
+  private readonly space = new SlabAllocator(entrySpaceBytes);
   private last: number;
   private bytes = 0;
   /**
@@ -102,7 +102,7 @@ export class EnsembleWriter {
   /** When entries stopped being able to reach an ack quorum. */
   private stuckSince: Micros | undefined;
   /** Why the writer has stopped. */
-  private ended: LedgerFault | undefined;
+  private failure: LedgerFault | undefined;
   private settled: (() => void)[] = [];
 
   constructor(ports: EnsembleWriterPorts, options: EnsembleWriterOptions) {
@@ -112,7 +112,7 @@ export class EnsembleWriter {
     this.options = options;
     this.slots = options.bookies.map(slotOf);
     this.last = options.lastStored;
-    this.head = this.questionOf(0, new Uint8Array(0));
+    this.head = this.addRequestOf(0, new Uint8Array(0));
   }
 
   /** This entry and all earlier ones are stored on ack quorums. */
@@ -129,7 +129,7 @@ export class EnsembleWriter {
   }
 
   get fault(): LedgerFault | undefined {
-    return this.ended;
+    return this.failure;
   }
 
   has(entryId: number): boolean {
@@ -139,19 +139,19 @@ export class EnsembleWriter {
   /** @param stored is called once, after the callbacks of all earlier entries. */
   add(entryId: number, body: Uint8Array, stored: Done<void>): void {
     assert(!this.has(entryId), "an entry is written once");
-    if (this.ended !== undefined) {
-      const { ended } = this;
-      return this.ports.clock.soon(() => stored(ended, undefined));
+    if (this.failure !== undefined) {
+      const { failure } = this;
+      return this.ports.clock.soon(() => stored(failure, undefined));
     }
     const since = this.ports.clock.monotonic();
-    const part = encodePart(this.questionOf(entryId, body), this.space);
-    const entry: PendingEntry = { entryId, part, since, acked: 0, open: 0, stored };
+    const part = encodePart(this.addRequestOf(entryId, body), this.space);
+    const entry: PendingEntry = { entryId, part, since, acked: 0, outstanding: 0, stored };
     this.entries.set(entryId, entry);
     this.bytes += part.length;
     for (const index of writeSet(this.options.quorums, entryId)) this.send(entry, index);
   }
 
-  private questionOf(entryId: number, body: Uint8Array): Question {
+  private addRequestOf(entryId: number, body: Uint8Array): OutgoingRequest {
     const { ledgerId, masterKey, recovery } = this.options;
     return {
       type: "add",
@@ -168,21 +168,26 @@ export class EnsembleWriter {
     const slot = this.slots[index] as Slot;
     if (slot.failed) return;
     const { entryId, part } = entry;
-    entry.open |= 1 << placeInWriteSet(this.options.quorums, entryId, index);
-    const told = (answer: BookieResponse | undefined): void => {
-      if (this.ended === undefined && this.slots[index] === slot && !slot.failed)
-        this.answered(entry, index, slot, answer);
+    entry.outstanding |= 1 << positionInWriteSet(this.options.quorums, entryId, index);
+    const onResult = (response: BookieResponse | undefined): void => {
+      if (this.failure === undefined && this.slots[index] === slot && !slot.failed)
+        this.handleResponse(entry, index, slot, response);
     };
-    this.ports.bookies.ask(slot.bookie, this.head, this.ports.limits.addTimeout, told, part);
+    this.ports.bookies.sendRequest(slot.bookie, this.head, this.ports.limits.addTimeout, onResult, part);
   }
 
-  private answered(entry: PendingEntry, index: number, slot: Slot, answer: BookieResponse | undefined): void {
-    const place = 1 << placeInWriteSet(this.options.quorums, entry.entryId, index);
+  private handleResponse(
+    entry: PendingEntry,
+    index: number,
+    slot: Slot,
+    response: BookieResponse | undefined,
+  ): void {
+    const position = 1 << positionInWriteSet(this.options.quorums, entry.entryId, index);
     const { clock, limits } = this.ports;
-    switch (answer?.status) {
+    switch (response?.status) {
       case "EOK":
-        entry.acked |= place;
-        entry.open &= ~place;
+        entry.acked |= position;
+        entry.outstanding &= ~position;
         this.acknowledge();
         return this.settle(entry);
       case "EFENCED":
@@ -194,7 +199,7 @@ export class EnsembleWriter {
       case "ETOOMANYREQUESTS":
         if (clock.monotonic() - entry.since >= limits.addTimeout) break;
         clock.at(clock.monotonic() + busyDelay, () => {
-          if (this.ended === undefined && this.slots[index] === slot) this.send(entry, index);
+          if (this.failure === undefined && this.slots[index] === slot) this.send(entry, index);
         });
         return;
       default:
@@ -210,18 +215,18 @@ export class EnsembleWriter {
     slot.failed = true;
     slot.failedAt = this.ports.clock.monotonic();
     for (const entry of this.entries.values()) {
-      const place = placeInWriteSet(this.options.quorums, entry.entryId, index);
-      if (place < 0) continue;
-      entry.open &= ~(1 << place);
+      const position = positionInWriteSet(this.options.quorums, entry.entryId, index);
+      if (position < 0) continue;
+      entry.outstanding &= ~(1 << position);
       this.settle(entry);
     }
   }
 
   /** Acknowledges, in order, all entries that have reached an ack quorum. */
   private acknowledge(): void {
-    while (!this.isChanging && this.ended === undefined) {
+    while (!this.isChanging && this.failure === undefined) {
       const next = this.entries.get(this.last + 1);
-      if (next === undefined || bitsOf(next.acked) < this.options.quorums.ackQuorumSize) return;
+      if (next === undefined || countBits(next.acked) < this.options.quorums.ackQuorumSize) return;
       this.last = next.entryId;
       const { stored } = next;
       next.stored = undefined;
@@ -232,37 +237,37 @@ export class EnsembleWriter {
 
   /** Drops an entry that is acknowledged and has no request in flight. */
   private settle(entry: PendingEntry): void {
-    if (entry.stored !== undefined || entry.open !== 0 || !this.entries.delete(entry.entryId)) return;
+    if (entry.stored !== undefined || entry.outstanding !== 0 || !this.entries.delete(entry.entryId)) return;
     this.bytes -= entry.part.length;
     const waiting = this.settled;
     this.settled = [];
-    for (const tell of waiting) tell();
-    this.options.room?.();
+    for (const notify of waiting) notify();
+    this.options.onCapacity?.();
   }
 
   /** Calls back once every bookie that has not failed has responded for all entries up to `upTo`. */
   private whenSettled(upTo: number, done: Done<void>): void {
-    const look = (): void => {
-      if (this.ended !== undefined) return done(this.ended, undefined);
+    const check = (): void => {
+      if (this.failure !== undefined) return done(this.failure, undefined);
       for (const { entryId } of this.entries.values())
-        if (entryId <= upTo) return void this.settled.push(look);
+        if (entryId <= upTo) return void this.settled.push(check);
       done(undefined, undefined);
     };
-    this.ports.clock.soon(look);
+    this.ports.clock.soon(check);
   }
 
   // ---- Bookie failures
 
   private startChange(): void {
-    if (this.isReplacing || this.ended !== undefined) return;
+    if (this.isReplacing || this.failure !== undefined) return;
     this.replacement?.cancel();
     this.replacement = undefined;
-    if (this.options.deferredSync) return this.goOnWithout();
+    if (this.options.deferredSync) return this.continueDegraded();
     this.isReplacing = true;
     runTask(this.replaceFailed(), (error) => {
       this.isReplacing = false;
       if (error !== undefined) return this.end(error);
-      if (this.slots.some(({ failed }) => failed)) this.goOnWithout();
+      if (this.slots.some(({ failed }) => failed)) this.continueDegraded();
       else this.stuckSince = undefined;
     });
   }
@@ -273,18 +278,18 @@ export class EnsembleWriter {
       this.checkNotTooLarge();
       const failed = this.slots.flatMap((slot, index) => (slot.failed ? [index] : []));
       const found = yield* this.replacementsFor(failed);
-      if (this.ended !== undefined || found.size === 0) return;
+      if (this.failure !== undefined || found.size === 0) return;
       const bookies = this.slots.map(({ bookie }, index) => found.get(index) ?? bookie);
       // Stop acknowledging now, so that the new ensemble stores every later entry.
       this.isChanging = true;
       if (bookies.some((bookie, index) => bookie !== this.slots[index]?.bookie))
         yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
-      if (this.ended !== undefined) return;
+      if (this.failure !== undefined) return;
       this.slots = this.slots.map((slot, index) => {
         const bookie = found.get(index);
         return bookie === undefined ? slot : slotOf(bookie);
       });
-      for (const entry of this.entries.values()) this.sendAgain(entry, found);
+      for (const entry of this.entries.values()) this.resend(entry, found);
       this.isChanging = false;
       this.acknowledge();
     }
@@ -304,12 +309,12 @@ export class EnsembleWriter {
    * Resends an entry to the replacement bookies. An ack from a replaced bookie does not count for its
    * successor.
    */
-  private sendAgain(entry: PendingEntry, replaced: ReadonlyMap<number, BookieId>): void {
+  private resend(entry: PendingEntry, replaced: ReadonlyMap<number, BookieId>): void {
     if (entry.entryId <= this.last) return;
     for (const index of replaced.keys()) {
-      const place = placeInWriteSet(this.options.quorums, entry.entryId, index);
-      if (place < 0) continue;
-      entry.acked &= ~(1 << place);
+      const position = positionInWriteSet(this.options.quorums, entry.entryId, index);
+      if (position < 0) continue;
+      entry.acked &= ~(1 << position);
       this.send(entry, index);
     }
   }
@@ -326,8 +331,8 @@ export class EnsembleWriter {
       const taken = [...healthy, ...found.values()];
       // A failed bookie may rejoin only at its own index. At two indexes it would count twice towards the ack
       // quorum.
-      const barred = this.slots.filter(({ failedAt }, place) => place !== index || failedAt > since);
-      const without = [...barred.map(({ bookie }) => bookie), ...found.values()];
+      const excluded = this.slots.filter(({ failedAt }, position) => position !== index || failedAt > since);
+      const without = [...excluded.map(({ bookie }) => bookie), ...found.values()];
       try {
         const [bookie] = yield* bookies.pick(1, new Set(without), taken);
         if (bookie !== undefined) found.set(index, bookie);
@@ -344,7 +349,7 @@ export class EnsembleWriter {
    * Without a replacement, the writer continues as long as every entry can reach an ack quorum. Otherwise it
    * waits up to `addTimeout`, then fails.
    */
-  private goOnWithout(): void {
+  private continueDegraded(): void {
     const { deferredSync, ledgerId } = this.options;
     const { clock, limits } = this.ports;
     const now = clock.monotonic();
@@ -380,16 +385,16 @@ export class EnsembleWriter {
   private *forceAll(): Task<number> {
     const { ledgerId } = this.options;
     const upTo = this.last;
-    yield* wait<void>((told) => this.whenSettled(upTo, told));
+    yield* wait<void>((onResult) => this.whenSettled(upTo, onResult));
     const slots = this.slots.filter(({ failed }) => !failed);
-    yield* wait<void>((told) => forceAt(this.ports, ledgerId, slots, told));
+    yield* wait<void>((onResult) => forceAt(this.ports, ledgerId, slots, onResult));
     return upTo;
   }
 
   /** Stops the writer with this error. Unacknowledged entries may or may not be in the ledger. */
   end(reason: Error): void {
-    if (this.ended !== undefined) return;
-    this.ended =
+    if (this.failure !== undefined) return;
+    this.failure =
       reason instanceof LedgerFault
         ? reason
         : new LedgerFault("metadata-unavailable", reason.message, reason);
@@ -397,11 +402,11 @@ export class EnsembleWriter {
     const waiting = [...this.entries.values()].sort((a, b) => a.entryId - b.entryId);
     for (const { entryId } of waiting) this.entries.delete(entryId);
     this.bytes = 0;
-    const { ended, settled } = this;
+    const { failure, settled } = this;
     this.settled = [];
-    for (const { stored } of waiting) stored?.(ended, undefined);
-    for (const tell of settled) tell();
-    this.options.room?.();
+    for (const { stored } of waiting) stored?.(failure, undefined);
+    for (const notify of settled) notify();
+    this.options.onCapacity?.();
   }
 }
 
@@ -409,7 +414,7 @@ function slotOf(bookie: BookieId): Slot {
   return { bookie, failed: false, failedAt: 0 };
 }
 
-function bitsOf(mask: number): number {
+function countBits(mask: number): number {
   let bits = 0;
   for (let rest = mask; rest !== 0; rest &= rest - 1) bits += 1;
   return bits;

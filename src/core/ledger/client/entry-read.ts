@@ -38,7 +38,7 @@ export function readEntry(
   entryId: number,
   done: Done<Entry>,
 ): void {
-  new EntryRead(context, keys, bookiesFor(context.bookies, metadata, entryId), entryId, done).askNext();
+  new EntryRead(context, keys, bookiesFor(context.bookies, metadata, entryId), entryId, done).tryNextBookie();
 }
 
 class EntryRead {
@@ -48,13 +48,13 @@ class EntryRead {
   private readonly bookies: BookieId[];
   private readonly entryId: number;
   private readonly done: Done<Entry>;
-  private asked = 0;
+  private sent = 0;
   private refused = 0;
-  private damage: unknown;
+  private corruption: unknown;
   private readonly refusals: string[] = [];
   private isMissing = true;
-  private isOver = false;
-  private patience: Timer | undefined;
+  private isDone = false;
+  private speculativeTimer: Timer | undefined;
 
   constructor(
     context: ClientContext,
@@ -70,54 +70,56 @@ class EntryRead {
     this.done = done;
   }
 
-  askNext(): void {
-    const bookie = this.bookies[this.asked];
+  tryNextBookie(): void {
+    const bookie = this.bookies[this.sent];
     if (bookie === undefined) return;
-    this.asked += 1;
+    this.sent += 1;
     const { clock, limits, bookies } = this.context;
-    const question = { type: "read" as const, ledgerId: this.keys.ledgerId, entryId: this.entryId };
+    const request = { type: "read" as const, ledgerId: this.keys.ledgerId, entryId: this.entryId };
     const since = clock.monotonic();
-    bookies.ask(bookie, question, limits.readTimeout, (answer) => {
-      if (this.isOver) return;
+    bookies.sendRequest(bookie, request, limits.readTimeout, (response) => {
+      if (this.isDone) return;
       // A broken connection does not mean that the bookie is down. Retry it once, after the others.
-      const isBroken = answer === undefined && clock.monotonic() - since < limits.readTimeout;
+      const isBroken = response === undefined && clock.monotonic() - since < limits.readTimeout;
       if (isBroken && this.bookies.indexOf(bookie) === this.bookies.lastIndexOf(bookie))
         this.bookies.push(bookie);
-      this.answered(bookie, answer);
+      this.handleResponse(bookie, response);
     });
-    this.patience?.cancel();
-    if (this.asked < this.bookies.length)
-      this.patience = clock.at(clock.monotonic() + limits.speculativeReadDelay, () => this.askNext());
+    this.speculativeTimer?.cancel();
+    if (this.sent < this.bookies.length)
+      this.speculativeTimer = clock.at(clock.monotonic() + limits.speculativeReadDelay, () =>
+        this.tryNextBookie(),
+      );
   }
 
-  private answered(bookie: BookieId, answer: BookieResponse | undefined): void {
-    if (answer?.type === "read" && answer.status === "EOK" && answer.body !== undefined) {
+  private handleResponse(bookie: BookieId, response: BookieResponse | undefined): void {
+    if (response?.type === "read" && response.status === "EOK" && response.body !== undefined) {
       try {
-        const entry = decodeEntry(this.keys.digest, answer.body, { ...this.keys, entryId: this.entryId });
+        const entry = decodeEntry(this.keys.digest, response.body, { ...this.keys, entryId: this.entryId });
         return this.finish(undefined, entry);
       } catch (error) {
-        this.damage = error;
+        this.corruption = error;
       }
-    } else if (answer?.status !== "ENOENTRY" && answer?.status !== "ENOLEDGER") this.isMissing = false;
+    } else if (response?.status !== "ENOENTRY" && response?.status !== "ENOLEDGER") this.isMissing = false;
     this.refused += 1;
     this.refusals.push(
-      `${bookie}: ${this.damage === undefined ? (answer?.status ?? "no response") : "damaged"}`,
+      `${bookie}: ${this.corruption === undefined ? (response?.status ?? "no response") : "damaged"}`,
     );
     if (this.refused === this.bookies.length) this.finish(this.fault(), undefined);
-    else if (this.refused === this.asked) this.askNext();
+    else if (this.refused === this.sent) this.tryNextBookie();
   }
 
   private fault(): LedgerFault {
     const what = `entry ${this.entryId} of ledger ${this.keys.ledgerId} (${this.refusals.join("; ")})`;
     if (!this.isMissing) return new LedgerFault("bookies-unavailable", `cannot read ${what}`);
-    if (this.damage !== undefined)
-      return new LedgerFault("damaged", `no intact copy remains of ${what}`, this.damage);
+    if (this.corruption !== undefined)
+      return new LedgerFault("damaged", `no intact copy remains of ${what}`, this.corruption);
     return new LedgerFault("no-such-entry", `no bookie has ${what}`);
   }
 
   private finish(fault: LedgerFault | undefined, entry: Entry | undefined): void {
-    this.isOver = true;
-    this.patience?.cancel();
+    this.isDone = true;
+    this.speculativeTimer?.cancel();
     this.done(fault, entry as Entry);
   }
 }

@@ -28,7 +28,7 @@ export class EntryStream {
   private readonly failed = new Map<number, Error>();
   private isAwaiting = false;
   private waiting: Done<Entry | undefined> | undefined;
-  private isOver = false;
+  private isStopped = false;
 
   constructor(reader: LedgerReader, limits: LedgerClientLimits, options: EntryStreamOptions) {
     this.reader = reader;
@@ -53,7 +53,7 @@ export class EntryStream {
 
   /** Stops delivering entries. A pending `next` receives undefined. */
   end(): void {
-    this.isOver = true;
+    this.isStopped = true;
     this.reader.soon(() => this.proceed());
   }
 
@@ -82,21 +82,21 @@ export class EntryStream {
 
   private isAtEnd(): boolean {
     const { to, follow } = this.options;
-    if (this.isOver || this.reader.isEnded || this.nextId > to) return true;
-    return this.nextId > this.reader.lastConfirmed && (!follow || this.reader.isClosed);
+    if (this.isStopped || this.reader.isEnded || this.nextId > to) return true;
+    return this.nextId > this.reader.lastAddConfirmed && (!follow || this.reader.isClosed);
   }
 
   private fetch(): void {
     const ahead = this.window.size;
     // Wait until half of the window is free, because batched requests are cheaper.
     if (this.fetchId - this.nextId > ahead / 2) return;
-    const last = Math.min(this.options.to, this.reader.lastConfirmed);
+    const last = Math.min(this.options.to, this.reader.lastAddConfirmed);
     while (
       this.fetchId <= last &&
       this.fetchId < this.nextId + ahead &&
       (this.fetchedBytes < this.limits.readAheadBytesMax || this.fetchId === this.nextId) &&
       this.failed.size === 0 &&
-      !this.isOver &&
+      !this.isStopped &&
       !this.reader.isEnded
     ) {
       const entryId = this.fetchId++;
@@ -108,7 +108,7 @@ export class EntryStream {
         if (error === undefined) this.keep(entry);
         // The request was sent before the window shrank, and may have timed out while queued after large
         // entries.
-        else if (distance >= this.window.size) this.fetchAgain(entryId);
+        else if (distance >= this.window.size) this.refetch(entryId);
         else if (entryId >= this.nextId && !this.fetched.has(entryId)) this.failed.set(entryId, error);
         this.proceed();
       });
@@ -121,19 +121,19 @@ export class EntryStream {
     this.window.received(payload.length);
     // Sizes are unknown when entries are requested, so the limit is enforced here as well.
     const isFull = this.fetchedBytes >= 2 * this.limits.readAheadBytesMax;
-    if (isFull && entryId > this.nextId) return this.fetchAgain(entryId);
+    if (isFull && entryId > this.nextId) return this.refetch(entryId);
     this.fetched.set(entryId, entry);
     this.fetchedBytes += payload.length;
   }
 
-  private fetchAgain(entryId: number): void {
+  private refetch(entryId: number): void {
     this.fetchId = Math.max(this.nextId, Math.min(this.fetchId, entryId));
   }
 
   /** Waits for the next entry when the reader has passed the last add confirmed. */
   private awaitNext(): void {
     const { nextId } = this;
-    if (this.isAwaiting || nextId <= this.reader.lastConfirmed) return;
+    if (this.isAwaiting || nextId <= this.reader.lastAddConfirmed) return;
     this.isAwaiting = true;
     runTask(this.reader.awaitEntry(nextId), (error, entry) => {
       this.isAwaiting = false;

@@ -15,9 +15,9 @@ export function forceAt(
 ): void {
   let left = slots.length;
   for (const slot of slots) {
-    bookies.ask(slot.bookie, { type: "force", ledgerId }, limits.addTimeout, (answer) => {
+    bookies.sendRequest(slot.bookie, { type: "force", ledgerId }, limits.addTimeout, (response) => {
       if (left <= 0) return;
-      const isForced = answer?.status === "EOK" && !slot.failed;
+      const isForced = response?.status === "EOK" && !slot.failed;
       left = isForced ? left - 1 : -1;
       const text = `${slot.bookie} has not synced ledger ${ledgerId}`;
       if (!isForced) done(new LedgerFault("bookies-unavailable", text), undefined);

@@ -25,7 +25,7 @@ export class LedgerReader {
   readonly ledgerId: bigint;
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
-  private held: VersionedMetadata;
+  private current: VersionedMetadata;
   private confirmed: number;
   /** The metadata has changed since it was read. */
   private isStale = false;
@@ -34,43 +34,43 @@ export class LedgerReader {
   /** When to retry after a failed metadata read. */
   private refreshAt: Micros = 0;
   /** Why no more entries will arrive, for example because the ledger was deleted. */
-  private lost: LedgerFault | undefined;
+  private fatalFault: LedgerFault | undefined;
   /** Called when the metadata changes, or the reader is closed. */
   private readonly wakers = new Set<() => void>();
   /**
    * The bookie that reported the last add confirmed. The next long poll goes to it, because an Apache bookie
    * that is lagging when a poll starts forgets the poll as it catches up, and responds only at the timeout.
    */
-  private informed: BookieId | undefined;
-  private isOver = false;
+  private lacSource: BookieId | undefined;
+  private isStopped = false;
 
   /** @param confirmed the last add confirmed, if the caller knows it because it is the ledger's writer. */
   constructor(context: ClientContext, keys: LedgerKeys, opened: VersionedMetadata, confirmed = -1) {
     this.context = context;
     this.keys = keys;
     this.ledgerId = keys.ledgerId;
-    this.held = opened;
+    this.current = opened;
     this.confirmed = isClosed(opened.metadata) ? opened.metadata.lastEntryId : confirmed;
   }
 
   get metadata(): LedgerMetadata {
-    return this.held.metadata;
+    return this.current.metadata;
   }
 
   /** The last entry known to be acknowledged; for a closed ledger, its last entry. -1 for none. */
-  get lastConfirmed(): number {
+  get lastAddConfirmed(): number {
     return this.confirmed;
   }
 
   /** @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`. */
   read(entryId: number, done: Done<Entry>): void {
-    const { context, keys, held } = this;
-    readEntry(context, keys, held.metadata, entryId, (error, entry) => {
+    const { context, keys, current } = this;
+    readEntry(context, keys, current.metadata, entryId, (error, entry) => {
       if (error === undefined) return done(undefined, entry);
       // Re-replication may have moved the entry to other bookies, so reread the metadata.
       runTask(context.store.read(this.ledgerId), (failure, found) => {
-        if (found !== undefined) this.hold(found);
-        if (this.held.version > held.version) return this.read(entryId, done);
+        if (found !== undefined) this.adoptMetadata(found);
+        if (this.current.version > current.version) return this.read(entryId, done);
         // Only current metadata proves that the right bookies were asked.
         const cause = failure === undefined ? undefined : ledgerFaultOf(this.ledgerId, failure);
         const isUnproven =
@@ -82,15 +82,15 @@ export class LedgerReader {
     });
   }
 
-  private hold(found: VersionedMetadata): void {
-    if (found.version <= this.held.version) return;
-    this.held = found;
+  private adoptMetadata(found: VersionedMetadata): void {
+    if (found.version <= this.current.version) return;
+    this.current = found;
     if (isClosed(found.metadata)) this.confirmed = found.metadata.lastEntryId;
   }
 
   /** Cancels all waits. */
   close(): void {
-    this.isOver = true;
+    this.isStopped = true;
     this.wake();
   }
 
@@ -104,13 +104,13 @@ export class LedgerReader {
   }
 
   get isEnded(): boolean {
-    return this.isOver || this.context.bookies.isClosed;
+    return this.isStopped || this.context.bookies.isClosed;
   }
 
   private wake(): void {
     const wakers = [...this.wakers];
     this.wakers.clear();
-    for (const tell of wakers) tell();
+    for (const notify of wakers) notify();
   }
 
   /** Rereads the metadata and watches it for changes, unless the ledger is closed. */
@@ -126,7 +126,7 @@ export class LedgerReader {
         };
     this.isWatching = true;
     try {
-      this.hold(yield* this.context.store.read(this.ledgerId, watch));
+      this.adoptMetadata(yield* this.context.store.read(this.ledgerId, watch));
     } catch (error) {
       this.isWatching = this.isWatching && watch === undefined;
       throw ledgerFaultOf(this.ledgerId, error);
@@ -134,15 +134,15 @@ export class LedgerReader {
   }
 
   /** Does not wait for the refresh, because bookies keep serving while the metadata is unavailable. */
-  private keepFresh(): void {
+  private refreshInBackground(): void {
     const { clock } = this.context;
     if (this.isRefreshing || (this.isWatching && !this.isStale) || clock.monotonic() < this.refreshAt) return;
     this.isRefreshing = true;
     runTask(this.refresh(), (error) => {
       this.isRefreshing = false;
       this.refreshAt = error === undefined ? 0 : clock.monotonic() + refreshDelay;
-      if (error instanceof LedgerFault && error.code !== "metadata-unavailable") this.lost = error;
-      if (error === undefined || this.lost !== undefined) this.wake();
+      if (error instanceof LedgerFault && error.code !== "metadata-unavailable") this.fatalFault = error;
+      if (error === undefined || this.fatalFault !== undefined) this.wake();
     });
   }
 
@@ -150,7 +150,7 @@ export class LedgerReader {
    * Reads the last add confirmed from enough bookies to intersect every ack quorum. The result is at least
    * what was acknowledged when the writer sent its last entry or explicit LAC.
    */
-  *readLastConfirmed(): Task<number> {
+  *readLastAddConfirmed(): Task<number> {
     yield* this.refresh();
     if (isClosed(this.metadata)) return this.confirmed;
     const { metadata } = this;
@@ -160,7 +160,7 @@ export class LedgerReader {
       const answered = bookies.map(() => false);
       let left = bookies.length;
       for (const [index, bookie] of bookies.entries()) {
-        this.askLac(bookie, (isKnown) => {
+        this.requestLac(bookie, (isKnown) => {
           if (left <= 0) return;
           left -= 1;
           answered[index] = isKnown;
@@ -177,34 +177,40 @@ export class LedgerReader {
 
   /** @param done receives the last add confirmed. */
   update(done: Done<number>): void {
-    runTask(this.readLastConfirmed(), (error, last) => done(error, last ?? this.confirmed));
+    runTask(this.readLastAddConfirmed(), (error, last) => done(error, last ?? this.confirmed));
   }
 
-  private askLac(bookie: BookieId, done: (isKnown: boolean) => void): void {
+  private requestLac(bookie: BookieId, done: (isKnown: boolean) => void): void {
     const { ledgerId, context } = this;
-    context.bookies.ask(bookie, { type: "read-lac", ledgerId }, context.limits.readTimeout, (answer) => {
-      if (answer?.type === "read-lac") {
-        // Ignore a corrupt copy; another bookie has an intact one.
-        try {
-          if (answer.lacBody !== undefined) this.learn(decodeLac(this.keys.digest, answer.lacBody, ledgerId));
-          if (answer.lastEntryBody !== undefined) {
-            const last = decodeEntry(this.keys.digest, answer.lastEntryBody, {
-              ledgerId,
-              entryId: lastEntry,
-            });
-            this.learn(last.lastAddConfirmed);
+    context.bookies.sendRequest(
+      bookie,
+      { type: "read-lac", ledgerId },
+      context.limits.readTimeout,
+      (response) => {
+        if (response?.type === "read-lac") {
+          // Ignore a corrupt copy; another bookie has an intact one.
+          try {
+            if (response.lacBody !== undefined)
+              this.advanceLac(decodeLac(this.keys.digest, response.lacBody, ledgerId));
+            if (response.lastEntryBody !== undefined) {
+              const last = decodeEntry(this.keys.digest, response.lastEntryBody, {
+                ledgerId,
+                entryId: lastEntry,
+              });
+              this.advanceLac(last.lastAddConfirmed);
+            }
+          } catch {
+            return done(false);
           }
-        } catch {
-          return done(false);
         }
-      }
-      // An Apache bookie that has an explicit LAC but no entry responds with EIO and that LAC.
-      const isLacAlone = answer?.type === "read-lac" && answer.lacBody !== undefined;
-      done(isLacAlone || ["EOK", "ENOENTRY", "ENOLEDGER"].includes(answer?.status ?? ""));
-    });
+        // An Apache bookie that has an explicit LAC but no entry responds with EIO and that LAC.
+        const isLacOnly = response?.type === "read-lac" && response.lacBody !== undefined;
+        done(isLacOnly || ["EOK", "ENOENTRY", "ENOLEDGER"].includes(response?.status ?? ""));
+      },
+    );
   }
 
-  private learn(lac: number): void {
+  private advanceLac(lac: number): void {
     if (!isClosed(this.metadata) && lac > this.confirmed) this.confirmed = lac;
   }
 
@@ -216,19 +222,19 @@ export class LedgerReader {
   *awaitEntry(entryId: number): Task<Entry | undefined> {
     let delay = emptyDelayMin;
     for (let turn = 0; !this.isEnded && entryId > this.confirmed && !isClosed(this.metadata); turn++) {
-      if (this.lost !== undefined) throw this.lost;
-      this.keepFresh();
+      if (this.fatalFault !== undefined) throw this.fatalFault;
+      this.refreshInBackground();
       const bookies = bookiesFor(this.context.bookies, this.metadata, entryId);
-      const { informed } = this;
-      this.informed = undefined;
+      const { lacSource } = this;
+      this.lacSource = undefined;
       const bookie =
-        informed !== undefined && bookies.includes(informed) ? informed : bookies[turn % bookies.length];
-      const answer = yield* this.poll(bookie as BookieId, entryId);
+        lacSource !== undefined && bookies.includes(lacSource) ? lacSource : bookies[turn % bookies.length];
+      const response = yield* this.poll(bookie as BookieId, entryId);
       const found =
-        answer?.type === "read" && answer.status === "EOK" ? this.foundIn(answer, entryId) : undefined;
-      if (entryId <= this.confirmed) this.informed = bookie;
+        response?.type === "read" && response.status === "EOK" ? this.foundIn(response, entryId) : undefined;
+      if (entryId <= this.confirmed) this.lacSource = bookie;
       if (found !== undefined) return found;
-      if (answer?.status === "EOK" || this.isStale || this.isEnded) continue;
+      if (response?.status === "EOK" || this.isStale || this.isEnded) continue;
       yield* this.pause(delay);
       delay = Math.min(2 * delay, emptyDelayMax);
     }
@@ -239,7 +245,7 @@ export class LedgerReader {
   private *poll(bookie: BookieId, entryId: number): Task<BookieResponse | undefined> {
     const { bookies, limits } = this.context;
     const timeoutMs = Math.ceil(limits.longPollTimeout / millisecond);
-    const question = {
+    const request = {
       type: "read" as const,
       ledgerId: this.ledgerId,
       entryId: lastEntry,
@@ -249,7 +255,7 @@ export class LedgerReader {
     };
     return yield* wait<BookieResponse | undefined>((done) =>
       this.unlessWoken(done, (answered) =>
-        bookies.ask(bookie, question, limits.longPollTimeout + limits.readTimeout, answered),
+        bookies.sendRequest(bookie, request, limits.longPollTimeout + limits.readTimeout, answered),
       ),
     );
   }
@@ -277,10 +283,10 @@ export class LedgerReader {
     begin(end);
   }
 
-  private foundIn(answer: BookieResponse & { type: "read" }, entryId: number): Entry | undefined {
-    this.learn(answer.maxLac ?? -1);
-    const { body } = answer;
-    if (answer.entryId !== entryId || body === undefined || entryId > this.confirmed) return undefined;
+  private foundIn(response: BookieResponse & { type: "read" }, entryId: number): Entry | undefined {
+    this.advanceLac(response.maxLac ?? -1);
+    const { body } = response;
+    if (response.entryId !== entryId || body === undefined || entryId > this.confirmed) return undefined;
     if (entryHeadOf(body)?.entryId !== entryId) return undefined;
     try {
       return decodeEntry(this.keys.digest, body, { ledgerId: this.ledgerId, entryId });

@@ -1,4 +1,4 @@
-import { BlockSpace } from "../../base/bytes.ts";
+import { SlabAllocator } from "../../base/bytes.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Timer } from "../../io/clock.ts";
@@ -27,13 +27,13 @@ export class LedgerWriter {
   /**
    * Called when an append that was refused with `pending-full` can be retried, or would now fail permanently.
    */
-  onRoom: () => void = () => {};
+  onCapacity: () => void = () => {};
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
   private readonly options: WriterOptions;
   private readonly entries: EnsembleWriter;
-  private readonly space = new BlockSpace(entrySpaceBytes);
-  private held: VersionedMetadata;
+  private readonly space = new SlabAllocator(entrySpaceBytes);
+  private current: VersionedMetadata;
   private nextEntryId = 0;
   /** Total payload bytes appended. */
   private bytes = 0;
@@ -54,7 +54,7 @@ export class LedgerWriter {
     this.context = context;
     this.keys = keys;
     this.ledgerId = keys.ledgerId;
-    this.held = created;
+    this.current = created;
     this.options = options;
     const { metadata } = created;
     context.writers.add(this);
@@ -67,19 +67,19 @@ export class LedgerWriter {
       recovery: false,
       deferredSync: options.deferredSync,
       publish: (fragment) => this.publishEnsemble(fragment),
-      room: () => {
+      onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
-        this.onRoom();
+        this.onCapacity();
       },
     });
   }
 
   get metadata(): LedgerMetadata {
-    return this.held.metadata;
+    return this.current.metadata;
   }
 
   /** The last entry that readers may see; -1 for none. */
-  get lastConfirmed(): number {
+  get lastAddConfirmed(): number {
     return this.confirmed;
   }
 
@@ -90,7 +90,7 @@ export class LedgerWriter {
 
   /** A reader for the entries that are confirmed now. */
   reader(): LedgerReader {
-    return new LedgerReader(this.context, this.keys, this.held, this.confirmed);
+    return new LedgerReader(this.context, this.keys, this.current, this.confirmed);
   }
 
   /**
@@ -102,7 +102,7 @@ export class LedgerWriter {
    */
   append(payload: Uint8Array, done: Done<number>, ownId?: number): void {
     this.admit(payload);
-    const entryId = this.numberOf(ownId);
+    const entryId = this.assignEntryId(ownId);
     this.bytes += payload.length;
     const length = this.bytes;
     const head = { ledgerId: this.ledgerId, entryId, lastAddConfirmed: this.confirmed, length };
@@ -112,7 +112,7 @@ export class LedgerWriter {
         if (!this.options.deferredSync) this.confirm(entryId, this.storedBytes);
       }
       done(error && this.inFlightFault(error as LedgerFault), entryId);
-      this.tellDrained();
+      this.notifyIfDrained();
     });
     this.writtenLac = Math.max(this.writtenLac, this.confirmed);
   }
@@ -145,7 +145,7 @@ export class LedgerWriter {
       );
   }
 
-  private numberOf(ownId: number | undefined): number {
+  private assignEntryId(ownId: number | undefined): number {
     if (ownId === undefined) {
       if (this.options.ownEntryIds)
         throw new LedgerFault("bad-arguments", "this ledger requires the caller to supply entry ids");
@@ -191,9 +191,9 @@ export class LedgerWriter {
     const { digest, masterKey } = this.keys;
     const body = encodeLac(digest, ledgerId, lac);
     this.writtenLac = lac;
-    const question = { type: "write-lac" as const, ledgerId, lac, masterKey, body };
+    const request = { type: "write-lac" as const, ledgerId, lac, masterKey, body };
     for (const bookie of lastFragment(this.metadata).bookies)
-      this.context.bookies.ask(bookie, question, this.context.limits.addTimeout, () => {});
+      this.context.bookies.sendRequest(bookie, request, this.context.limits.addTimeout, () => {});
   }
 
   // ---- Metadata
@@ -215,8 +215,8 @@ export class LedgerWriter {
   }
 
   /** Keeps the newer version: an ensemble change may still be in flight when the ledger is closed. */
-  private hold(newer: VersionedMetadata): void {
-    if (newer.version > this.held.version) this.held = newer;
+  private adoptMetadata(newer: VersionedMetadata): void {
+    if (newer.version > this.current.version) this.current = newer;
   }
 
   private fenced(): LedgerFault {
@@ -228,20 +228,20 @@ export class LedgerWriter {
    * on a conflict the update is reapplied to the new version.
    */
   private *change(
-    made: (metadata: LedgerMetadata) => LedgerMetadata | undefined,
+    update: (metadata: LedgerMetadata) => LedgerMetadata | undefined,
     faultOf = (error: unknown): LedgerFault => ledgerFaultOf(this.ledgerId, error),
   ): Task<void> {
     const { store } = this.context;
     for (;;) {
-      const changed = made(this.metadata);
+      const changed = update(this.metadata);
       if (changed === undefined) return;
       try {
-        return this.hold(yield* store.write(this.ledgerId, changed, this.held.version));
+        return this.adoptMetadata(yield* store.write(this.ledgerId, changed, this.current.version));
       } catch (error) {
         if (!isMetadataFault(error, "bad-version")) throw faultOf(error);
       }
       try {
-        this.hold(yield* store.read(this.ledgerId));
+        this.adoptMetadata(yield* store.read(this.ledgerId));
       } catch (error) {
         throw ledgerFaultOf(this.ledgerId, error);
       }
@@ -265,11 +265,11 @@ export class LedgerWriter {
     });
   }
 
-  private tellDrained(): void {
+  private notifyIfDrained(): void {
     if (this.entries.has(this.entries.lastStored + 1)) return;
     const { drained } = this;
     this.drained = [];
-    for (const tell of drained) tell();
+    for (const notify of drained) notify();
   }
 
   /**
@@ -282,12 +282,12 @@ export class LedgerWriter {
   }
 
   private *closeLedger(): Task<void> {
-    yield* wait<void>((told) => {
-      this.drained.push(() => told(undefined, undefined));
-      this.context.clock.soon(() => this.tellDrained());
+    yield* wait<void>((resume) => {
+      this.drained.push(() => resume(undefined, undefined));
+      this.context.clock.soon(() => this.notifyIfDrained());
     });
     if (this.options.deferredSync && this.entries.fault === undefined)
-      yield* wait<number>((told) => this.force(told));
+      yield* wait<number>((resume) => this.force(resume));
     // Fail the entries after a gap in the caller's ids: they can never be read.
     this.entries.end(new LedgerFault("ledger-closed", `ledger ${this.ledgerId} is closed`));
     this.lacTimer?.cancel();

@@ -56,7 +56,7 @@ export class Ledgers {
   private readonly bookies: Bookies;
   private context: ClientContext | undefined;
   private tokens = 0;
-  private isOver = false;
+  private isClosed = false;
 
   constructor(ports: LedgerPorts, { root, limits }: LedgersOptions) {
     this.ports = ports;
@@ -67,7 +67,7 @@ export class Ledgers {
 
   /** Reads the cluster's ledger layout on first use. */
   private *begin(): Task<ClientContext> {
-    if (this.isOver) throw new LedgerFault("client-closed", "the client was closed");
+    if (this.isClosed) throw new LedgerFault("client-closed", "the client was closed");
     if (this.context !== undefined) return this.context;
     const { clock, metadata } = this.ports;
     let store: LedgerStore;
@@ -90,10 +90,10 @@ export class Ledgers {
 
   /** Allocates an id for `create`, for callers that need it before the ledger exists. */
   newId(done: Done<bigint>): void {
-    runTask(this.drawId(), (error, id) => done(error, id as bigint));
+    runTask(this.allocateId(), (error, id) => done(error, id as bigint));
   }
 
-  private *drawId(): Task<bigint> {
+  private *allocateId(): Task<bigint> {
     const { store } = yield* this.begin();
     try {
       return yield* store.newId();
@@ -164,19 +164,19 @@ export class Ledgers {
 
   private *openLedger(ledgerId: bigint, { password, recover }: OpenLedger): Task<LedgerReader> {
     const context = yield* this.begin();
-    let held: VersionedMetadata;
+    let current: VersionedMetadata;
     try {
-      held = yield* context.store.read(ledgerId);
+      current = yield* context.store.read(ledgerId);
     } catch (error) {
       throw ledgerFaultOf(ledgerId, error);
     }
-    const { metadata } = held;
+    const { metadata } = current;
     if (metadata.password !== undefined && !sameBytes(metadata.password, password))
       throw new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`);
     const keys = keysOf(ledgerId, metadata.digestType ?? "CRC32", password);
-    if (recover && !isClosed(metadata)) held = yield* recoverLedger(context, keys, held);
-    const reader = new LedgerReader(context, keys, held);
-    if (!isClosed(held.metadata)) yield* reader.readLastConfirmed();
+    if (recover && !isClosed(metadata)) current = yield* recoverLedger(context, keys, current);
+    const reader = new LedgerReader(context, keys, current);
+    if (!isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
     return reader;
   }
 
@@ -210,7 +210,7 @@ export class Ledgers {
 
   /** Fails all pending calls and closes all bookie connections. Ledgers that are being written stay open. */
   close(): void {
-    this.isOver = true;
+    this.isClosed = true;
     const fault = new LedgerFault("client-closed", "the client was closed");
     for (const writer of this.context?.writers ?? []) writer.abandon(fault);
     this.bookies.close();

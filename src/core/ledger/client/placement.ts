@@ -6,16 +6,16 @@ export interface Placement {
   readonly beside: readonly BookieId[];
   readonly isSuspect: (id: BookieId) => boolean;
   /** Returns a random integer in [0, 2^32). */
-  readonly draw: () => number;
+  readonly nextRandom: () => number;
 }
 
 /**
  * @returns `count` random candidates. Healthy bookies on distinct hosts come first, and recently failed ones
  * last.
  */
-export function placed(
+export function chooseBookies(
   candidates: readonly BookieId[],
-  { count, beside, isSuspect, draw }: Placement,
+  { count, beside, isSuspect, nextRandom }: Placement,
 ): readonly BookieId[] {
   const left = [...candidates];
   const chosen: BookieId[] = [];
@@ -25,7 +25,7 @@ export function placed(
     const costs = left.map(cost);
     const least = Math.min(...costs);
     const best = left.filter((_, at) => costs[at] === least);
-    const next = best[draw() % best.length] as BookieId;
+    const next = best[nextRandom() % best.length] as BookieId;
     left.splice(left.indexOf(next), 1);
     hosts.add(hostOf(next));
     chosen.push(next);

@@ -9,7 +9,7 @@ import { highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
 import { ReadWindow } from "./read-window.ts";
-import { refusalsThatProve, writeSet } from "./schedule.ts";
+import { denialsToProveAbsence, writeSet } from "./schedule.ts";
 
 /**
  * Maximum number of concurrent entry reads. The window starts at one, because most ledgers end soon after the
@@ -31,7 +31,7 @@ export class RecoveryReads {
   private readonly keys: LedgerKeys;
   private readonly metadata: LedgerMetadata;
   private nextId: number;
-  private askedId: number;
+  private requestedId: number;
   private readonly window = new ReadWindow({ entriesMax: aheadMax, bytesMax: aheadBytesMax });
   private readonly outcomes = new Map<number, FoundEntry | LedgerFault | undefined>();
   private waiting: Done<FoundEntry | undefined> | undefined;
@@ -41,7 +41,7 @@ export class RecoveryReads {
     this.keys = keys;
     this.metadata = metadata;
     this.nextId = from;
-    this.askedId = from;
+    this.requestedId = from;
   }
 
   /**
@@ -50,11 +50,11 @@ export class RecoveryReads {
    */
   next(done: Done<FoundEntry | undefined>): void {
     this.waiting = done;
-    while (this.askedId < this.nextId + this.window.size) this.ask(this.askedId++);
-    this.context.clock.soon(() => this.tell());
+    while (this.requestedId < this.nextId + this.window.size) this.requestEntry(this.requestedId++);
+    this.context.clock.soon(() => this.deliver());
   }
 
-  private tell(): void {
+  private deliver(): void {
     const { nextId, waiting } = this;
     if (waiting === undefined || !this.outcomes.has(nextId)) return;
     const outcome = this.outcomes.get(nextId);
@@ -67,37 +67,38 @@ export class RecoveryReads {
     else waiting(undefined, outcome);
   }
 
-  private ask(entryId: number): void {
+  private requestEntry(entryId: number): void {
     const { ledgerId, masterKey } = this.keys;
     const ensemble = lastFragment(this.metadata).bookies;
     const bookies = writeSet(this.metadata, entryId).map((index) => ensemble[index] as BookieId);
     const flag = "FENCE_LEDGER" as const;
-    const question = { type: "read" as const, ledgerId, entryId, masterKey, flag, priority: highPriority };
+    const request = { type: "read" as const, ledgerId, entryId, masterKey, flag, priority: highPriority };
     let left = bookies.length;
     let refusals = 0;
     const end = (outcome: FoundEntry | LedgerFault | undefined): void => {
       left = 0;
       this.outcomes.set(entryId, outcome);
-      this.tell();
+      this.deliver();
     };
-    const answered = (answer: BookieResponse | undefined): void => {
+    const onResponse = (response: BookieResponse | undefined): void => {
       if (left <= 0) return;
       left -= 1;
-      const found = this.foundIn(answer, entryId);
+      const found = this.foundIn(response, entryId);
       if (found !== undefined) return end(found);
-      if (answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER") refusals += 1;
-      if (refusals >= refusalsThatProve(this.metadata)) return end(undefined);
+      if (response?.status === "ENOENTRY" || response?.status === "ENOLEDGER") refusals += 1;
+      if (refusals >= denialsToProveAbsence(this.metadata)) return end(undefined);
       const text = `too few bookies responded to determine whether ledger ${ledgerId} has entry ${entryId}`;
       if (left === 0) end(new LedgerFault("bookies-unavailable", text));
     };
     for (const bookie of bookies)
-      this.context.bookies.ask(bookie, question, this.context.limits.readTimeout, answered);
+      this.context.bookies.sendRequest(bookie, request, this.context.limits.readTimeout, onResponse);
   }
 
-  private foundIn(answer: BookieResponse | undefined, entryId: number): FoundEntry | undefined {
-    if (answer?.type !== "read" || answer.status !== "EOK" || answer.body === undefined) return undefined;
+  private foundIn(response: BookieResponse | undefined, entryId: number): FoundEntry | undefined {
+    if (response?.type !== "read" || response.status !== "EOK" || response.body === undefined)
+      return undefined;
     // Copy the body: it is kept until it is written back, which is longer than its frame lives.
-    const body = answer.body.slice();
+    const body = response.body.slice();
     try {
       const { ledgerId, digest } = this.keys;
       return { entry: decodeEntry(digest, body, { ledgerId, entryId }), body };

@@ -43,19 +43,19 @@ export function* recoverLedger(
   keys: LedgerKeys,
   opened: VersionedMetadata,
 ): Task<VersionedMetadata> {
-  let held = opened;
+  let current = opened;
   try {
-    while (held.metadata.state === "OPEN") {
-      const marked: LedgerMetadata = { ...held.metadata, state: "IN_RECOVERY" };
+    while (current.metadata.state === "OPEN") {
+      const marked: LedgerMetadata = { ...current.metadata, state: "IN_RECOVERY" };
       try {
-        held = yield* context.store.write(keys.ledgerId, marked, held.version);
+        current = yield* context.store.write(keys.ledgerId, marked, current.version);
       } catch (error) {
         if (!isMetadataFault(error, "bad-version")) throw error;
-        held = yield* context.store.read(keys.ledgerId);
+        current = yield* context.store.read(keys.ledgerId);
       }
     }
-    if (isClosed(held.metadata)) return held;
-    return yield* new Recovery(context, keys, held).run();
+    if (isClosed(current.metadata)) return current;
+    return yield* new Recovery(context, keys, current).run();
   } catch (error) {
     throw ledgerFaultOf(keys.ledgerId, error);
   }
@@ -65,17 +65,17 @@ class Recovery {
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
   /** The metadata when recovery began, which lists the bookies that the writer used. */
-  private readonly held: VersionedMetadata;
+  private readonly current: VersionedMetadata;
   private readonly last: Fragment;
   /** Includes this recovery's ensemble changes, which are published only when the ledger is closed. */
   private fragments: readonly Fragment[];
 
-  constructor(context: ClientContext, keys: LedgerKeys, held: VersionedMetadata) {
+  constructor(context: ClientContext, keys: LedgerKeys, current: VersionedMetadata) {
     this.context = context;
     this.keys = keys;
-    this.held = held;
-    this.last = lastFragment(held.metadata);
-    this.fragments = held.metadata.fragments;
+    this.current = current;
+    this.last = lastFragment(current.metadata);
+    this.fragments = current.metadata.fragments;
   }
 
   *run(): Task<VersionedMetadata> {
@@ -89,9 +89,9 @@ class Recovery {
 
   private *fence(): Task<number> {
     const { ledgerId, masterKey } = this.keys;
-    const { metadata } = this.held;
+    const { metadata } = this.current;
     const { bookies } = this.last;
-    const question = {
+    const request = {
       type: "read" as const,
       ledgerId,
       entryId: lastEntry,
@@ -102,15 +102,15 @@ class Recovery {
     yield* wait<void>((done) => {
       const fenced = bookies.map(() => false);
       let left = bookies.length;
-      const answered = (index: number, answer: BookieResponse | undefined): void => {
+      const onResponse = (index: number, response: BookieResponse | undefined): void => {
         if (left <= 0) return;
         left -= 1;
-        if (answer?.status === "EUA") {
+        if (response?.status === "EUA") {
           left = 0;
           return done(new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`), undefined);
         }
-        fenced[index] = isSettled(answer);
-        confirmed = Math.max(confirmed, this.confirmedIn(answer));
+        fenced[index] = confirmsFence(response);
+        confirmed = Math.max(confirmed, this.confirmedIn(response));
         if (coversAckQuorums(metadata, fenced)) {
           left = 0;
           return done(undefined, undefined);
@@ -120,8 +120,8 @@ class Recovery {
         done(new LedgerFault("bookies-unavailable", text), undefined);
       };
       for (const [index, bookie] of bookies.entries())
-        this.context.bookies.ask(bookie, question, this.context.limits.readTimeout, (answer) =>
-          answered(index, answer),
+        this.context.bookies.sendRequest(bookie, request, this.context.limits.readTimeout, (response) =>
+          onResponse(index, response),
         );
     });
     return confirmed;
@@ -130,11 +130,11 @@ class Recovery {
   /**
    * The LAC in a bookie's last entry. A corrupt entry is ignored, which only makes recovery start earlier.
    */
-  private confirmedIn(answer: BookieResponse | undefined): number {
-    if (answer?.type !== "read" || answer.body === undefined) return -1;
+  private confirmedIn(response: BookieResponse | undefined): number {
+    if (response?.type !== "read" || response.body === undefined) return -1;
     const { ledgerId, digest } = this.keys;
     try {
-      return decodeEntry(digest, answer.body, { ledgerId, entryId: lastEntry }).lastAddConfirmed;
+      return decodeEntry(digest, response.body, { ledgerId, entryId: lastEntry }).lastAddConfirmed;
     } catch {
       return -1;
     }
@@ -143,7 +143,7 @@ class Recovery {
   private *writeBack(
     start: number,
   ): Task<{ readonly lastEntryId: number; readonly length: number | undefined }> {
-    const { metadata } = this.held;
+    const { metadata } = this.current;
     const writer = new EnsembleWriter(this.context, {
       ...this.keys,
       quorums: metadata,
@@ -151,21 +151,21 @@ class Recovery {
       lastStored: start,
       recovery: true,
       deferredSync: false,
-      publish: (fragment) => this.keep(fragment),
+      publish: (fragment) => this.recordFragment(fragment),
     });
     const reads = new RecoveryReads(this.context, this.keys, metadata, start + 1);
     let length: number | undefined;
     let lastEntryId = start;
     /** Rechecks the condition of `until`, which waits until at most `pendingMax` entries are in flight. */
-    let look: (() => void) | undefined;
+    let check: (() => void) | undefined;
     const until = (pendingMax: number): Task<void> =>
       wait<void>((done) => {
-        look = () => {
+        check = () => {
           if (writer.fault === undefined && lastEntryId - writer.lastStored > pendingMax) return;
-          look = undefined;
+          check = undefined;
           done(writer.fault, undefined);
         };
-        this.context.clock.soon(() => look?.());
+        this.context.clock.soon(() => check?.());
       });
     try {
       for (;;) {
@@ -173,7 +173,7 @@ class Recovery {
         if (found === undefined) break;
         lastEntryId += 1;
         length = found.entry.length;
-        writer.add(lastEntryId, found.body, () => look?.());
+        writer.add(lastEntryId, found.body, () => check?.());
         const pendingMax = writer.pendingBytes > rewriteBytesMax ? 0 : rewritesMax;
         if (lastEntryId - writer.lastStored > pendingMax) yield* until(pendingMax);
       }
@@ -184,7 +184,7 @@ class Recovery {
     return { lastEntryId, length };
   }
 
-  private *keep(fragment: Fragment): Task<void> {
+  private *recordFragment(fragment: Fragment): Task<void> {
     const kept = this.fragments.filter(({ firstEntryId }) => firstEntryId < fragment.firstEntryId);
     this.fragments = [...kept, fragment];
   }
@@ -193,7 +193,7 @@ class Recovery {
   private *lengthUpTo(entryId: number): Task<number> {
     if (entryId < 0) return 0;
     const entry = yield* wait<Entry>((done) =>
-      readEntry(this.context, this.keys, this.held.metadata, entryId, done),
+      readEntry(this.context, this.keys, this.current.metadata, entryId, done),
     );
     return entry.length;
   }
@@ -202,7 +202,7 @@ class Recovery {
     const { store } = this.context;
     const { ledgerId } = this.keys;
     assert(lastEntryId >= this.last.firstEntryId - 1, "a ledger ends in its last ensemble or just before it");
-    const { metadata, version } = this.held;
+    const { metadata, version } = this.current;
     const { fragments } = this;
     const closed: LedgerMetadata = { ...metadata, state: "CLOSED", lastEntryId, length, fragments };
     try {
@@ -218,6 +218,6 @@ class Recovery {
 }
 
 /** Whether the response shows that the bookie is fenced, and is definite about the requested entry. */
-function isSettled(answer: BookieResponse | undefined): boolean {
-  return answer?.status === "EOK" || answer?.status === "ENOENTRY" || answer?.status === "ENOLEDGER";
+function confirmsFence(response: BookieResponse | undefined): boolean {
+  return response?.status === "EOK" || response?.status === "ENOENTRY" || response?.status === "ENOLEDGER";
 }

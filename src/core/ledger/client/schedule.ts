@@ -16,13 +16,13 @@ export function writeSet({ ensembleSize, writeQuorumSize }: Quorums, entryId: nu
 }
 
 /** @returns the bookie's position in the entry's write set; -1 if it does not store the entry. */
-export function placeInWriteSet(
+export function positionInWriteSet(
   { ensembleSize, writeQuorumSize }: Quorums,
   entryId: number,
   index: number,
 ): number {
-  const place = (index - (entryId % ensembleSize) + ensembleSize) % ensembleSize;
-  return place < writeQuorumSize ? place : -1;
+  const position = (index - (entryId % ensembleSize) + ensembleSize) % ensembleSize;
+  return position < writeQuorumSize ? position : -1;
 }
 
 /**
@@ -31,16 +31,16 @@ export function placeInWriteSet(
  * acknowledged, and every acknowledged entry is on at least one of them.
  * @param responded one flag per bookie of the ensemble.
  */
-export function coversAckQuorums(quorums: Quorums, answered: readonly boolean[]): boolean {
+export function coversAckQuorums(quorums: Quorums, responded: readonly boolean[]): boolean {
   const { ensembleSize, ackQuorumSize } = quorums;
   for (let first = 0; first < ensembleSize; first++) {
-    const others = writeSet(quorums, first).filter((index) => answered[index] !== true);
+    const others = writeSet(quorums, first).filter((index) => responded[index] !== true);
     if (others.length >= ackQuorumSize) return false;
   }
   return true;
 }
 
 /** This many "no such entry" responses from an entry's write set prove that no ack quorum stored it. */
-export function refusalsThatProve({ writeQuorumSize, ackQuorumSize }: Quorums): number {
+export function denialsToProveAbsence({ writeQuorumSize, ackQuorumSize }: Quorums): number {
   return writeQuorumSize - ackQuorumSize + 1;
 }

@@ -36,11 +36,11 @@ export function encodeCookie(cookie: Cookie): Uint8Array {
 
 /** @throws LogError malformed-frame; wrong-version for an unsupported version. */
 export function decodeCookie(data: Uint8Array): Cookie {
-  const whole = new TextDecoder().decode(data);
-  const head = /^(\d{1,9})\r?\n/.exec(whole);
+  const content = new TextDecoder().decode(data);
+  const head = /^(\d{1,9})\r?\n/.exec(content);
   if (head === null) throw new LogError("malformed-frame", "the cookie has no version line");
   const version = Number(head[1]);
   if (version < cookieVersionMin || version > cookieVersion)
     throw new LogError("wrong-version", `cookie version ${version} is not supported; expected 4 or 5`);
-  return parseText(format, whole.slice(head[0].length));
+  return parseText(format, content.slice(head[0].length));
 }

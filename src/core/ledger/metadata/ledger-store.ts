@@ -3,7 +3,7 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Metadata, Watch, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
-import { createBelow, ensureNode, newLedgerId } from "./ledger-ids.ts";
+import { createBelow, newLedgerId } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
 import type { LedgerLayout } from "./ledger-path.ts";
 import { ledgerIdOf, ledgerPath } from "./ledger-path.ts";
@@ -151,10 +151,5 @@ export class LedgerStore {
     // The hierarchical layout keeps short ids under two-digit names, and long ids under three-digit names.
     inner.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     for (const name of inner) yield* this.listBelow(`${below}/${name}`, each);
-  }
-
-  /** Creates a znode under the root, for a cluster that was formatted without it. */
-  *ensure(below: string): Task<void> {
-    yield* ensureNode(this.port, this.root, below);
   }
 }

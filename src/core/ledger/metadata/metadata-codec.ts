@@ -87,10 +87,10 @@ export function encodeLedgerMetadata(metadata: LedgerMetadata): Uint8Array {
   const head = new TextEncoder().encode(`${headline}${metadata.formatVersion}\n`);
   if (metadata.formatVersion === 2) {
     const body = new TextEncoder().encode(printText(format, written));
-    const whole = new Uint8Array(head.length + body.length);
-    whole.set(head);
-    whole.set(body, head.length);
-    return whole;
+    const encoded = new Uint8Array(head.length + body.length);
+    encoded.set(head);
+    encoded.set(body, head.length);
+    return encoded;
   }
   const to = new ProtoWriter(head.length + format.size(written));
   to.raw(head);

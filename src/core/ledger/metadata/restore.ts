@@ -128,13 +128,13 @@ export class RestoreRecords {
   }
 
   /** Bookies that were instructed to keep their orphans. */
-  *keepers(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
-    const keepers = new Map<BookieId, RestoreDecision>();
+  *bookiesKeepingOrphans(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
+    const bookiesKeepingOrphans = new Map<BookieId, RestoreDecision>();
     for (const bookie of yield* this.children(decisionsPath)) {
       const decision = yield* this.decisionFor(bookie);
-      if (decision?.orphans === "keep") keepers.set(bookie, decision);
+      if (decision?.orphans === "keep") bookiesKeepingOrphans.set(bookie, decision);
     }
-    return keepers;
+    return bookiesKeepingOrphans;
   }
 
   /** Lets a bookie delete the orphans that it has kept. */

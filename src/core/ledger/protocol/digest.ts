@@ -1,4 +1,4 @@
-import { joined, putU32, sameBytes } from "../../base/bytes.ts";
+import { concatBytes, putU32, sameBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { sha1 } from "../../base/sha1.ts";
@@ -14,7 +14,7 @@ export function masterKeyOf(password: Uint8Array): Uint8Array {
 }
 
 function keyOf(purpose: "ledger" | "mac", password: Uint8Array): Uint8Array {
-  return sha1(joined([new TextEncoder().encode(purpose), password]));
+  return sha1(concatBytes([new TextEncoder().encode(purpose), password]));
 }
 
 /** The digest sits between an entry's header and its payload, and covers both. */
@@ -24,7 +24,7 @@ export interface Digest {
   /** Computes the digest of the rest of the packet, and writes it at `at`. */
   seal(packet: Uint8Array, at: number): void;
   /** Whether the bytes at `at` are the digest of the rest of the packet. */
-  holds(packet: Uint8Array, at: number): boolean;
+  verify(packet: Uint8Array, at: number): boolean;
 }
 
 export function digestOf(type: DigestType, password: Uint8Array): Digest {
@@ -50,10 +50,10 @@ function digest(type: DigestType, bytes: number, compute: Compute): Digest {
     seal(packet, at) {
       compute(packet, at, at + bytes, packet.subarray(at, at + bytes).fill(0));
     },
-    holds(packet, at) {
-      const right = new Uint8Array(bytes);
-      compute(packet, at, at + bytes, right);
-      return sameBytes(packet.subarray(at, at + bytes), right);
+    verify(packet, at) {
+      const expected = new Uint8Array(bytes);
+      compute(packet, at, at + bytes, expected);
+      return sameBytes(packet.subarray(at, at + bytes), expected);
     },
   };
 }
@@ -72,5 +72,7 @@ function hmacSha1(key: Uint8Array): Compute {
     outer[i] = byte ^ 0x5c;
   }
   return (packet, at, from, to) =>
-    to.set(sha1(joined([outer, sha1(joined([inner, packet.subarray(0, at), packet.subarray(from)]))])));
+    to.set(
+      sha1(concatBytes([outer, sha1(concatBytes([inner, packet.subarray(0, at), packet.subarray(from)]))])),
+    );
 }

@@ -1,4 +1,4 @@
-import { BlockSpace, getU32, pieceOf, putU32 } from "../../base/bytes.ts";
+import { allocateSlice, getU32, putU32, SlabAllocator } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Digest } from "./digest.ts";
 
@@ -37,9 +37,9 @@ export function encodeEntry(
   digest: Digest,
   head: EntryHead,
   payload: Uint8Array,
-  space: BlockSpace = new BlockSpace(0),
+  space: SlabAllocator = new SlabAllocator(0),
 ): Uint8Array {
-  const entry = pieceOf(space, entryHeadBytes + digest.bytes + payload.length);
+  const entry = allocateSlice(space, entryHeadBytes + digest.bytes + payload.length);
   putBigint(entry, 0, head.ledgerId);
   putInteger(entry, 8, head.entryId);
   putInteger(entry, 16, head.lastAddConfirmed);
@@ -74,7 +74,7 @@ export function decodeEntry(
   const { ledgerId, entryId } = expected;
   const head = entryHeadOf(entry);
   const start = entryHeadBytes + digest.bytes;
-  if (head === undefined || entry.length < start || !digest.holds(entry, entryHeadBytes))
+  if (head === undefined || entry.length < start || !digest.verify(entry, entryHeadBytes))
     throw new LogError("damaged", `entry ${entryId} of ledger ${ledgerId} does not match its digest`);
   if (head.ledgerId !== ledgerId || (entryId >= 0 && head.entryId !== entryId))
     throw new LogError(
@@ -98,8 +98,8 @@ export function encodeLac(digest: Digest, ledgerId: bigint, lac: number): Uint8A
 
 /** @throws LogError damaged if the digest does not match or the packet belongs to another ledger. */
 export function decodeLac(digest: Digest, packet: Uint8Array, ledgerId: bigint): number {
-  const isWhole = packet.length === lacHeadBytes + digest.bytes && digest.holds(packet, lacHeadBytes);
-  const lac = isWhole && getBigint(packet, 0) === ledgerId ? getInteger(packet, 8) : Number.NaN;
+  const isIntact = packet.length === lacHeadBytes + digest.bytes && digest.verify(packet, lacHeadBytes);
+  const lac = isIntact && getBigint(packet, 0) === ledgerId ? getInteger(packet, 8) : Number.NaN;
   if (!Number.isSafeInteger(lac))
     throw new LogError("damaged", `the last add confirmed of ledger ${ledgerId} does not match its digest`);
   return lac;

@@ -46,7 +46,7 @@ export interface BatchRead {
 }
 
 /** A version 2 request, with the encoder for its response. */
-export type EarlierRequest =
+export type V2Request =
   | {
       readonly type: "single";
       readonly request: BookieRequest;
@@ -59,7 +59,7 @@ export type EarlierRequest =
     };
 
 /** @throws LogError malformed-frame; the caller closes the connection. */
-export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
+export function decodeV2Request(frame: Uint8Array): V2Request {
   if (frame.length < headBytes) throw malformed("the frame has no header");
   const head = getU32(frame, 0);
   const given = head >>> 24;
@@ -73,7 +73,7 @@ export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
     ...((flags & urgent) !== 0 ? { priority: highPriority } : {}),
   };
   // A response echoes the version and the operation, without the flags.
-  const answerHead = (head & 0xffff_0000) >>> 0;
+  const responseHead = (head & 0xffff_0000) >>> 0;
   switch (operation) {
     case operations.add: {
       const bodyAt = headBytes + masterKeyBytes;
@@ -87,17 +87,22 @@ export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
       return {
         type: "single",
         request,
-        encode: (response) => answerOf(answerHead, response.status, request),
+        encode: (response) => encodeV2Response(responseHead, response.status, request),
       };
     }
     case operations.read: {
       const request = { ...common, ...readOf(frame, flags, headBytes + idBytes, given) };
       const encode = (response: BookieResponse): Uint8Array =>
-        answerOf(answerHead, response.status, request, response.type === "read" ? response.body : undefined);
+        encodeV2Response(
+          responseHead,
+          response.status,
+          request,
+          response.type === "read" ? response.body : undefined,
+        );
       return { type: "single", request, encode };
     }
     case operations.batchRead:
-      return batchOf(frame, answerHead, {
+      return batchOf(frame, responseHead, {
         ...common,
         ...readOf(frame, flags, headBytes + idBytes + batchBytes, given),
       });
@@ -106,7 +111,7 @@ export function decodeEarlierRequest(frame: Uint8Array): EarlierRequest {
       return {
         type: "single",
         request: { type: "auth", ...common, ...message },
-        encode: (response) => authAnswer(answerHead, response),
+        encode: (response) => encodeAuthResponse(responseHead, response),
       };
     }
     default:
@@ -145,22 +150,32 @@ interface Ids {
 }
 
 /** Writes `head 4 | code 4 | ledgerId 8 | entryId 8`, and leaves `moreBytes` for the rest. */
-function begun(head: number, status: Status, { ledgerId, entryId }: Ids, moreBytes: number): Uint8Array {
-  const answer = new Uint8Array(2 * headBytes + idBytes + moreBytes);
-  putU32(answer, 0, head);
-  putU32(answer, 4, codes[status]);
-  putBigint(answer, 8, ledgerId);
-  putBigint(answer, 16, BigInt(entryId));
-  return answer;
+function allocateResponse(
+  head: number,
+  status: Status,
+  { ledgerId, entryId }: Ids,
+  moreBytes: number,
+): Uint8Array {
+  const encoded = new Uint8Array(2 * headBytes + idBytes + moreBytes);
+  putU32(encoded, 0, head);
+  putU32(encoded, 4, codes[status]);
+  putBigint(encoded, 8, ledgerId);
+  putBigint(encoded, 16, BigInt(entryId));
+  return encoded;
 }
 
-function answerOf(head: number, status: Status, ids: Ids, body: Uint8Array = new Uint8Array(0)): Uint8Array {
-  const answer = begun(head, status, ids, body.length);
-  answer.set(body, answer.length - body.length);
-  return answer;
+function encodeV2Response(
+  head: number,
+  status: Status,
+  ids: Ids,
+  body: Uint8Array = new Uint8Array(0),
+): Uint8Array {
+  const encoded = allocateResponse(head, status, ids, body.length);
+  encoded.set(body, encoded.length - body.length);
+  return encoded;
 }
 
-function batchOf(frame: Uint8Array, head: number, first: ReadRequest): EarlierRequest {
+function batchOf(frame: Uint8Array, head: number, first: ReadRequest): V2Request {
   const at = headBytes + idBytes;
   const requestId = getBigint(frame, at);
   const batch: BatchRead = {
@@ -172,16 +187,16 @@ function batchOf(frame: Uint8Array, head: number, first: ReadRequest): EarlierRe
   const encode = (status: Status, entries: readonly Uint8Array[]): Uint8Array => {
     let bytes = 8;
     for (const entry of entries) bytes += 4 + entry.length;
-    const answer = begun(head, status, first, bytes);
-    let to = answer.length - bytes;
-    putBigint(answer, to, requestId);
+    const encoded = allocateResponse(head, status, first, bytes);
+    let to = encoded.length - bytes;
+    putBigint(encoded, to, requestId);
     to += 8;
     for (const entry of entries) {
-      putU32(answer, to, entry.length);
-      answer.set(entry, to + 4);
+      putU32(encoded, to, entry.length);
+      encoded.set(entry, to + 4);
       to += 4 + entry.length;
     }
-    return answer;
+    return encoded;
   };
   return { type: "batch", batch, encode };
 }
@@ -190,8 +205,8 @@ function batchOf(frame: Uint8Array, head: number, first: ReadRequest): EarlierRe
 export const batchHeadBytes = 36;
 export const batchEntryBytes = 4;
 
-function authAnswer(head: number, response: BookieResponse): Uint8Array {
-  if (response.type !== "auth") return answerOf(head, response.status, { ledgerId: 0n, entryId: 0 });
+function encodeAuthResponse(head: number, response: BookieResponse): Uint8Array {
+  if (response.type !== "auth") return encodeV2Response(head, response.status, { ledgerId: 0n, entryId: 0 });
   const to = new ProtoWriter(headBytes + authMessage.sizeOfFields(response));
   const start = new Uint8Array(headBytes);
   putU32(start, 0, head);

@@ -1,4 +1,4 @@
-import type { BlockSpace } from "../../base/bytes.ts";
+import type { SlabAllocator } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import { kibibyte } from "../../base/units.ts";
 import type { WireProtocol } from "../../io/wire.ts";
@@ -92,7 +92,7 @@ const header = message<Header>({
 const headerTag = 8 + lengthDelimited;
 const statusTag = 16;
 
-export function operationOf(message: Question | BookieResponse): number {
+export function operationOf(message: OutgoingRequest | BookieResponse): number {
   return message.type === "unserved" || message.type === "bare"
     ? message.operation
     : shapes[message.type].operation;
@@ -100,24 +100,24 @@ export function operationOf(message: Question | BookieResponse): number {
 
 /** @returns a frame for the wire port. */
 export function encodeRequest(request: BookieRequest): Uint8Array {
-  return encodeQuestion(request, request.txnId);
+  return encodeOutgoingRequest(request, request.txnId);
 }
 
 type WithoutTransaction<T> = T extends unknown ? Omit<T, "txnId"> : never;
 /** A request before its connection has assigned a transaction id. */
-export type Question = WithoutTransaction<BookieRequest>;
+export type OutgoingRequest = WithoutTransaction<BookieRequest>;
 
 /**
  * @param part the request's body, if it is already encoded; it is the same for every bookie. Empty if the
  * caller sends it as a separate buffer.
  */
-export function encodeQuestion(
-  question: Question,
+export function encodeOutgoingRequest(
+  outgoing: OutgoingRequest,
   txnId: bigint,
-  part: Uint8Array = encodePart(question),
+  part: Uint8Array = encodePart(outgoing),
 ): Uint8Array {
-  const { priority, version = protocolVersion } = question;
-  const head = { version, operation: operationOf(question), txnId, priority };
+  const { priority, version = protocolVersion } = outgoing;
+  const head = { version, operation: operationOf(outgoing), txnId, priority };
   const to = new ProtoWriter(bytesOfTag(headerTag) + header.size(head) + part.length);
   header.put(to.words(headerTag, 0), head);
   to.raw(part);
@@ -127,12 +127,12 @@ export function encodeQuestion(
 const noBytes: Uint8Array = new Uint8Array(0);
 
 /** Encodes a request's body. @param space the shared buffer to allocate from. */
-export function encodePart(question: Question, space?: BlockSpace): Uint8Array {
-  if (question.type === "unserved") return noBytes;
-  const { field, request } = shapes[question.type];
-  const bytes = request.sizeOfFields(question);
+export function encodePart(outgoing: OutgoingRequest, space?: SlabAllocator): Uint8Array {
+  if (outgoing.type === "unserved") return noBytes;
+  const { field, request } = shapes[outgoing.type];
+  const bytes = request.sizeOfFields(outgoing);
   const to = new ProtoWriter(sizeOfPart(field, bytes), space);
-  request.putFields(to.words(field * 8 + lengthDelimited, 0).words(bytes, 0), question);
+  request.putFields(to.words(field * 8 + lengthDelimited, 0).words(bytes, 0), outgoing);
   return to.finish();
 }
 
@@ -165,7 +165,7 @@ interface Envelope {
   readonly part: ProtoReader | undefined;
 }
 
-function open(frame: Uint8Array): Envelope {
+function decodeEnvelope(frame: Uint8Array): Envelope {
   const from = new ProtoReader(frame);
   let head: Header | undefined;
   let status: Status | undefined;
@@ -208,7 +208,7 @@ const defaults = { ledgerId: 0n, entryId: 0, lac: 0, masterKey: noBytes, body: n
  * @throws LogError malformed-frame; the caller closes the connection.
  */
 export function decodeRequest(frame: Uint8Array): BookieRequest {
-  const { head, operation, part } = open(frame);
+  const { head, operation, part } = decodeEnvelope(frame);
   const { txnId, priority, version } = head;
   const common = { txnId, priority, version };
   if (operation === undefined) return { type: "unserved", ...common, operation: head.operation };
@@ -220,7 +220,7 @@ export function decodeRequest(frame: Uint8Array): BookieRequest {
 
 /** @throws LogError malformed-frame; the caller closes the connection. */
 export function decodeResponse(frame: Uint8Array): BookieResponse {
-  const { head, status, operation, part } = open(frame);
+  const { head, status, operation, part } = decodeEnvelope(frame);
   const { txnId } = head;
   if (status === undefined) throw new LogError("malformed-frame", "the response has no status");
   if (operation === undefined || part === undefined)

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
-import type { BlockSpace } from "../../base/bytes.ts";
-import { pieceOf } from "../../base/bytes.ts";
+import type { SlabAllocator } from "../../base/bytes.ts";
+import { allocateSlice } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 
 /** Protobuf's wire primitives: varints, tags and lengths. */
@@ -30,8 +30,8 @@ export class ProtoWriter {
   private at = 0;
 
   /** @param space the shared buffer to allocate from. By default the message gets its own. */
-  constructor(size: number, space?: BlockSpace) {
-    this.target = space === undefined ? new Uint8Array(size) : pieceOf(space, size);
+  constructor(size: number, space?: SlabAllocator) {
+    this.target = space === undefined ? new Uint8Array(size) : allocateSlice(space, size);
   }
 
   /** Writes a varint, given as its lower and upper 32 bits. */

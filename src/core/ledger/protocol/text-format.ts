@@ -19,9 +19,9 @@ export function printText<T extends object>(type: MessageType<T>, value: T): str
 function printFields(fields: readonly NamedField[], value: object, indent: string): string {
   let printed = "";
   for (const { name, presence, type } of fields) {
-    const held = (value as Record<string, unknown>)[name];
-    if (held === undefined) continue;
-    for (const one of presence === "repeated" ? (held as readonly unknown[]) : [held])
+    const fieldContent = (value as Record<string, unknown>)[name];
+    if (fieldContent === undefined) continue;
+    for (const one of presence === "repeated" ? (fieldContent as readonly unknown[]) : [fieldContent])
       printed += `${indent}${name}${printValue(type, one, indent)}\n`;
   }
   return printed;
@@ -125,10 +125,10 @@ function parseFields(
 function unquoted(inside: string): Uint8Array {
   const bytes: number[] = [];
   const parts = /\\x([0-9a-fA-F]{1,2})|\\([0-7]{1,3})|\\(.)|[^\\]+/g;
-  for (const [whole, hex, octal, letter] of inside.matchAll(parts)) {
+  for (const [match, hex, octal, letter] of inside.matchAll(parts)) {
     if (hex !== undefined) bytes.push(Number.parseInt(hex, 16));
     else if (octal !== undefined) bytes.push(Number.parseInt(octal, 8) & 255);
-    else if (letter === undefined) bytes.push(...new TextEncoder().encode(whole));
+    else if (letter === undefined) bytes.push(...new TextEncoder().encode(match));
     else {
       const byte = escapes.get(letter);
       if (byte === undefined) throw malformed(`unknown escape \\${letter}`);

@@ -6,7 +6,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { bookiesFor } from "../client/entry-read.ts";
 import { ReadWindow } from "../client/read-window.ts";
-import { placeInWriteSet } from "../client/schedule.ts";
+import { positionInWriteSet } from "../client/schedule.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { decodeAvailability } from "../protocol/availability.ts";
@@ -32,7 +32,7 @@ export interface Share {
 }
 
 /** A ledger whose entries up to some id are known to be final. */
-export interface Settled {
+export interface SettledLedger {
   readonly keys: LedgerKeys;
   readonly metadata: LedgerMetadata;
 }
@@ -58,7 +58,7 @@ export function* firstMissing(
   has: Has,
 ): Task<number | undefined> {
   for (let entryId = first; entryId <= last; entryId++) {
-    if (placeInWriteSet(metadata, entryId, index) >= 0 && !has(entryId)) return entryId;
+    if (positionInWriteSet(metadata, entryId, index) >= 0 && !has(entryId)) return entryId;
     if ((entryId + 1) % checksPerTurnMax === 0)
       yield* wait<void>((done) => clock.soon(() => done(undefined, undefined)));
   }
@@ -72,7 +72,7 @@ export function* firstMissing(
  */
 export function copyShare(
   context: ClientContext,
-  ledger: Settled,
+  ledger: SettledLedger,
   share: Share,
   to: BookieId,
   has: Has,
@@ -80,14 +80,14 @@ export function copyShare(
   return wait<number>((done) => {
     const window = new ReadWindow({ entriesMax: copiesMax, bytesMax: copyBytesMax });
     let next = share.first;
-    let open = 0;
+    let inFlight = 0;
     let copied = 0;
     let lost = 0;
     let firstError: Error | undefined;
-    let isOver = false;
+    let isDone = false;
     const finished = (error: Error | undefined, bytes = 0): void => {
-      open -= 1;
-      if (isOver) return;
+      inFlight -= 1;
+      if (isDone) return;
       firstError ??= error;
       const isLost = error instanceof LedgerFault && error.code === "no-such-entry";
       if (error === undefined) copied += 1;
@@ -96,17 +96,17 @@ export function copyShare(
       advance();
     };
     const advance = (): void => {
-      for (let checks = 0; !isOver && open < window.size && next <= share.last; checks++) {
+      for (let checks = 0; !isDone && inFlight < window.size && next <= share.last; checks++) {
         if (checks === checksPerTurnMax) return context.clock.soon(advance);
         const entryId = next++;
-        if (placeInWriteSet(ledger.metadata, entryId, share.index) < 0 || has(entryId)) continue;
-        open += 1;
+        if (positionInWriteSet(ledger.metadata, entryId, share.index) < 0 || has(entryId)) continue;
+        inFlight += 1;
         runTask(copyEntry(context, ledger, entryId, to), (error, bytes) =>
           context.clock.soon(() => finished(error, bytes)),
         );
       }
-      if (isOver || open > 0) return;
-      isOver = true;
+      if (isDone || inFlight > 0) return;
+      isDone = true;
       done(firstError, copied);
     };
     context.clock.soon(advance);
@@ -114,11 +114,16 @@ export function copyShare(
 }
 
 /** @returns the size of the entry. */
-function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to: BookieId): Task<number> {
+function* copyEntry(
+  context: ClientContext,
+  ledger: SettledLedger,
+  entryId: number,
+  to: BookieId,
+): Task<number> {
   const { keys } = ledger;
-  const body = yield* bodyOf(context, ledger, entryId, to);
+  const body = yield* readIntactCopy(context, ledger, entryId, to);
   for (let attempt = 1; ; attempt++) {
-    const answer = yield* asked(context, to, {
+    const response = yield* callBookie(context, to, {
       type: "add",
       ledgerId: keys.ledgerId,
       entryId,
@@ -127,11 +132,11 @@ function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to
       flag: "RECOVERY_ADD",
       priority: highPriority,
     });
-    if (answer?.status === "EOK") return body.length;
-    if (answer?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)
+    if (response?.status === "EOK") return body.length;
+    if (response?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)
       throw new LedgerFault(
         "bookies-unavailable",
-        `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${answer?.status ?? "no response"}`,
+        `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${response?.status ?? "no response"}`,
       );
     const { clock } = context;
     yield* wait<void>(
@@ -141,27 +146,27 @@ function* copyEntry(context: ClientContext, ledger: Settled, entryId: number, to
 }
 
 /** Reads an intact copy from any bookie except `excluded`. */
-function* bodyOf(
+function* readIntactCopy(
   context: ClientContext,
-  { keys, metadata }: Settled,
+  { keys, metadata }: SettledLedger,
   entryId: number,
-  without: BookieId,
+  excluded: BookieId,
 ): Task<Uint8Array> {
   const { ledgerId, digest } = keys;
   const refusals: string[] = [];
   let isLost = true;
   for (const bookie of bookiesFor(context.bookies, metadata, entryId)) {
-    if (bookie === without) continue;
-    const answer = yield* asked(context, bookie, { type: "read", ledgerId, entryId });
-    if (answer === undefined || answer.status === "ETOOMANYREQUESTS") isLost = false;
-    if (answer?.type === "read" && answer.status === "EOK" && answer.body !== undefined) {
+    if (bookie === excluded) continue;
+    const response = yield* callBookie(context, bookie, { type: "read", ledgerId, entryId });
+    if (response === undefined || response.status === "ETOOMANYREQUESTS") isLost = false;
+    if (response?.type === "read" && response.status === "EOK" && response.body !== undefined) {
       try {
-        decodeEntry(digest, answer.body, { ledgerId, entryId });
-        return answer.body;
+        decodeEntry(digest, response.body, { ledgerId, entryId });
+        return response.body;
       } catch {
         refusals.push(`${bookie}: damaged`);
       }
-    } else refusals.push(`${bookie}: ${answer?.status ?? "no response"}`);
+    } else refusals.push(`${bookie}: ${response?.status ?? "no response"}`);
   }
   const text = `no copy of entry ${entryId} of ledger ${ledgerId} can be read (${refusals.join("; ")})`;
   if (!isLost) throw new LedgerFault("bookies-unavailable", text);
@@ -169,18 +174,24 @@ function* bodyOf(
   throw new LedgerFault("no-such-entry", `${text}; ${remedy}`);
 }
 
-type Asked = Parameters<ClientContext["bookies"]["ask"]>[1];
+type BookieCall = Parameters<ClientContext["bookies"]["sendRequest"]>[1];
 
-function asked(context: ClientContext, bookie: BookieId, question: Asked): Task<BookieResponse | undefined> {
+function callBookie(
+  context: ClientContext,
+  bookie: BookieId,
+  request: BookieCall,
+): Task<BookieResponse | undefined> {
   const { bookies, limits } = context;
   return wait<BookieResponse | undefined>((done: Done<BookieResponse | undefined>) =>
-    bookies.ask(bookie, question, limits.readTimeout, (answer) => done(undefined, answer)),
+    bookies.sendRequest(bookie, request, limits.readTimeout, (response) => done(undefined, response)),
   );
 }
 
 /** A registration outlives a crashed bookie until its session expires. */
-export function* answersRequests(context: ClientContext, bookie: BookieId): Task<boolean> {
-  return (yield* asked(context, bookie, { type: "bookie-info", requested: freeDiskSpace })) !== undefined;
+export function* isResponsive(context: ClientContext, bookie: BookieId): Task<boolean> {
+  return (
+    (yield* callBookie(context, bookie, { type: "bookie-info", requested: freeDiskSpace })) !== undefined
+  );
 }
 
 /** Fences a ledger on a bookie that may have lost its fence, so that an old writer cannot add to it. */
@@ -189,17 +200,17 @@ export function* fenceAt(
   { ledgerId, masterKey }: LedgerKeys,
   bookie: BookieId,
 ): Task<void> {
-  const answer = yield* asked(context, bookie, {
+  const response = yield* callBookie(context, bookie, {
     type: "read",
     ledgerId,
     entryId: lastEntry,
     masterKey,
     flag: "FENCE_LEDGER",
   });
-  if (answer?.status !== "EOK" && answer?.status !== "ENOENTRY")
+  if (response?.status !== "EOK" && response?.status !== "ENOENTRY")
     throw new LedgerFault(
       "bookies-unavailable",
-      `${bookie} did not fence ledger ${ledgerId}: ${answer?.status ?? "no response"}`,
+      `${bookie} did not fence ledger ${ledgerId}: ${response?.status ?? "no response"}`,
     );
 }
 
@@ -209,12 +220,12 @@ export function* entriesAt(
   ledgerId: bigint,
   bookie: BookieId,
 ): Task<(entryId: number) => boolean> {
-  const answer = yield* asked(context, bookie, { type: "list-entries", ledgerId });
-  if (answer?.status === "ENOLEDGER") return () => false;
-  if (answer?.type !== "list-entries" || answer.availability === undefined)
+  const response = yield* callBookie(context, bookie, { type: "list-entries", ledgerId });
+  if (response?.status === "ENOLEDGER") return () => false;
+  if (response?.type !== "list-entries" || response.availability === undefined)
     throw new LedgerFault(
       "bookies-unavailable",
-      `${bookie} did not list its entries of ledger ${ledgerId}: ${answer?.status ?? "no response"}`,
+      `${bookie} did not list its entries of ledger ${ledgerId}: ${response?.status ?? "no response"}`,
     );
-  return decodeAvailability(answer.availability);
+  return decodeAvailability(response.availability);
 }

@@ -9,30 +9,30 @@ import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-meta
 import { lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
-import type { Settled, Share } from "./copies.ts";
+import type { SettledLedger, Share } from "./copies.ts";
 import { copyShare, entriesAt, fenceAt, shareOf } from "./copies.ts";
 import type { OpenLedgers } from "./open-ledgers.ts";
 import { findForRepair } from "./unreadable.ts";
 
 /** What is known about the bookies of a cluster. */
-export interface BookieFates {
+export interface BookieStates {
   /** The bookie has been unregistered for so long that it is no longer expected back. */
   isLost(bookie: BookieId): boolean;
   /** The bookie is not registered, but may return. */
-  isAway(bookie: BookieId): boolean;
+  isAbsent(bookie: BookieId): boolean;
   /** The bookie started with an empty disk after the zxid that created the ledger. */
-  isYounger(bookie: BookieId, createdIn: bigint): boolean;
+  hasNewerDisk(bookie: BookieId, createdIn: bigint): boolean;
 }
 
-export interface Repaired {
+export interface RepairResult {
   readonly copied: number;
   /** Why the ledger is still under-replicated; undefined if every entry has all of its copies. */
-  readonly lacks: string | undefined;
+  readonly problem: string | undefined;
   /** Nothing can be done until an absent bookie returns or is lost. */
   readonly isPostponed?: boolean;
 }
 
-export const whole: Repaired = { copied: 0, lacks: undefined };
+export const fullyReplicated: RepairResult = { copied: 0, problem: undefined };
 /** Other clients may change a ledger's metadata concurrently. */
 const attemptsMax = 10;
 
@@ -53,112 +53,114 @@ export function keysOf(ledgerId: bigint, { digestType, password }: LedgerMetadat
  */
 export function* repairLedger(
   context: ClientContext,
-  fates: BookieFates,
+  states: BookieStates,
   open: OpenLedgers,
   ledgerId: bigint,
-): Task<Repaired> {
+): Task<RepairResult> {
   let copied = 0;
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
-    const held = yield* findForRepair(context.store, ledgerId);
+    const current = yield* findForRepair(context.store, ledgerId);
     // The ledger was deleted.
-    if (held === undefined) return whole;
-    const repair = new LedgerRepair(context, fates, open, held);
+    if (current === undefined) return fullyReplicated;
+    const repair = new LedgerRepair(context, states, open, current);
     if (!repair.isDue) return repair.result(copied);
-    const keys = keysOf(ledgerId, held.metadata);
+    const keys = keysOf(ledgerId, current.metadata);
     if (keys === undefined)
-      return { copied, lacks: `the metadata of ledger ${ledgerId} contains no password` };
+      return { copied, problem: `the metadata of ledger ${ledgerId} contains no password` };
     const isDone = yield* repair.run(keys);
     copied += repair.copied;
     if (isDone) return repair.result(copied);
   }
-  return { copied, lacks: `the metadata of ledger ${ledgerId} keeps changing` };
+  return { copied, problem: `the metadata of ledger ${ledgerId} keeps changing` };
 }
 
 class LedgerRepair {
   copied = 0;
   /** Why a copy could not be made. */
-  lacks: string | undefined;
+  problem: string | undefined;
   private readonly context: ClientContext;
-  private readonly fates: BookieFates;
+  private readonly states: BookieStates;
   private readonly open: OpenLedgers;
-  private held: VersionedMetadata;
+  private current: VersionedMetadata;
   private lastEntryId = -1;
 
-  constructor(context: ClientContext, fates: BookieFates, open: OpenLedgers, held: VersionedMetadata) {
+  constructor(context: ClientContext, states: BookieStates, open: OpenLedgers, current: VersionedMetadata) {
     this.context = context;
-    this.fates = fates;
+    this.states = states;
     this.open = open;
-    this.held = held;
+    this.current = current;
   }
 
   private get bookies(): readonly BookieId[] {
-    return this.held.metadata.fragments.flatMap(({ bookies }) => bookies);
+    return this.current.metadata.fragments.flatMap(({ bookies }) => bookies);
   }
 
   get isDue(): boolean {
-    return this.bookies.some((bookie) => this.fates.isLost(bookie) || this.mayLack(bookie));
+    return this.bookies.some((bookie) => this.states.isLost(bookie) || this.mayLack(bookie));
   }
 
   private mayLack(bookie: BookieId): boolean {
-    const { createdIn } = this.held;
-    return createdIn !== undefined && !this.fates.isAway(bookie) && this.fates.isYounger(bookie, createdIn);
+    const { createdIn } = this.current;
+    return (
+      createdIn !== undefined && !this.states.isAbsent(bookie) && this.states.hasNewerDisk(bookie, createdIn)
+    );
   }
 
   /** The copies on an absent bookie do not count: it may return with an empty disk. */
-  result(copied: number): Repaired {
-    if (this.lacks !== undefined) return { copied, lacks: this.lacks };
-    const away = this.bookies.filter((bookie) => this.fates.isAway(bookie));
-    if (away.length === 0) return { copied, lacks: undefined };
-    return { copied, lacks: `bookie ${away[0]} is not registered`, isPostponed: true };
+  result(copied: number): RepairResult {
+    if (this.problem !== undefined) return { copied, problem: this.problem };
+    const absent = this.bookies.filter((bookie) => this.states.isAbsent(bookie));
+    if (absent.length === 0) return { copied, problem: undefined };
+    return { copied, problem: `bookie ${absent[0]} is not registered`, isPostponed: true };
   }
 
   /** @returns false if the metadata has changed, and the repair must start over. */
   *run(keys: LedgerKeys): Task<boolean> {
-    const { metadata } = this.held;
+    const { metadata } = this.current;
     if (metadata.state !== "IN_RECOVERY") this.lastEntryId = yield* this.settledUpTo(keys);
     if (metadata.state === "IN_RECOVERY" || (yield* this.mayFence(keys))) {
-      yield* recoverLedger(this.context, keys, this.held);
+      yield* recoverLedger(this.context, keys, this.current);
       return false;
     }
     for (let at = 0; at < metadata.fragments.length; at++)
       for (let index = 0; index < metadata.ensembleSize; index++) {
         try {
-          if (!(yield* this.mend(keys, at, index))) return false;
+          if (!(yield* this.repairPosition(keys, at, index))) return false;
         } catch (error) {
           if (!(error instanceof LedgerFault)) throw error;
           // The other positions still get their copies.
-          this.lacks ??= error.message;
+          this.problem ??= error.message;
         }
       }
     return true;
   }
 
   private *mayFence({ ledgerId }: LedgerKeys): Task<boolean> {
-    const { metadata } = this.held;
-    const lost = lastFragment(metadata).bookies.find((bookie) => this.fates.isLost(bookie));
+    const { metadata } = this.current;
+    const lost = lastFragment(metadata).bookies.find((bookie) => this.states.isLost(bookie));
     if (isClosed(metadata) || lost === undefined) return false;
     const reason = yield* this.open.reasonToWait(ledgerId, metadata, this.lastEntryId);
     // The bookie may have returned in the meantime.
-    if (reason === undefined && this.fates.isLost(lost)) return true;
-    this.lacks = `bookie ${lost} is lost: ${reason ?? "it may have returned"}`;
+    if (reason === undefined && this.states.isLost(lost)) return true;
+    this.problem = `bookie ${lost} is lost: ${reason ?? "it may have returned"}`;
     return false;
   }
 
   /** Entries up to this one never change. */
   private *settledUpTo(keys: LedgerKeys): Task<number> {
-    const { metadata } = this.held;
+    const { metadata } = this.current;
     if (isClosed(metadata)) return metadata.lastEntryId;
-    return yield* new LedgerReader(this.context, keys, this.held).readLastConfirmed();
+    return yield* new LedgerReader(this.context, keys, this.current).readLastAddConfirmed();
   }
 
   /** Repairs one position of one fragment. @returns false if the metadata has changed. */
-  private *mend(keys: LedgerKeys, at: number, index: number): Task<boolean> {
-    const { metadata } = this.held;
+  private *repairPosition(keys: LedgerKeys, at: number, index: number): Task<boolean> {
+    const { metadata } = this.current;
     const share = shareOf(metadata, at, index, this.lastEntryId);
     const bookie = (metadata.fragments[at] as Fragment).bookies[index] as BookieId;
-    const ledger: Settled = { keys, metadata };
-    const isWriters = !isClosed(metadata) && at === metadata.fragments.length - 1;
-    if (this.fates.isLost(bookie)) return isWriters || (yield* this.replace(ledger, share, at));
+    const ledger: SettledLedger = { keys, metadata };
+    const belongsToWriter = !isClosed(metadata) && at === metadata.fragments.length - 1;
+    if (this.states.isLost(bookie)) return belongsToWriter || (yield* this.replace(ledger, share, at));
     if (!this.mayLack(bookie)) return true;
     if (isClosed(metadata)) yield* fenceAt(this.context, keys, bookie);
     const has = yield* entriesAt(this.context, keys.ledgerId, bookie);
@@ -167,9 +169,9 @@ class LedgerRepair {
   }
 
   /** A replacement that failed is retried in every round, and must not fill the disk with duplicates. */
-  private *copiedBefore(ledgerId: bigint, heir: BookieId): Task<(entryId: number) => boolean> {
+  private *copiedBefore(ledgerId: bigint, replacement: BookieId): Task<(entryId: number) => boolean> {
     try {
-      return yield* entriesAt(this.context, ledgerId, heir);
+      return yield* entriesAt(this.context, ledgerId, replacement);
     } catch (error) {
       // Apache's DbLedgerStorage cannot list its entries.
       if (error instanceof LedgerFault) return () => false;
@@ -177,23 +179,23 @@ class LedgerRepair {
     }
   }
 
-  private *replace(ledger: Settled, share: Share, at: number): Task<boolean> {
+  private *replace(ledger: SettledLedger, share: Share, at: number): Task<boolean> {
     const { store, bookies } = this.context;
     const { ledgerId } = ledger.keys;
-    const { metadata, version } = this.held;
+    const { metadata, version } = this.current;
     const ensemble = (metadata.fragments[at] as Fragment).bookies;
-    const [heir] = yield* bookies.pick(1, new Set(ensemble), ensemble);
-    if (heir === undefined)
+    const [replacement] = yield* bookies.pick(1, new Set(ensemble), ensemble);
+    if (replacement === undefined)
       throw new LedgerFault("not-enough-bookies", "no bookie is available to store the entries");
-    if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, heir);
-    const heirHas = yield* this.copiedBefore(ledgerId, heir);
-    this.copied += yield* copyShare(this.context, ledger, share, heir, heirHas);
-    const fragments = metadata.fragments.map((fragment, place) =>
-      place === at ? { ...fragment, bookies: ensemble.with(share.index, heir) } : fragment,
+    if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, replacement);
+    const replacementHas = yield* this.copiedBefore(ledgerId, replacement);
+    this.copied += yield* copyShare(this.context, ledger, share, replacement, replacementHas);
+    const fragments = metadata.fragments.map((fragment, position) =>
+      position === at ? { ...fragment, bookies: ensemble.with(share.index, replacement) } : fragment,
     );
     try {
       const written = yield* store.write(ledgerId, { ...metadata, fragments }, version);
-      this.held = { ...written, createdIn: this.held.createdIn };
+      this.current = { ...written, createdIn: this.current.createdIn };
       return true;
     } catch (error) {
       if (isMetadataFault(error, "bad-version") || isMetadataFault(error, "no-node")) return false;

@@ -26,7 +26,7 @@ interface View {
   readonly epoch: string;
   readonly registered: ReadonlySet<BookieId>;
   /** The zxid that created each bookie's cookie, when the bookie started from an empty disk. */
-  readonly born: ReadonlyMap<BookieId, bigint>;
+  readonly cookieZxids: ReadonlyMap<BookieId, bigint>;
 }
 
 /**
@@ -40,8 +40,8 @@ export class Membership {
   private readonly options: MembershipOptions;
   private readonly unsubscribe: () => void;
   private readonly watched = new Set<string>();
-  private readonly awaySince = new Map<BookieId, Micros>();
-  private view: View = { epoch: "", registered: new Set(), born: new Map() };
+  private readonly absentSince = new Map<BookieId, Micros>();
+  private view: View = { epoch: "", registered: new Set(), cookieZxids: new Map() };
   private report: RepairReport | undefined;
   /** Counts the events that invalidate the view. */
   private changes = 0;
@@ -76,7 +76,7 @@ export class Membership {
   }
 
   /** Under-replicated ledgers in the cluster. Undefined until a repair round has finished in the current epoch. */
-  get reportedLacking(): number | undefined {
+  get reportedUnderReplicated(): number | undefined {
     const { report, epoch } = this;
     return report !== undefined && report.epoch === epoch ? report.lacking : undefined;
   }
@@ -86,22 +86,22 @@ export class Membership {
     this.report = report;
   }
 
-  isAway(bookie: BookieId): boolean {
+  isAbsent(bookie: BookieId): boolean {
     return !this.view.registered.has(bookie);
   }
 
   /** False while the membership is unknown. */
   isLost(bookie: BookieId): boolean {
-    if (this.epoch === undefined || !this.isAway(bookie)) return false;
+    if (this.epoch === undefined || !this.isAbsent(bookie)) return false;
     // A bookie without a cookie is known only from the ledgers that name it.
-    const since = this.awaySince.get(bookie) ?? this.clock.monotonic();
-    this.awaySince.set(bookie, since);
+    const since = this.absentSince.get(bookie) ?? this.clock.monotonic();
+    this.absentSince.set(bookie, since);
     return this.clock.monotonic() - since >= this.options.lostAfter;
   }
 
   /** Whether the bookie started from an empty disk after the given transaction. */
-  isYounger(bookie: BookieId, createdIn: bigint): boolean {
-    return (this.view.born.get(bookie) ?? 0n) > createdIn;
+  hasNewerDisk(bookie: BookieId, createdIn: bigint): boolean {
+    return (this.view.cookieZxids.get(bookie) ?? 0n) > createdIn;
   }
 
   private invalidate(): void {
@@ -155,21 +155,22 @@ export class Membership {
   private *readView(epoch: string): Task<View> {
     const { metadata, root } = this;
     const { writable, readOnly } = yield* bookieIds(metadata, root);
-    const born = new Map<BookieId, bigint>();
+    const cookieZxids = new Map<BookieId, bigint>();
     const cookies = yield* wait<readonly string[]>((done) => metadata.children(this.pathOf("cookies"), done));
     for (const bookie of cookies) {
       const stat = yield* this.stat(`cookies/${bookie}`);
-      if (stat !== undefined) born.set(bookie, stat.createdIn);
+      if (stat !== undefined) cookieZxids.set(bookie, stat.createdIn);
     }
-    return { epoch, registered: new Set([...writable, ...readOnly]), born };
+    return { epoch, registered: new Set([...writable, ...readOnly]), cookieZxids };
   }
 
   private adopt(view: View): void {
     const now = this.clock.monotonic();
-    if (now - this.polledAt > gapIntervalsMax * this.options.interval) this.awaySince.clear();
+    if (now - this.polledAt > gapIntervalsMax * this.options.interval) this.absentSince.clear();
     this.view = view;
-    for (const bookie of view.born.keys()) if (!this.awaySince.has(bookie)) this.awaySince.set(bookie, now);
-    for (const bookie of view.registered) this.awaySince.delete(bookie);
+    for (const bookie of view.cookieZxids.keys())
+      if (!this.absentSince.has(bookie)) this.absentSince.set(bookie, now);
+    for (const bookie of view.registered) this.absentSince.delete(bookie);
   }
 
   private stat(below: string): Task<ZnodeStat | undefined> {

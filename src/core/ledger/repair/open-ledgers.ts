@@ -4,7 +4,7 @@ import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
-import { answersRequests } from "./copies.ts";
+import { isResponsive } from "./copies.ts";
 
 interface Observation {
   /** The current ensemble and the last add confirmed. It changes when the writer makes progress. */
@@ -29,13 +29,17 @@ export class OpenLedgers {
   }
 
   /** @returns why the ledger must stay open; undefined when it may be fenced. */
-  *reasonToWait(ledgerId: bigint, metadata: LedgerMetadata, lastConfirmed: number): Task<string | undefined> {
+  *reasonToWait(
+    ledgerId: bigint,
+    metadata: LedgerMetadata,
+    lastAddConfirmed: number,
+  ): Task<string | undefined> {
     const before = this.observed.get(ledgerId);
     this.observed.delete(ledgerId);
     if (!(yield* this.hasSpare(metadata)))
       return "no spare bookie is available, so the ledger stays open; restart the lost bookie or add one";
     const { firstEntryId, bookies } = lastFragment(metadata);
-    const progress = [lastConfirmed, firstEntryId, ...bookies].join(" ");
+    const progress = [lastAddConfirmed, firstEntryId, ...bookies].join(" ");
     const now = this.context.clock.monotonic();
     const since = before?.progress === progress ? before.since : now;
     this.observed.set(ledgerId, { progress, since });
@@ -58,14 +62,15 @@ export class OpenLedgers {
       }
       for (const bookie of candidates) {
         tried.add(bookie);
-        if (yield* answersRequests(this.context, bookie)) responding += 1;
+        if (yield* isResponsive(this.context, bookie)) responding += 1;
       }
     }
     return true;
   }
 
   /** Forgets every ledger that is no longer waiting for repair. */
-  retain(lacking: ReadonlyMap<bigint, unknown>): void {
-    for (const ledgerId of this.observed.keys()) if (!lacking.has(ledgerId)) this.observed.delete(ledgerId);
+  retain(underReplicated: ReadonlyMap<bigint, unknown>): void {
+    for (const ledgerId of this.observed.keys())
+      if (!underReplicated.has(ledgerId)) this.observed.delete(ledgerId);
   }
 }

@@ -11,11 +11,11 @@ import { isClosed } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
 import { copyShare, entriesAt, firstMissing, shareOf } from "./copies.ts";
-import type { Repaired } from "./ledger-repair.ts";
-import { keysOf, whole } from "./ledger-repair.ts";
+import type { RepairResult } from "./ledger-repair.ts";
+import { fullyReplicated, keysOf } from "./ledger-repair.ts";
 import type { Membership } from "./membership.ts";
-import { RepairRound, restAfter } from "./repair-round.ts";
-import { repairerPath } from "./report.ts";
+import { pauseAfter, RepairRound } from "./repair-round.ts";
+import { auditorPath } from "./report.ts";
 import { findForRepair } from "./unreadable.ts";
 
 /**
@@ -40,7 +40,7 @@ export interface RefillOptions {
  */
 export class Refill {
   /** Ledgers of which this bookie lacks entries, and why. Undefined until all ledgers have been checked. */
-  lacking: ReadonlyMap<bigint, string> | undefined;
+  underReplicated: ReadonlyMap<bigint, string> | undefined;
   private readonly context: ClientContext;
   private readonly membership: Membership;
   private readonly options: RefillOptions;
@@ -60,71 +60,71 @@ export class Refill {
 
   private run(): void {
     const { clock } = this.context;
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     // A pass that fails leaves the status as it was, and is repeated.
     runTask(this.pass(), () => {
-      if (this.isStopped || this.lacking?.size === 0) return;
+      if (this.isStopped || this.underReplicated?.size === 0) return;
       const now = clock.monotonic();
-      this.timer = clock.at(now + restAfter(now - begun, this.options.interval), () => this.run());
+      this.timer = clock.at(now + pauseAfter(now - startedAt, this.options.interval), () => this.run());
     });
   }
 
   private *pass(): Task<void> {
     const { id, disk, ledgerDirectory } = this.options;
-    const born = (yield* this.stat(`cookies/${id}`))?.createdIn;
-    if (born === undefined || this.isStopped) return;
+    const cookieZxid = (yield* this.stat(`cookies/${id}`))?.createdIn;
+    if (cookieZxid === undefined || this.isStopped) return;
     const marker = yield* readWholeFile(disk, `${ledgerDirectory}/${markerName}`);
-    if (marker !== undefined && new TextDecoder().decode(marker) === String(born)) {
-      this.lacking = new Map();
+    if (marker !== undefined && new TextDecoder().decode(marker) === String(cookieZxid)) {
+      this.underReplicated = new Map();
       return;
     }
-    const former = this.lacking;
-    const copies = yield* this.isRepairerIdle();
+    const previous = this.underReplicated;
+    const copies = yield* this.isAuditorIdle();
     if (this.isStopped) return;
-    const round = new RepairRound(this.context.clock, (ledgerId) => this.check(ledgerId, born, copies));
+    const round = new RepairRound(this.context.clock, (ledgerId) => this.check(ledgerId, cookieZxid, copies));
     this.round = round;
-    if (former === undefined) yield* this.context.store.list((ids) => round.repairAll(ids));
-    else yield* round.repairAll(former.keys());
+    if (previous === undefined) yield* this.context.store.list((ids) => round.repairAll(ids));
+    else yield* round.repairAll(previous.keys());
     // If the metadata was replaced during the pass, existing ledgers may have appeared to be deleted.
-    if ((yield* this.stat(`cookies/${id}`))?.createdIn !== born || this.isStopped) return;
-    this.lacking = round.lacking;
-    if (round.lacking.size > 0) return;
-    if (former !== undefined) this.completed();
+    if ((yield* this.stat(`cookies/${id}`))?.createdIn !== cookieZxid || this.isStopped) return;
+    this.underReplicated = round.underReplicated;
+    if (round.underReplicated.size > 0) return;
+    if (previous !== undefined) this.completed();
     // Without the marker, for example on a full disk, the next start checks again.
-    yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(born)));
+    yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(cookieZxid)));
   }
 
   /**
    * The elected auditor makes the copies. This bookie fetches what is still missing after the auditor's
    * round, or when there is no auditor.
    */
-  private *isRepairerIdle(): Task<boolean> {
-    if (this.membership.reportedLacking !== undefined) return true;
-    return !this.options.isCandidate && (yield* this.stat(repairerPath)) === undefined;
+  private *isAuditorIdle(): Task<boolean> {
+    if (this.membership.reportedUnderReplicated !== undefined) return true;
+    return !this.options.isCandidate && (yield* this.stat(auditorPath)) === undefined;
   }
 
-  private *check(ledgerId: bigint, born: bigint, copies: boolean): Task<Repaired> {
+  private *check(ledgerId: bigint, cookieZxid: bigint, copies: boolean): Task<RepairResult> {
     const { context } = this;
     const { id } = this.options;
-    const held = yield* findForRepair(context.store, ledgerId, id);
-    if (held === undefined || (held.createdIn ?? 0n) > born) return whole;
-    const { metadata } = held;
+    const current = yield* findForRepair(context.store, ledgerId, id);
+    if (current === undefined || (current.createdIn ?? 0n) > cookieZxid) return fullyReplicated;
+    const { metadata } = current;
     // The bookie closed every ledger whose current ensemble contained it before it served again.
     const last = isClosed(metadata) ? metadata.lastEntryId : lastFragment(metadata).firstEntryId - 1;
     const shares = metadata.fragments
       .map(({ bookies }, at) => shareOf(metadata, at, bookies.indexOf(id), last))
       .filter((share) => share.index >= 0 && share.first <= share.last);
-    if (shares.length === 0) return whole;
+    if (shares.length === 0) return fullyReplicated;
     const has = yield* entriesAt(context, ledgerId, id);
     const keys = copies ? keysOf(ledgerId, metadata) : undefined;
     let copied = 0;
     for (const share of shares) {
       const missing = yield* firstMissing(context.clock, metadata, share, has);
       if (missing === undefined) continue;
-      if (keys === undefined) return { copied, lacks: `entry ${missing} has not been copied yet` };
+      if (keys === undefined) return { copied, problem: `entry ${missing} has not been copied yet` };
       copied += yield* copyShare(context, { keys, metadata }, share, id, has);
     }
-    return { copied, lacks: undefined };
+    return { copied, problem: undefined };
   }
 
   private stat(below: string): Task<ZnodeStat | undefined> {

@@ -2,18 +2,18 @@ import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Repaired } from "./ledger-repair.ts";
+import type { RepairResult } from "./ledger-repair.ts";
 
 /**
  * Number of ledgers repaired concurrently, so that one that waits for an unresponsive bookie does not block
  * the others.
  */
 const ledgersMax = 4;
-const restIntervalsMax = 10;
+const pauseIntervalsMax = 10;
 
 /** The pause after a round: as long as the round took, but between one and ten intervals. */
-export function restAfter(duration: Micros, interval: Micros): Micros {
-  return Math.max(interval, Math.min(duration, restIntervalsMax * interval));
+export function pauseAfter(duration: Micros, interval: Micros): Micros {
+  return Math.max(interval, Math.min(duration, pauseIntervalsMax * interval));
 }
 
 /** One repair pass over many ledgers. */
@@ -21,14 +21,14 @@ export class RepairRound {
   /** Number of entries copied. */
   copied = 0;
   /** Ledgers that are still under-replicated, and why. */
-  readonly lacking: Map<bigint, string> = new Map();
+  readonly underReplicated: Map<bigint, string> = new Map();
   /** The under-replicated ledgers for which nothing can be done until an absent bookie returns or is lost. */
   readonly postponed: Set<bigint> = new Set();
   private readonly clock: Clock;
-  private readonly repairOne: (ledgerId: bigint) => Task<Repaired>;
-  private isOver = false;
+  private readonly repairOne: (ledgerId: bigint) => Task<RepairResult>;
+  private isStopped = false;
 
-  constructor(clock: Clock, repairOne: (ledgerId: bigint) => Task<Repaired>) {
+  constructor(clock: Clock, repairOne: (ledgerId: bigint) => Task<RepairResult>) {
     this.clock = clock;
     this.repairOne = repairOne;
   }
@@ -40,7 +40,7 @@ export class RepairRound {
       let working = ledgersMax;
       const work = (): void => {
         const next = left.next();
-        if (next.done !== true && !this.isOver)
+        if (next.done !== true && !this.isStopped)
           return runTask(this.repair(next.value), () => void clock.soon(work));
         working -= 1;
         if (working === 0) done(undefined, undefined);
@@ -51,17 +51,17 @@ export class RepairRound {
 
   private *repair(ledgerId: bigint): Task<void> {
     try {
-      const { copied, lacks, isPostponed } = yield* this.repairOne(ledgerId);
+      const { copied, problem, isPostponed } = yield* this.repairOne(ledgerId);
       this.copied += copied;
-      if (lacks !== undefined) this.lacking.set(ledgerId, lacks);
+      if (problem !== undefined) this.underReplicated.set(ledgerId, problem);
       if (isPostponed === true) this.postponed.add(ledgerId);
     } catch (error) {
-      this.lacking.set(ledgerId, (error as Error).message);
+      this.underReplicated.set(ledgerId, (error as Error).message);
     }
   }
 
   /** Starts no further ledger. */
   stop(): void {
-    this.isOver = true;
+    this.isStopped = true;
   }
 }

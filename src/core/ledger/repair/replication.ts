@@ -3,16 +3,16 @@ import { second } from "../../base/units.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { ClientContext } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
+import type { AuditorEvents, AuditorOptions } from "./auditor.ts";
+import { Auditor } from "./auditor.ts";
 import type { MembershipOptions } from "./membership.ts";
 import { Membership } from "./membership.ts";
 import { Refill } from "./refill.ts";
-import type { RepairerEvents, RepairerOptions } from "./repairer.ts";
-import { Repairer } from "./repairer.ts";
 
 /** For a bookie that does not repair for others. */
 const observerInterval: Micros = 5 * second;
 
-export type RepairOptions = MembershipOptions & Omit<RepairerOptions, "id">;
+export type RepairOptions = MembershipOptions & Omit<AuditorOptions, "id">;
 
 export interface ReplicationOptions {
   readonly id: BookieId;
@@ -22,7 +22,7 @@ export interface ReplicationOptions {
   readonly repair?: RepairOptions | undefined;
 }
 
-export interface ReplicationEvents extends RepairerEvents {
+export interface ReplicationEvents extends AuditorEvents {
   /** This bookie lacked entries, and now has all of them. */
   refilled(): void;
 }
@@ -31,7 +31,7 @@ export interface ReplicationEvents extends RepairerEvents {
 export class Replication {
   private readonly membership: Membership;
   private readonly refill: Refill;
-  private readonly repairer: Repairer | undefined;
+  private readonly auditor: Auditor | undefined;
 
   constructor(context: ClientContext, options: ReplicationOptions, events: ReplicationEvents) {
     const { id, disk, ledgerDirectory, repair } = options;
@@ -39,13 +39,13 @@ export class Replication {
     this.membership = new Membership(context, { interval, lostAfter });
     const own = { id, disk, ledgerDirectory, interval, isCandidate: repair !== undefined };
     this.refill = new Refill(context, this.membership, own, () => events.refilled());
-    this.repairer = repair && new Repairer(context, this.membership, { id, ...repair }, events);
+    this.auditor = repair && new Auditor(context, this.membership, { id, ...repair }, events);
   }
 
   /** Under-replicated ledgers in the cluster. Undefined while that is unknown; 0 only when proven. */
-  get lackingLedgers(): number | undefined {
-    const own = this.refill.lacking?.size;
-    const reported = this.membership.reportedLacking;
+  get underReplicatedLedgers(): number | undefined {
+    const own = this.refill.underReplicated?.size;
+    const reported = this.membership.reportedUnderReplicated;
     if (own !== undefined && reported !== undefined) return Math.max(own, reported);
     return own || reported || undefined;
   }
@@ -53,15 +53,19 @@ export class Replication {
   /** Reasons why this bookie is not ready; empty if it is. */
   get notReady(): readonly string[] {
     const reasons = this.membership.isReachable ? [] : ["no metadata server answers"];
-    const { lacking } = this.refill;
-    if (lacking === undefined) return [...reasons, "checking whether this bookie has all of its entries"];
-    const [first] = lacking;
+    const { underReplicated } = this.refill;
+    if (underReplicated === undefined)
+      return [...reasons, "checking whether this bookie has all of its entries"];
+    const [first] = underReplicated;
     if (first === undefined) return reasons;
-    return [...reasons, `waiting for copies (ledgers: ${lacking.size}); ledger ${first[0]}: ${first[1]}`];
+    return [
+      ...reasons,
+      `waiting for copies (ledgers: ${underReplicated.size}); ledger ${first[0]}: ${first[1]}`,
+    ];
   }
 
   stop(): void {
-    this.repairer?.stop();
+    this.auditor?.stop();
     this.refill.stop();
     this.membership.stop();
   }

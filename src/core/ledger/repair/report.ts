@@ -6,7 +6,7 @@ import { createBelow } from "../metadata/ledger-ids.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 
 /** The ephemeral znode of the elected auditor. It holds the bookie's id. */
-export const repairerPath = "underreplication/repairer";
+export const auditorPath = "underreplication/repairer";
 /** One line: `formatVersion epoch lacking`. */
 const reportPath = "underreplication/report";
 

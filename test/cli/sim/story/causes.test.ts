@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import { brokenText } from "#cli/sim/story/broken";
 import { causesOf } from "#cli/sim/story/causes";
-import { Course } from "#cli/sim/story/course";
+import { faultSummary } from "#cli/sim/story/fault-summary";
+import { RunTimeline } from "#cli/sim/story/run-timeline";
 import { groupId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { TraceEvent } from "#core/io/trace";
@@ -26,7 +26,7 @@ const fault = (node: string, name: string, detail = ""): TraceEvent => ({
 type Event = readonly [seconds: number, event: TraceEvent];
 
 function causes(from: number, to: number, ...events: readonly Event[]): string {
-  const course = new Course();
+  const course = new RunTimeline();
   const moments = events.map(([at, event]) => ({ at: at * second, event }));
   for (const { at, event } of moments) course.listen(at, event);
   const text = causesOf({ group, from: from * second, to: to * second }, moments, { course, nodes: 3 });
@@ -82,6 +82,6 @@ describe("what broke", () => {
       fault("n1", "crash", "kill"),
       fault("n1", "restart"),
     ];
-    expect(brokenText(events.map((event) => ({ at: 5, event })))).to.equal("2 crashes, 1 partition");
+    expect(faultSummary(events.map((event) => ({ at: 5, event })))).to.equal("2 crashes, 1 partition");
   });
 });

@@ -1,9 +1,9 @@
-import type { OldLog } from "#core/broker/group-log";
-import type { Inherited } from "#core/broker/inheritance";
-import { Inheritance } from "#core/broker/inheritance";
-import { encodeMessage, joinProperties, placed } from "#core/broker/message";
-import type { OldTables } from "#core/broker/old-config";
-import { oldConfigOf } from "#core/broker/old-config";
+import type { LegacyLog } from "#core/broker/group-log";
+import type { LegacyTables } from "#core/broker/legacy-config";
+import { legacyConfigOf } from "#core/broker/legacy-config";
+import type { ImportedState } from "#core/broker/legacy-import";
+import { LegacyImport } from "#core/broker/legacy-import";
+import { encodeMessage, joinProperties, withOffsets } from "#core/broker/message";
 import type { Clock } from "#core/io/clock";
 
 const host = { ip: "10.0.0.1", port: 10_911 };
@@ -44,22 +44,22 @@ export class OldMaster {
       reconsumed: 0,
     });
     const place = this.end;
-    this.messages.set(place, placed(message, offset, place));
+    this.messages.set(place, withOffsets(message, offset, place));
     this.end += message.length;
     return place;
   }
 
-  leave(tables: Partial<OldTables> = {}): Inherited {
-    const inheritance = new Inheritance();
+  leave(tables: Partial<LegacyTables> = {}): ImportedState {
+    const inheritance = new LegacyImport();
     for (const message of this.messages.values()) inheritance.add(message);
     const none = { topics: undefined, subscriptionGroup: undefined, consumerOffset: undefined };
-    return inheritance.finish(oldConfigOf({ ...none, delayOffset: undefined, ...tables }));
+    return inheritance.finish(legacyConfigOf({ ...none, delayOffset: undefined, ...tables }));
   }
 
-  readonly log = (clock: Clock): OldLog => ({
+  readonly log = (clock: Clock): LegacyLog => ({
     end: this.end,
     read: (place, done) => clock.soon(() => done(this.messages.get(place))),
-    keptFrom: () => this.kept,
+    retainedFrom: () => this.kept,
   });
 }
 

@@ -7,8 +7,8 @@ import { second } from "#core/base/units";
 import { Broker } from "#core/broker/broker";
 import { BrokerState } from "#core/broker/broker-state";
 import { requests } from "#core/broker/codes";
-import type { BrokerGroup, OldLog } from "#core/broker/group-log";
-import type { Inherited } from "#core/broker/inheritance";
+import type { BrokerGroup, LegacyLog } from "#core/broker/group-log";
+import type { ImportedState } from "#core/broker/legacy-import";
 import type { StoredMessage } from "#core/broker/message";
 import { decodeMessages, joinProperties } from "#core/broker/message";
 import type { Fields, RemotingCommand } from "#core/broker/remoting";
@@ -40,13 +40,13 @@ export class OwnBroker {
   /** Entries that were read. */
   reads = 0;
 
-  private readonly old: OldLog | undefined;
+  private readonly old: LegacyLog | undefined;
 
   /** @param old the log of a master that the group took over, with what follows from it. */
-  constructor(old?: (clock: Clock) => OldLog, inherited?: Inherited) {
+  constructor(old?: (clock: Clock) => LegacyLog, inherited?: ImportedState) {
     this.old = old?.(this.clock);
     this.state = new BrokerState(this.old?.end);
-    if (inherited !== undefined) this.state.inherit(inherited);
+    if (inherited !== undefined) this.state.importLegacy(inherited);
     this.broker = this.run();
     this.peer = this.connect();
   }

@@ -1,4 +1,4 @@
-import { ByteWriter, joined } from "#core/base/bytes";
+import { ByteWriter, concatBytes } from "#core/base/bytes";
 import type { RemotingCommand } from "#core/broker/remoting";
 import { decodeCommand, noBody, remotingProtocol } from "#core/broker/remoting";
 import type { AcceptedEvents, WireConnection } from "#core/io/wire";
@@ -26,8 +26,8 @@ export class RemotingPeer {
       this.isClosed = true;
     };
     const write = (pieces: readonly Uint8Array[]): boolean => {
-      const answer = decodeCommand(joined(pieces).subarray(4));
-      if (answer.isAnswer) this.answers.set(answer.opaque, answer);
+      const answer = decodeCommand(concatBytes(pieces).subarray(4));
+      if (answer.isResponse) this.answers.set(answer.opaque, answer);
       return this.reads;
     };
     const pipe = {

@@ -94,7 +94,7 @@ export class BookieRig {
   restart(how: "kill" | "power"): void {
     this.process.life += 1;
     this.process.up = false;
-    this.disk.processGone(how);
+    this.disk.onProcessExit(how);
     this.start();
   }
 

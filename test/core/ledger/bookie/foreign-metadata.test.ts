@@ -72,7 +72,7 @@ describe("a bookie and metadata that is not its own", () => {
         path,
         (error, stat) => {
           done(error, stat);
-          if (path === c.store.pathOf(id) && ++lookups === 1) metadata.breakOff();
+          if (path === c.store.pathOf(id) && ++lookups === 1) metadata.breakConnection();
         },
         watch,
       );

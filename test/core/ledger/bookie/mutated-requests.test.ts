@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { joined } from "#core/base/bytes";
+import { concatBytes } from "#core/base/bytes";
 import { encodeLac } from "#core/ledger/protocol/entry";
 import { decodeResponse } from "#core/ledger/protocol/frames";
 import { BookieRig, digest, entryOf, key } from "./bookie-rig.ts";
@@ -27,7 +27,7 @@ function encode(fields: readonly Field[]): Uint8Array {
     const bytes = value instanceof Uint8Array ? value : encode(value);
     return number ? [varint(BigInt(number * 8 + 2)), varint(BigInt(bytes.length)), bytes] : [bytes];
   });
-  return joined([new Uint8Array(0), ...pieces]);
+  return concatBytes([new Uint8Array(0), ...pieces]);
 }
 
 const fixed = (values) => Object.entries(values).map(([name, value]) => ({ name, value }));

@@ -43,7 +43,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
         expect(c.write("new") > after).to.equal(true);
         expect([c.holders(before), c.holders(after)]).to.deep.equal([3, keeps ? 3 : 0]);
 
-        for (const [bookie, decision] of c.run(c.records.keepers()))
+        for (const [bookie, decision] of c.run(c.records.bookiesKeepingOrphans()))
           c.run(c.records.release(bookie, decision));
         c.pass(rounds);
         expect([c.holders(before), c.holders(after)]).to.deep.equal([3, 0]);
@@ -102,8 +102,8 @@ describe("a bookie and metadata that was restored from a backup", () => {
       backup.tree.put(path, original.tree.get(path));
     }
     for (const { metadata } of c.bookies) {
-      metadata.cut = true;
-      metadata.breakOff();
+      metadata.partitioned = true;
+      metadata.breakConnection();
     }
     c.connectClient(backup);
     const writer = c.create();
@@ -112,7 +112,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
       .to.throw()
       .with.property("code", "ledger-fenced");
 
-    for (const { metadata } of c.bookies) metadata.cut = false;
+    for (const { metadata } of c.bookies) metadata.partitioned = false;
     c.switchTo(backup);
     c.pass(rounds);
     expect([...c.run(c.records.reports()).values()].map(({ reused }) => reused)).to.deep.equal([

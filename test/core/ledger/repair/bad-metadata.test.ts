@@ -22,7 +22,7 @@ describe("repair and ledger metadata that cannot be right", () => {
     cluster.pass(repair.lostAfter + 15 * second);
     expect(spare.entryIds(sound)).to.deep.equal([0, 1, 2]);
     expect(spare.isReady).to.equal(true);
-    expect(spare.node.lackingLedgers).to.equal(changes.length);
+    expect(spare.node.underReplicatedLedgers).to.equal(changes.length);
   }).timeout(30_000);
 
   it("copies each entry once while a ledger with a lost entry is retried", () => {
@@ -37,6 +37,6 @@ describe("repair and ledger metadata that cannot be right", () => {
     const { lastIndex } = spare.node.entries.journal;
     cluster.pass(10 * second);
     expect(spare.node.entries.journal.lastIndex).to.equal(lastIndex);
-    expect(spare.node.lackingLedgers).to.equal(1);
+    expect(spare.node.underReplicatedLedgers).to.equal(1);
   });
 });

@@ -25,7 +25,7 @@ describe("repair of an open ledger with a lost bookie", () => {
     cluster.pass(longEnough);
     cluster.append(writer);
     expect(state()).to.equal("OPEN");
-    expect(cluster.bookies[0].node.lackingLedgers).to.equal(1);
+    expect(cluster.bookies[0].node.underReplicatedLedgers).to.equal(1);
   });
 
   it("fences an idle writer one grace period after a spare bookie has appeared", () => {
@@ -35,7 +35,7 @@ describe("repair of an open ledger with a lost bookie", () => {
     const spare = cluster.addBookie();
     cluster.pass(repair.openLedgerGrace);
     expect(state()).to.equal("OPEN");
-    cluster.until(() => spare.node.lackingLedgers === 0);
+    cluster.until(() => spare.node.underReplicatedLedgers === 0);
     expect(state()).to.equal("CLOSED");
     expect(spare.entryIds(writer.ledgerId)).to.deep.equal([0]);
   });
@@ -52,7 +52,7 @@ describe("repair of an open ledger with a lost bookie", () => {
   it("does not fence a writer that makes progress on a bookie which has only lost its registration", () => {
     const { cluster, keepWriting, state } = withOpenLedger();
     cluster.addBookie();
-    cluster.bookies[2].metadata.cut = true;
+    cluster.bookies[2].metadata.partitioned = true;
     keepWriting(longEnough);
     expect(cluster.bookies.flatMap(({ events }) => events)).to.include(`lost ${cluster.bookies[2].id}`);
     expect(state()).to.equal("OPEN");
@@ -62,7 +62,7 @@ describe("repair of an open ledger with a lost bookie", () => {
     const { cluster } = withOpenLedger();
     const [first, other, restarted] = cluster.bookies;
     const cut = (isCut) => {
-      for (const { metadata } of [first, other]) metadata.cut = isCut;
+      for (const { metadata } of [first, other]) metadata.partitioned = isCut;
     };
     restarted.kill();
     cluster.pass(repair.lostAfter / 2);

@@ -35,7 +35,8 @@ describe("the status of a bookie", () => {
       const victims = restarted === "the other bookies" ? others : [returning];
       for (const bookie of victims) bookie.kill();
       const claimsSafety = () =>
-        returning.isReady || cluster.bookies.some((one) => one.isServing && one.node.lackingLedgers === 0);
+        returning.isReady ||
+        cluster.bookies.some((one) => one.isServing && one.node.underReplicatedLedgers === 0);
       const back = cluster.world.scheduler.now + 8 * second;
       cluster.until(() => claimsSafety() || cluster.world.scheduler.now > back);
       expect(claimsSafety()).to.equal(false);
@@ -52,18 +53,18 @@ describe("the status of a bookie", () => {
     const [absent, ...others] = cluster.bookies;
     absent.kill();
     cluster.pass(8 * second);
-    expect(others.map(({ node }) => node.lackingLedgers)).to.deep.equal([2, 2]);
+    expect(others.map(({ node }) => node.underReplicatedLedgers)).to.deep.equal([2, 2]);
     expect(others.map(({ isReady }) => isReady)).to.deep.equal([true, true]);
   });
 
   it("is unknown and not ready while the metadata is unreachable", () => {
     const cluster = new NodeCluster(3);
     const [bookie] = cluster.bookies;
-    bookie.metadata.cut = true;
+    bookie.metadata.partitioned = true;
     cluster.pass(2 * second);
-    expect(bookie.node.lackingLedgers).to.equal(undefined);
+    expect(bookie.node.underReplicatedLedgers).to.equal(undefined);
     expect(bookie.node.notReady).to.deep.equal(["no metadata server answers"]);
-    bookie.metadata.cut = false;
+    bookie.metadata.partitioned = false;
     cluster.until(() => cluster.isAllWell);
   });
 
@@ -106,7 +107,7 @@ describe("the status of a bookie", () => {
     withNewDisk(bookies[0]);
     cluster.until(() => bookies[0].isReady);
     expect(bookies[0].entryIds(ledgerId)).to.have.length(20);
-    expect(bookies[0].node.lackingLedgers).to.equal(undefined);
+    expect(bookies[0].node.underReplicatedLedgers).to.equal(undefined);
   });
 
   it("names an entry that has no copy left, and still copies the others @slow", () => {
@@ -128,7 +129,7 @@ describe("the status of a bookie", () => {
     const path = cluster.store.pathOf(ledgerId);
     cluster.call((done) => cluster.session.set(path, new Uint8Array(0), -1, done));
     const added = cluster.addBookie();
-    cluster.until(() => added.isReady && added.node.lackingLedgers === 1);
+    cluster.until(() => added.isReady && added.node.underReplicatedLedgers === 1);
     const [returning] = cluster.bookies;
     withNewDisk(returning);
     cluster.pass(5 * second);

@@ -37,7 +37,7 @@ export class MemoryBookie {
     this.root = root;
     this.id = `10.0.1.${number}:3181`;
     this.machine = world.machine(`b${number}`);
-    world.world.network.place(this.id, this.machine);
+    world.world.network.assignAddress(this.id, this.machine);
     this.serve();
   }
 
@@ -72,7 +72,7 @@ export class MemoryBookie {
   crash(how: "kill" | "power" = "kill"): void {
     this.machine.up = false;
     this.machine.machineUp = how === "kill";
-    this.world.world.network.processGone(this.machine, how);
+    this.world.world.network.onProcessExit(this.machine, how);
     this.polls.clear();
     this.unregister();
   }

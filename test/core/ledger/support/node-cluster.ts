@@ -40,7 +40,7 @@ export class BookieHost {
     this.config = config;
     this.id = `10.0.1.${number}:3181`;
     this.machine = cluster.world.process(`b${number}`);
-    cluster.world.network.place(this.id, this.machine);
+    cluster.world.network.assignAddress(this.id, this.machine);
     this.replaceDisk();
     this.start();
   }
@@ -75,7 +75,7 @@ export class BookieHost {
       failed: thrown,
       readOnly: () => undefined,
       lost: (bookie) => events.push(`lost ${bookie}`),
-      returnWaits: (reason) => events.push(reason),
+      rejoinBlocked: (reason) => events.push(reason),
     });
     this.node.start((error) => {
       thrown(error);
@@ -87,8 +87,8 @@ export class BookieHost {
     this.isServing = false;
     this.machine.life += 1;
     this.machine.up = false;
-    this.cluster.world.network.processGone(this.machine, "kill");
-    this.disk.processGone("kill");
+    this.cluster.world.network.onProcessExit(this.machine, "kill");
+    this.disk.onProcessExit("kill");
   }
 
   get isReady(): boolean {
@@ -133,7 +133,7 @@ export class NodeCluster extends LedgerWorld {
 
   /** What an operator waits for before replacing the next disk. */
   get isAllWell(): boolean {
-    return this.bookies.every((one) => one.isReady && one.node.lackingLedgers === 0);
+    return this.bookies.every((one) => one.isReady && one.node.underReplicatedLedgers === 0);
   }
 
   call<T>(make: (done: Done<T>) => void): T {

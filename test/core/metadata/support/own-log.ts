@@ -105,7 +105,7 @@ export function serverOn(
       return new Uint8Array(bytes).fill(secrets & 255).fill(secrets >> 8, 0, 3);
     },
     serverId: more.serverId ?? 1,
-    alone: true,
+    isStandalone: true,
     extendedTypes: more.extendedTypes ?? true,
     superDigest: digestIdentity(new TextEncoder().encode("super:admin")).id,
     words: new Set(zookeeperProtocol.words),

@@ -8,9 +8,9 @@ import { defaultMetadataLimits } from "#core/metadata/limits";
 import type { ConnectResponse } from "#core/metadata/records";
 import { MetadataService } from "#core/metadata/service";
 import type { MetadataState } from "#core/metadata/state";
-import type { Keeping } from "#core/node/keeping";
 import { Node } from "#core/node/node";
-import { OwnNetwork } from "#core/node/own-network";
+import { InProcessNetwork } from "#core/node/peers/in-process-network";
+import type { Retention } from "#core/node/snapshot/retention";
 import { Cluster } from "#sim/cluster";
 import { FaultBudget } from "#sim/fault-budget";
 import { simulatedLimits } from "#sim/log/core-node";
@@ -35,9 +35,9 @@ export class Ensemble {
   private readonly nodes = new Map<NodeId, Node>();
   private clients = 0;
   /** How much of their log servers keep that start from now on; all of it unless given. */
-  keeping: Keeping | undefined;
+  keeping: Retention | undefined;
 
-  constructor(seed: number, nodes = 3, keeping?: Keeping) {
+  constructor(seed: number, nodes = 3, keeping?: Retention) {
     this.keeping = keeping;
     const settings = drawSettings({}, new SeededRandom(seed), {});
     this.world = new World({ seed, settings, recording: false, replay: undefined });
@@ -52,7 +52,7 @@ export class Ensemble {
 
   private create(...[spec, ports]: Parameters<ConstructorParameters<typeof Cluster>[1]["createNode"]>) {
     const { clock, random } = ports;
-    const network = new OwnNetwork(spec.address, clock, ports.network);
+    const network = new InProcessNetwork(spec.address, clock, ports.network);
     let secrets = 0;
     const service = new MetadataService({
       self: spec.node,
@@ -60,7 +60,7 @@ export class Ensemble {
       peers: spec.peers,
       own: () => node.groups.get(group),
       ports: { clock, network, random },
-      doors: [{ wires: ports.wire, address: clientAddress(spec.address) }],
+      listeners: [{ wires: ports.wire, address: clientAddress(spec.address) }],
       secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),
       serverId: this.cluster.nodes.indexOf(spec.node) + 1,
       extendedTypes: false,

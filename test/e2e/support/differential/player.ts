@@ -1,4 +1,4 @@
-import type { Answered, Reply } from "#bench/metadata/plain-client";
+import type { Reply, ReplyCallback } from "#bench/metadata/plain-client";
 import { PlainClient } from "#bench/metadata/plain-client";
 import type { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
@@ -94,7 +94,7 @@ class Player {
     else if (action.kind === "close") return await this.close();
     else {
       this.restore = action.request;
-      if (action.kind === "break") await within("the end of a connection", client.leave());
+      if (action.kind === "break") await within("the end of a connection", client.disconnect());
       else {
         await this.connect();
         await within("the end of the connection before it", client.ended);
@@ -154,10 +154,10 @@ function sending(
   client: PlainClient,
   type: number,
   put: (w: ByteWriter) => void,
-  answered: Answered = () => undefined,
+  answered: ReplyCallback = () => undefined,
 ): Promise<Reply | undefined> {
   return new Promise((resolve) => {
-    client.ask(type, put, (reply) => {
+    client.request(type, put, (reply) => {
       answered(reply);
       resolve(reply);
     });

@@ -7,7 +7,7 @@ import { remotingProtocol } from "#core/broker/remoting";
 import type { Listener } from "#core/io/network";
 import type { WireNetwork, WireProtocol } from "#core/io/wire";
 import { Turns } from "#prod/base/turn";
-import { GrpcEndpoint } from "#prod/broker/grpc-endpoint";
+import { GrpcProxy } from "#prod/broker/grpc-proxy";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { loadService } from "#prod/grpc/service-definition";
 import type { WireTls } from "#prod/wire/wire-tcp";
@@ -43,7 +43,7 @@ export class OwnCluster {
     // Long polls pass quickly.
     const ticks = setInterval(() => broker.clock.pass(200_000), 1);
     const registrar = new RemotingClient(tls);
-    const endpoint = new GrpcEndpoint([addresses.names], tls, (error) => void this.contained.push(error));
+    const endpoint = new GrpcProxy([addresses.names], tls, (error) => void this.contained.push(error));
     this.ends.push(
       () => clearInterval(ticks),
       () => registrar.close(),
@@ -51,7 +51,7 @@ export class OwnCluster {
     );
     const topic = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
     for (const name of ["t", "other"]) broker.ask(requests.createTopic, { topic: name, ...topic });
-    await registrar.ask(
+    await registrar.send(
       addresses.names,
       requests.registerBroker,
       { brokerName: "g", brokerAddr: addresses.broker, clusterName: "c", brokerId: "0" },

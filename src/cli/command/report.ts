@@ -1,0 +1,53 @@
+import { LogError } from "../../core/base/errors.ts";
+import { MetadataFault } from "../../core/io/metadata.ts";
+import { LedgerFault } from "../../core/ledger/fault.ts";
+import { StreamFault } from "../../core/stream/fault.ts";
+import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
+import { exitOnOutputError, OutputError, outputErrorOf } from "./output-fault.ts";
+import { UsageError } from "./usage-error.ts";
+
+/** Prints a message to standard error. Data goes to standard output. */
+export const printError = (text: string): void => void process.stderr.write(`${text}\n`);
+
+/**
+ * Runs one shell command, and reports any error.
+ * @param usage is printed after a usage error.
+ * @param run returns whether the command succeeded.
+ * @returns the exit code.
+ */
+export async function runAndReport(
+  name: string,
+  usage: string,
+  run: () => Promise<boolean>,
+): Promise<number> {
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    // The reader has closed the pipe.
+    if (error.code === "EPIPE") process.exit(exitCodes.ok);
+    exitOnOutputError(new OutputError("standard output", error));
+  });
+  try {
+    return (await run()) ? exitCodes.ok : exitCodes.failed;
+  } catch (error) {
+    const unwritten = outputErrorOf(error);
+    if (unwritten !== undefined) exitOnOutputError(unwritten);
+    if (!(error instanceof Error)) throw error;
+    printError(`${name}: ${error.message}${error instanceof UsageError ? `\n${usage}` : ""}`);
+    return codeOf(error);
+  }
+}
+
+function codeOf(error: Error): number {
+  if (error instanceof UsageError) return exitCodes.usage;
+  if (error instanceof LogError) return exitCodeOf(error);
+  const isFault = error instanceof StreamFault || error instanceof LedgerFault;
+  if (!isFault && !(error instanceof MetadataFault)) return exitCodes.failed;
+  return unavailable.has(error.code) ? exitCodes.unavailable : exitCodes.failed;
+}
+
+const unavailable: ReadonlySet<string> = new Set([
+  "unavailable",
+  "bookies-unavailable",
+  "not-enough-bookies",
+  "metadata-unavailable",
+  "connection-lost",
+]);

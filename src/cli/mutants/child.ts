@@ -1,0 +1,29 @@
+import { scenarios } from "#scenarios/index";
+import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
+import { runSeed } from "../../sim/run-seed.ts";
+import { limitRuns } from "../sim/processor-limit.ts";
+
+/** A run that uses more CPU time than this has hung: a normal one takes about half a second. */
+const runSecondsMax = 60;
+
+/**
+ * The process that runs a mutated program. It lives in the scratch copy, receives one run per message and
+ * responds with the outcome.
+ */
+function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome {
+  const scenario = scenarios.find((candidate) => candidate.name === name);
+  if (scenario === undefined) throw new RangeError(`unknown scenario ${name}`);
+  const { verdict, violation } = runSeed(scenario, seed, { assertions });
+  if (verdict === "pass") return { kind: "unnoticed", checker: "", verdict };
+  const checker = violation?.checker ?? "";
+  // A crash counts as a detection only if a named assertion failed, not if the program merely threw.
+  if (verdict === "crash" && checker !== "assertion") return { kind: "unnoticed", checker, verdict };
+  return { kind: "detected", checker, verdict, message: violation?.message ?? "" };
+}
+
+const runBegins = limitRuns(runSecondsMax);
+
+process.on("message", (run: TrialRun) => {
+  runBegins();
+  process.send?.(outcomeOf(run));
+});

@@ -1,0 +1,154 @@
+import { ByteReader, putU32, putU64 } from "../base/bytes.ts";
+
+/** The map key of a queue. Topic names contain no `@`. */
+export const queueKey = (topic: string, queue: number): string => `${topic}@${queue}`;
+export function queueOfKey(key: string): { readonly topic: string; readonly queue: number } {
+  const end = key.lastIndexOf("@");
+  return { topic: key.slice(0, end), queue: Number(key.slice(end + 1)) };
+}
+
+/** A consume queue's entry for one message. */
+export interface ConsumeQueueEntry {
+  /** The commit log offset, which identifies the message's entry in the log. */
+  readonly commitLogOffset: number;
+  /** Milliseconds since the Unix epoch. */
+  readonly storedAt: number;
+  /** Hash of its tag; 0 without one. */
+  readonly tag: number;
+  /** Hash of its message group, within which messages are delivered in order; 0 without one. */
+  readonly order: number;
+}
+
+const recordBytes = 24;
+const sizeMin = 16;
+
+interface Columns {
+  readonly places: Float64Array;
+  readonly times: Float64Array;
+  readonly tags: Uint32Array;
+  readonly orders: Uint32Array;
+}
+
+const columnsOf = (size: number): Columns => ({
+  places: new Float64Array(size),
+  times: new Float64Array(size),
+  tags: new Uint32Array(size),
+  orders: new Uint32Array(size),
+});
+
+/**
+ * The index of one queue's messages, by queue offset. Entries are never overwritten, so a snapshot can keep
+ * reading while it grows.
+ */
+export class ConsumeQueue {
+  /** The offset of the oldest retained message. */
+  first = 0;
+  /** The offset after the last message. */
+  end = 0;
+  private columns: Columns = columnsOf(sizeMin);
+  /** The position of the oldest message in the columns. */
+  private start = 0;
+
+  /** Drops all messages. The next one gets this offset. */
+  beginAt(offset: number): void {
+    this.load(offset, 0, new Uint8Array(0));
+  }
+
+  add({ commitLogOffset, storedAt, tag, order }: ConsumeQueueEntry): void {
+    const count = this.end - this.first;
+    if (this.start + count === this.columns.places.length) this.grow(count);
+    const { places, times, tags, orders } = this.columns;
+    const at = this.start + count;
+    places[at] = commitLogOffset;
+    // Keep times monotonic for binary search, although the clocks of successive leaders differ.
+    times[at] = count === 0 ? storedAt : Math.max(storedAt, times[at - 1] ?? 0);
+    tags[at] = tag;
+    orders[at] = order;
+    this.end += 1;
+  }
+
+  private grow(count: number): void {
+    const old = this.columns;
+    this.columns = columnsOf(Math.max(sizeMin, 2 * count));
+    for (const name of ["places", "times", "tags", "orders"] as const)
+      this.columns[name].set(old[name].subarray(this.start, this.start + count));
+    this.start = 0;
+  }
+
+  /** @returns undefined for an offset without a message. */
+  at(offset: number): ConsumeQueueEntry | undefined {
+    if (!(offset >= this.first && offset < this.end)) return undefined;
+    const at = this.start + offset - this.first;
+    const { places, times, tags, orders } = this.columns;
+    return {
+      commitLogOffset: places[at] ?? -1,
+      storedAt: times[at] ?? 0,
+      tag: tags[at] ?? 0,
+      order: orders[at] ?? 0,
+    };
+  }
+
+  /** Binary search for the first offset that satisfies `fits`. All later offsets must satisfy it too. */
+  private search(fits: (at: number) => boolean): number {
+    let [low, high] = [this.first, this.end];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (fits(this.start + middle - this.first)) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  /** The first offset whose message was stored at or after a time. */
+  offsetAt(time: number): number {
+    return this.search((at) => (this.columns.times[at] ?? 0) >= time);
+  }
+
+  /** @returns the queue offset of the message at this commit log offset, or of the next one. */
+  queueOffsetAt(commitLogOffset: number): number {
+    return this.search((at) => (this.columns.places[at] ?? 0) >= commitLogOffset);
+  }
+
+  /** Drops the messages before a commit log offset. */
+  dropBefore(commitLogOffset: number): void {
+    const first = this.queueOffsetAt(commitLogOffset);
+    this.start += first - this.first;
+    this.first = first;
+  }
+
+  /** Serializes the entries, `countMax` at a time. */
+  save(countMax: number): Iterable<Uint8Array> {
+    const { columns, start, first, end } = this;
+    return records(columns, { from: start, to: start + end - first }, countMax);
+  }
+
+  /** @param bytes start with the serialized entries. @returns the number of bytes consumed. */
+  load(first: number, count: number, bytes: Uint8Array): number {
+    this.first = first;
+    this.end = first;
+    this.start = 0;
+    this.columns = columnsOf(Math.max(sizeMin, count));
+    const r = new ByteReader(bytes);
+    for (let left = count; left > 0; left--)
+      this.add({ commitLogOffset: r.u64(), storedAt: r.u64(), tag: r.u32(), order: r.u32() });
+    return count * recordBytes;
+  }
+}
+
+function* records(
+  { places, times, tags, orders }: Columns,
+  { from, to }: { readonly from: number; readonly to: number },
+  countMax: number,
+): Generator<Uint8Array> {
+  for (let next = from; next < to; ) {
+    const count = Math.min(countMax, to - next);
+    const bytes = new Uint8Array(count * recordBytes);
+    for (let at = 0; at < bytes.length; at += recordBytes, next++) {
+      putU64(bytes, at, places[next] ?? 0);
+      putU64(bytes, at + 8, times[next] ?? 0);
+      putU32(bytes, at + 16, tags[next] ?? 0);
+      putU32(bytes, at + 20, orders[next] ?? 0);
+    }
+    yield bytes;
+  }
+}

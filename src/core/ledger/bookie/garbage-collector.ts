@@ -1,0 +1,110 @@
+import type { Task } from "../../base/task.ts";
+import { runTask, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { LedgerStore } from "../metadata/ledger-store.ts";
+import type { MetadataGuard } from "./metadata-guard.ts";
+
+/** Ledgers deleted per verification of the metadata, and so per event-loop turn. */
+const batchMax = 256;
+/** A recursive delete of the cluster's root removes ledgers before the cookies. The grace period lets it reach them. */
+const graceMax: Micros = 60 * second;
+
+export interface GarbageCollectorOptions {
+  readonly clock: Clock;
+  readonly ledgers: LedgerStore;
+  readonly guard: MetadataGuard;
+  /** Time from the end of one round to the start of the next. */
+  readonly interval: Micros;
+  /** Ids of the ledgers that this bookie holds. */
+  held(): readonly bigint[];
+  forget(id: bigint): void;
+  /** Called after a round, with the number of ledgers that it deleted. */
+  done(deleted: number): void;
+}
+
+/**
+ * Garbage collection: deletes the ledgers whose metadata was deleted. A missing znode proves that only if the metadata is this
+ * bookie's and is current. So a ledger must be missing twice, a grace period apart, between two verifications of the metadata,
+ * all on one connection.
+ */
+export class GarbageCollector {
+  private readonly options: GarbageCollectorOptions;
+  private timer: Timer | undefined;
+  private deleted = 0;
+  private stopped = false;
+
+  constructor(options: GarbageCollectorOptions) {
+    this.options = options;
+    this.scheduleRound();
+  }
+
+  private scheduleRound(): void {
+    const { clock, interval } = this.options;
+    this.timer = clock.at(clock.monotonic() + interval, () => this.run());
+  }
+
+  private run(): void {
+    this.deleted = 0;
+    runTask(this.round(), () => {
+      // If a round is aborted, the next one finishes its work.
+      if (this.stopped) return;
+      if (this.deleted > 0) this.options.done(this.deleted);
+      this.scheduleRound();
+    });
+  }
+
+  private *round(): Task<void> {
+    const { guard, held, forget } = this.options;
+    const { connection } = guard;
+    // List the ledgers first, so that the watermark covers the creation of each of them.
+    const ids = held();
+    if (ids.length === 0 || !(yield* this.confirm(connection))) return;
+    const candidates = yield* this.missing(ids, connection);
+    if (candidates.length === 0) return;
+    yield* this.gracePeriod();
+    for (let at = 0; at < candidates.length; at += batchMax) {
+      const batch = yield* this.missing(candidates.slice(at, at + batchMax), connection);
+      if (!(yield* this.confirm(connection))) return;
+      for (const id of batch) {
+        if (guard.kept.has(id)) continue;
+        forget(id);
+        this.deleted += 1;
+      }
+    }
+  }
+
+  private isAborted(connection: number): boolean {
+    return this.stopped || this.options.guard.connection !== connection;
+  }
+
+  private *confirm(connection: number): Task<boolean> {
+    if (this.isAborted(connection)) return false;
+    const isVerified = yield* wait<boolean>((done) => this.options.guard.confirm(done));
+    return isVerified && !this.isAborted(connection);
+  }
+
+  private *missing(ids: readonly bigint[], connection: number): Task<readonly bigint[]> {
+    const missing: bigint[] = [];
+    for (const id of ids) {
+      if (this.isAborted(connection)) return [];
+      if ((yield* this.options.ledgers.stat(id)) !== undefined) continue;
+      missing.push(id);
+    }
+    return missing;
+  }
+
+  private *gracePeriod(): Task<void> {
+    const { clock, interval } = this.options;
+    const until = clock.monotonic() + Math.min(graceMax, Math.floor(interval / 4));
+    yield* wait<void>((done) => {
+      this.timer = clock.at(until, () => done(undefined, undefined));
+    });
+  }
+
+  stop(): void {
+    this.stopped = true;
+    this.timer?.cancel();
+  }
+}

@@ -1,0 +1,247 @@
+import type { Micros } from "../base/units.ts";
+import { mebibyte, millisecond } from "../base/units.ts";
+import type { Clock } from "../io/clock.ts";
+import type { ClientConnection } from "./connection.ts";
+import type { MetadataLimits } from "./limits.ts";
+import type { AliveEntry, Silence, Tag } from "./log-entry.ts";
+import { encodeEntry } from "./log-entry.ts";
+import type { MetadataLog } from "./server.ts";
+import type { MetadataState } from "./state.ts";
+import { isDue } from "./state.ts";
+
+/** Maximum sessions or paths per entry, to keep entries small. */
+const entryItemsMax = 10_000;
+/**
+ * A sweep entry takes no further path once it reaches this size. Even with one more path it is far below the
+ * log's limit.
+ */
+const sweepBytesMax = mebibyte;
+const encoder = new TextEncoder();
+
+export interface SessionTrackerOptions {
+  readonly state: MetadataState;
+  readonly log: MetadataLog;
+  readonly clock: Clock;
+  readonly limits: MetadataLimits;
+  /** The connections of this server, by session. */
+  readonly connections: ReadonlyMap<bigint, ClientConnection>;
+  tag(): Tag;
+  /** @param applied is called once the entry is applied; never if it is lost. */
+  append(entry: AliveEntry, applied: () => void): void;
+}
+
+/** What the leader knows about a session. */
+interface LastContact {
+  readonly at: Micros;
+  /**
+   * Whether that was the client's last activity. If false, there may be later activity that has not been
+   * reported yet.
+   */
+  readonly isLast: boolean;
+  /**
+   * When the session last moved to another server, which may not know about its earlier activity; 0 if it
+   * never moved.
+   */
+  readonly movedAt: Micros;
+}
+
+/**
+ * Tracks session liveness. The leader expires sessions that have been silent for their timeout. It observes
+ * its own clients directly, and those of other servers through the log. A write counts as a heartbeat; for
+ * clients that only read or ping, their server periodically writes one entry that covers all of them.
+ *
+ * A client relies on its session for one timeout after the last response that it received. So the leader
+ * gives clients of other servers an extra `reportDelayMax`, and their server responds only while their last
+ * heartbeat in the log is no older than that.
+ */
+export class SessionTracker {
+  private readonly options: SessionTrackerOptions;
+  /** Last contact with each session; empty unless this node is the leader. */
+  private readonly lastContacts = new Map<bigint, LastContact>();
+  /** Sessions whose connection to this server has closed, with the time of their last activity. */
+  private readonly disconnected = new Map<bigint, Micros>();
+  private leading = false;
+  private steps = 0;
+  /** The server's start time, until it has seen a leader. */
+  private leaderSeenAt: Micros;
+  private hasSeenLeader = false;
+  private sweptAt: Micros;
+
+  constructor(options: SessionTrackerOptions) {
+    this.options = options;
+    this.leaderSeenAt = options.clock.monotonic();
+    this.sweptAt = this.leaderSeenAt;
+  }
+
+  private get now(): Micros {
+    return this.options.clock.monotonic();
+  }
+
+  /** There has been no leader for so long that clients should try another server. */
+  get isLeaderlessTooLong(): boolean {
+    const { leaderlessMax, firstLeaderMax } = this.options.limits;
+    return this.now - this.leaderSeenAt > (this.hasSeenLeader ? leaderlessMax : firstLeaderMax);
+  }
+
+  /**
+   * Whether the session is guaranteed to survive for a full timeout from now, even if its client falls
+   * silent.
+   */
+  hasLease({ attachment, leaseConfirmedAt }: ClientConnection): boolean {
+    if (this.options.log.leads || attachment === undefined) return true;
+    return this.now <= leaseConfirmedAt + this.reportDelayMax(attachment.timeoutMs);
+  }
+
+  /** Idle clients ping after a third of their timeout. */
+  private reportDelayMax(timeoutMs: number): Micros {
+    return Math.ceil((timeoutMs * millisecond) / 3) + this.options.limits.tick;
+  }
+
+  /** Called four times per tick, because a late report could expire a session with the minimum timeout. */
+  step(): void {
+    const { log, limits } = this.options;
+    if (log.hasLeader) {
+      this.leaderSeenAt = this.now;
+      this.hasSeenLeader = true;
+    }
+    this.steps += 1;
+    if (!log.leads) {
+      this.leading = false;
+      this.lastContacts.clear();
+      this.reportToLeader();
+      return;
+    }
+    if (!this.leading) this.becomeLeader();
+    if (this.steps % 4 === 0) this.expire();
+    if (this.now - this.sweptAt >= limits.sweepInterval) this.sweep();
+  }
+
+  /**
+   * A new leader does not know what its predecessor observed, so every session gets its full timeout again.
+   */
+  private becomeLeader(): void {
+    this.leading = true;
+    this.disconnected.clear();
+    for (const session of this.options.state.sessions.keys())
+      this.lastContacts.set(session, { at: this.now, isLast: false, movedAt: 0 });
+  }
+
+  /** Records a heartbeat from the log. */
+  heard(session: bigint, hasMoved = false): void {
+    if (!this.leading || !this.options.state.sessions.has(session)) return;
+    const movedAt = hasMoved ? this.now : (this.lastContacts.get(session)?.movedAt ?? 0);
+    this.lastContacts.set(session, { at: this.now, isLast: false, movedAt });
+  }
+
+  /** Records a report from the log of how long a session has been silent. */
+  silent({ session, ageMs }: Silence): void {
+    if (!this.leading || !this.options.state.sessions.has(session)) return;
+    const at = this.now - ageMs * millisecond;
+    const { movedAt } = this.lastContacts.get(session) ?? { movedAt: 0 };
+    // Ignore a report that dates from before the session moved: the client may have been active on another
+    // server.
+    if (at >= movedAt) this.lastContacts.set(session, { at, isLast: true, movedAt });
+  }
+
+  /** A connection to this server has closed. Its session continues without one. */
+  connectionClosed(connection: ClientConnection): void {
+    const { attachment } = connection;
+    if (attachment === undefined) return;
+    const heard = lastContactOn(connection);
+    if (this.leading) this.lastContacts.set(attachment.session, heard);
+    else if (heard.isLast) this.disconnected.set(attachment.session, heard.at);
+  }
+
+  sessionEnded(session: bigint): void {
+    this.lastContacts.delete(session);
+    this.disconnected.delete(session);
+  }
+
+  private expire(): void {
+    const { state, connections, log, tag } = this.options;
+    const silent: bigint[] = [];
+    for (const { id, timeoutMs } of state.sessions.values()) {
+      const local = connections.get(id);
+      const heard = local === undefined ? this.lastContacts.get(id) : lastContactOn(local);
+      const reportDelay = heard?.isLast === true ? 0 : this.reportDelayMax(timeoutMs);
+      if (heard !== undefined && this.now < heard.at + timeoutMs * millisecond + reportDelay) continue;
+      if (silent.push(id) >= entryItemsMax) break;
+    }
+    if (silent.length === 0) return;
+    log.propose(encodeEntry({ kind: "expire", ...tag(), asOf: state.index, sessions: silent }));
+  }
+
+  private sweep(): void {
+    this.sweptAt = this.now;
+    const { state, log, tag, limits } = this.options;
+    const paths: string[] = [];
+    const time = Math.floor(this.options.clock.wall() / millisecond);
+    let bytes = 0;
+    for (const path of state.tree.expirable) {
+      const seen = state.tree.view(path);
+      if (seen === undefined || !isDue(seen, time)) continue;
+      bytes += encoder.encode(path).length;
+      if (paths.push(path) < entryItemsMax && bytes < sweepBytesMax) continue;
+      // The rest follows after a tick, not after a whole interval.
+      this.sweptAt -= Math.max(limits.sweepInterval - limits.tick, 0);
+      break;
+    }
+    if (paths.length > 0) log.propose(encodeEntry({ kind: "sweep", ...tag(), time, paths }));
+  }
+
+  /**
+   * Reports clients that the leader would otherwise expire soon, along with all other unreported activity.
+   */
+  private reportToLeader(): void {
+    const { connections, tag, append } = this.options;
+    const silent = this.silences();
+    const active: ClientConnection[] = [];
+    let isUrgent = silent.length > 0;
+    for (const connection of connections.values()) {
+      const { attachment, heardAt, leaseRequestedAt } = connection;
+      if (attachment === undefined || heardAt <= leaseRequestedAt || active.length >= entryItemsMax) continue;
+      active.push(connection);
+      isUrgent ||= this.now - leaseRequestedAt >= (attachment.timeoutMs * millisecond) / 4;
+    }
+    if (!isUrgent) return;
+    const reportedAt = this.now;
+    for (const connection of active) connection.leaseRequestedAt = reportedAt;
+    const sessions = active.map(({ attachment }) => attachment?.session ?? 0n);
+    append({ kind: "alive", ...tag(), sessions, silent }, () => {
+      for (const connection of active) connection.confirmLease(reportedAt);
+    });
+  }
+
+  /** Clients that have disconnected, or have been silent for half of their timeout. Each is reported once. */
+  private silences(): Silence[] {
+    const silent: Silence[] = [];
+    const add = (session: bigint, heardAt: Micros): void =>
+      void silent.push({ session, ageMs: Math.floor((this.now - heardAt) / millisecond) });
+    for (const [session, heardAt] of this.disconnected) {
+      if (silent.length >= entryItemsMax) return silent;
+      this.disconnected.delete(session);
+      if (!this.options.connections.has(session)) add(session, heardAt);
+    }
+    for (const connection of this.options.connections.values()) {
+      const { attachment, heardAt, leaseRequestedAt, silenceReportedAt } = connection;
+      if (attachment === undefined || heardAt > leaseRequestedAt || silenceReportedAt >= heardAt) continue;
+      if (this.now - heardAt < (attachment.timeoutMs * millisecond) / 2) continue;
+      if (!lastContactOn(connection).isLast) continue;
+      if (silent.length >= entryItemsMax) break;
+      connection.silenceReportedAt = this.now;
+      // The leader will now drop the extra delay, so revoke the lease. If the client resumes, its responses
+      // wait for a new heartbeat.
+      connection.leaseConfirmedAt = Number.NEGATIVE_INFINITY;
+      add(attachment.session, heardAt);
+    }
+    return silent;
+  }
+}
+
+/**
+ * A connect entry can reach the log long after the client abandoned that connection and continued on another
+ * one. So until a resumed connection hears from the client, its silence proves nothing.
+ */
+function lastContactOn({ heardAt, resumedAt }: ClientConnection): LastContact {
+  return { at: Math.max(heardAt, resumedAt), isLast: heardAt >= resumedAt, movedAt: resumedAt };
+}

@@ -1,0 +1,245 @@
+import type { NodeId } from "../../base/brand.ts";
+import type { EntryContent } from "../../base/entry.ts";
+import type { FaultCode } from "../../base/errors.ts";
+import { LogError } from "../../base/errors.ts";
+import type { Done } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { millisecond } from "../../base/units.ts";
+import { changeContent } from "../../commitlog/group-entry.ts";
+import type { MemberStatus } from "../../commitlog/protocol.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Member, MembersChange } from "../../raft/members.ts";
+import type { RaftView } from "../../raft/view.ts";
+import { trimmedFormatVersion } from "../../storage/format/format.ts";
+import type { PeerAddress } from "../config.ts";
+import { withAddresses } from "../peers/address-book.ts";
+import { CommitTimes } from "./commit-times.ts";
+import type { MemberContact, MembersView } from "./member-step.ts";
+import { changedMembers, nextMembers, whyNoVote } from "./member-step.ts";
+import type { PeerIdentities } from "./peer-identities.ts";
+
+export interface MembershipChangerOptions {
+  readonly self: NodeId;
+  /** The static configuration, sorted. It defines the members until the log does. */
+  readonly configured: readonly PeerAddress[];
+  readonly clock: Clock;
+  readonly view: RaftView;
+  readonly identities: PeerIdentities;
+  /**
+   * A learner has caught up if it lacks at most this many committed entries, or only those committed a moment
+   * ago.
+   */
+  readonly lagMax: number;
+  /** The members as of the last applied entry; undefined until the log has a configuration. */
+  applied(): readonly Member[] | undefined;
+  /** The group's committed format version. */
+  groupFormat(): number;
+  /** Whether this node leads, and has applied the whole log. */
+  isLeader(): boolean;
+  /** Appends a configuration entry. Calls `done` once it is applied. */
+  propose(content: EntryContent, done: Done<unknown>): void;
+  /** Transfers leadership. */
+  transfer(to: NodeId, done: (code: FaultCode | "ok") => void): void;
+}
+
+/** How often the leader checks learners and pending membership requests. */
+const checkInterval: Micros = 100 * millisecond;
+
+/**
+ * Runs membership changes on the leader, one at a time. It promotes a learner to voter once it has caught up,
+ * and it adds and removes nodes on request (dissertation §4.1, §4.2.1). Membership entries need format
+ * version 2, so the first one waits until every member has announced support for it.
+ */
+export class MembershipChanger {
+  private readonly options: MembershipChangerOptions;
+  private readonly commits = new CommitTimes();
+  private armed = false;
+  /** The group is being upgraded to the format that membership entries need. */
+  private switching = false;
+  private stopped = false;
+
+  constructor(options: MembershipChangerOptions) {
+    this.options = options;
+  }
+
+  /** Schedules a check. Called when a peer sends a hello or this node's role changes. */
+  wake(): void {
+    if (this.armed || this.stopped || this.options.view.role !== "leader" || !this.hasLearner()) return;
+    this.armed = true;
+    const { clock } = this.options;
+    clock.at(clock.monotonic() + checkInterval, () => {
+      this.armed = false;
+      this.check();
+      this.wake();
+    });
+  }
+
+  /** Whether some member's responding directory is not a voter. */
+  private hasLearner(): boolean {
+    const { identities, self } = this.options;
+    return this.members().some(({ node, directory }) => {
+      const hello = node === self ? undefined : identities.latestHello(node);
+      return hello !== undefined && hello.stage !== "empty" && hello.incarnation !== directory;
+    });
+  }
+
+  private check(): void {
+    const { clock, isLeader, view } = this.options;
+    if (this.stopped || !isLeader()) return;
+    this.commits.record(clock.monotonic(), view.commitIndex);
+    const next = nextMembers(this.membersView());
+    if (next === undefined) return;
+    // If the proposal is rejected, the next periodic check tries again.
+    this.propose(next, (error) => error ?? clock.soon(() => this.check()));
+  }
+
+  /** The latest configuration in the log. */
+  private members(): readonly Member[] {
+    return this.orConfigured(this.options.view.members);
+  }
+
+  /**
+   * Until the log has a configuration, uses the static one with the directory ids pinned at first contact.
+   */
+  private orConfigured(listed: readonly Member[] | undefined): readonly Member[] {
+    const { configured, identities, self } = this.options;
+    if (listed !== undefined) return withAddresses(listed, configured);
+    return configured.map(({ node, address }) => {
+      const directory = node === self ? identities.incarnation : (identities.pinned(node) ?? "");
+      return { node, address, directory };
+    });
+  }
+
+  private membersView(): MembersView {
+    const { self, clock, view, identities, lagMax } = this.options;
+    const atLeast = Math.min(
+      view.commitIndex - lagMax,
+      this.commits.recentCommitIndex(clock.monotonic()) ?? Number.POSITIVE_INFINITY,
+    );
+    const contacts = new Map<NodeId, MemberContact>();
+    const refusals = new Map<NodeId, string>();
+    const members = this.members();
+    for (const { node } of members) {
+      const refusal = identities.duplicates.refusalBy(node);
+      if (refusal !== undefined) refusals.set(node, refusal);
+      const hello = identities.latestHello(node);
+      if (hello === undefined || hello.stage === "empty" || node === self) continue;
+      const progress = view.progress(node);
+      const ackedIndex = progress?.lastAckedIndex ?? -1;
+      contacts.set(node, {
+        directory: hello.incarnation,
+        live: progress?.active === true,
+        caughtUp: ackedIndex >= view.membersIndex && ackedIndex >= atLeast,
+        duplicate: identities.duplicates.duplicateOf(node, hello.incarnation),
+      });
+    }
+    return { self, members, contacts, refusals };
+  }
+
+  /**
+   * Proposes the configuration, or first the format upgrade that it needs.
+   * @param done is called once the entry is committed or rejected.
+   * @returns whether anything was proposed.
+   */
+  private propose(members: readonly Member[], done: (error: Error | undefined) => void): boolean {
+    const { groupFormat, identities } = this.options;
+    const isUpgraded = groupFormat() >= trimmedFormatVersion;
+    // Wait until our own directory has the new version too, so that older builds refuse to open it.
+    if (isUpgraded && identities.format < trimmedFormatVersion) return false;
+    if (!isUpgraded && (this.switching || !identities.allSupport(trimmedFormatVersion))) return false;
+    this.switching = !isUpgraded;
+    const format = { kind: "format", version: trimmedFormatVersion } as const;
+    // Raft rejects a configuration while the previous one is uncommitted.
+    this.options.propose(changeContent(isUpgraded ? { kind: "members", members } : format), (error) => {
+      this.switching = false;
+      done(error);
+    });
+    return true;
+  }
+
+  // ---- For operators
+
+  /**
+   * A promotion is shown only once it is committed: until then, a majority of the old voters is still needed.
+   */
+  status(): readonly MemberStatus[] {
+    const { applied, identities, self, view } = this.options;
+    const membersView = this.membersView();
+    const isLeader = view.role === "leader";
+    return this.orConfigured(applied()).map((member) => {
+      const { node } = member;
+      const answers =
+        node === self ? identities.incarnation : (identities.latestHello(node)?.incarnation ?? "");
+      const ackedIndex = node === self ? view.lastIndex : (view.progress(node)?.lastAckedIndex ?? -1);
+      const lag = isLeader && ackedIndex >= 0 ? view.lastIndex - ackedIndex : -1;
+      const out = member.directory === answers ? "" : "its directory is not a voter";
+      const reason = isLeader ? whyNoVote(membersView, member) : this.reportsStatus ? out : "";
+      return { ...member, answers, lag, reason: reason === "" ? "" : (this.upgradeHint() ?? reason) };
+    });
+  }
+
+  /** Names the nodes that must be upgraded before the membership can change; undefined if there are none. */
+  private upgradeHint(): string | undefined {
+    const older = this.members().filter(({ node }) => this.runsOlderVersion(node));
+    if (older.length === 0 || this.options.groupFormat() >= trimmedFormatVersion) return undefined;
+    const names = older.map(({ node }) => node).join(", ");
+    return `membership changes need a newer version on every node: upgrade ${names}`;
+  }
+
+  private runsOlderVersion(node: NodeId | ""): boolean {
+    const hello = node === "" ? undefined : this.options.identities.latestHello(node);
+    return hello !== undefined && hello.versionHigh < trimmedFormatVersion;
+  }
+
+  /** Whether this node reports the members' status: as the leader, or because the leader's version cannot. */
+  get reportsStatus(): boolean {
+    const { role, leader } = this.options.view;
+    return role === "leader" || (this.runsOlderVersion(leader) && this.options.identities.isVoter);
+  }
+
+  /** Applies an operator's change, and reports the members once it is committed. */
+  change(change: MembersChange, done: Done<readonly MemberStatus[]>): void {
+    // Another leader may still commit what this one has proposed.
+    let proposed = false;
+    const fail = (code: FaultCode, why: string): void =>
+      done(new LogError(code, why, proposed ? { retry: "unknown" } : {}), []);
+    const { clock, isLeader, identities, self, groupFormat } = this.options;
+    const check = (): void => {
+      if (this.stopped) return fail("stopping", "the node is stopping");
+      const upgradeHint = this.reportsStatus ? this.upgradeHint() : undefined;
+      if (upgradeHint !== undefined) return fail("wrong-version", upgradeHint);
+      if (!isLeader()) return fail("not-leader", "only the leader changes the membership");
+      if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
+        return fail("unavailable", "not all members have confirmed that they support membership changes");
+      const membersView = this.membersView();
+      let next: readonly Member[];
+      try {
+        next = changedMembers(membersView, change);
+      } catch (error) {
+        if (error instanceof LogError) return done(error, []);
+        throw error;
+      }
+      if (next === membersView.members)
+        return this.options.view.isChanging ? retryLater() : done(undefined, this.status());
+      if (change.kind === "remove" && change.node === self) return this.transferAndLeave(fail);
+      if (this.propose(next, retryLater)) proposed = true;
+      else retryLater();
+    };
+    const retryLater = (): void => void clock.at(clock.monotonic() + checkInterval / 5, check);
+    check();
+  }
+
+  /** A leader does not remove itself: it transfers leadership, and the new leader removes it. */
+  private transferAndLeave(fail: (code: FaultCode, why: string) => void): void {
+    const { bestTransferee: transferee } = this.options.view;
+    if (transferee === "")
+      return fail("no-quorum", "no other node has caught up enough to take over as leader");
+    this.options.transfer(transferee, () =>
+      fail("not-leader", `${transferee} was asked to take over as leader and remove this node`),
+    );
+  }
+
+  stop(): void {
+    this.stopped = true;
+  }
+}

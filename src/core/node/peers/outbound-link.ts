@@ -1,0 +1,202 @@
+import { assert } from "../../base/assert.ts";
+import type { GroupId, NodeId } from "../../base/brand.ts";
+import { ByteReader } from "../../base/bytes.ts";
+import { LogError } from "../../base/errors.ts";
+import type { Micros } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { Address, CloseReason, Connection, ConnectionEvents } from "../../io/network.ts";
+import { between } from "../../io/random.ts";
+import type { NodeLimits } from "../config.ts";
+import type { NodePorts } from "../ports.ts";
+import type { Lane, LinkGroup } from "./links.ts";
+import type { Hello } from "./peer-frame.ts";
+import { decodeHello, decodeRefusal, encodeHello, readFrameHeader } from "./peer-frame.ts";
+
+/** Hellos double as probes. After this many unanswered ones, the link reconnects. */
+const unansweredMax = 3;
+/** An established connection is probed once per this many hello intervals. */
+const probeEvery = 10;
+
+export interface OutboundLinkOptions {
+  readonly ports: NodePorts;
+  readonly limits: NodeLimits;
+  readonly peer: NodeId;
+  readonly address: Address;
+  readonly lane: Lane;
+  readonly groups: readonly LinkGroup[];
+}
+
+/**
+ * An outbound peer connection. It performs a handshake for each group, probes the peer, and reconnects with
+ * backoff.
+ */
+export class OutboundLink implements ConnectionEvents {
+  readonly options: OutboundLinkOptions;
+  private connection: Connection | undefined;
+  private open = false;
+  /** The groups whose handshake is complete, with the peer's directory id in each. */
+  private readonly welcomed = new Map<GroupId, string>();
+  private readonly refused = new Set<GroupId>();
+  private attempts = 0;
+  private randomCounter = 0;
+  private checks = 0;
+  private unanswered = 0;
+  private timer: Timer | undefined;
+  private stopped = false;
+
+  constructor(options: OutboundLinkOptions) {
+    this.options = options;
+  }
+
+  dial(): void {
+    if (this.stopped) return;
+    assert(this.connection === undefined, "a link has one connection at a time");
+    const service = this.options.lane === "control" ? "peer-control" : "peer-bulk";
+    this.connection = this.options.ports.network.connect(this.options.address, service, this);
+  }
+
+  opened(): void {
+    this.open = true;
+    this.unanswered = 0;
+    for (const group of this.options.groups) this.sendHello(group);
+  }
+
+  private sendHello(group: LinkGroup): void {
+    this.connection?.send(encodeHello("hello", group.group, group.hello()));
+  }
+
+  announce(group: LinkGroup): void {
+    if (this.open && this.options.groups.includes(group)) this.sendHello(group);
+  }
+
+  /** Repeats hellos that a datagram link may have lost, and probes connections that are up. */
+  check(): void {
+    if (!this.open) return;
+    this.checks += 1;
+    const probe = this.checks % probeEvery === 0;
+    if (probe) {
+      this.unanswered += 1;
+      if (this.unanswered > unansweredMax) return this.reconnect("timeout");
+    }
+    for (const group of this.options.groups) {
+      if (probe || group.announcing() || !this.welcomed.has(group.group)) this.sendHello(group);
+    }
+  }
+
+  send(group: GroupId, frame: Uint8Array, rest: readonly Uint8Array[]): boolean {
+    if (this.connection === undefined || !this.welcomed.has(group)) return false;
+    return this.connection.send(frame, rest);
+  }
+
+  /** The peer's directory id; undefined before the handshake. */
+  remoteDirectoryId(group: GroupId): string | undefined {
+    return this.welcomed.get(group);
+  }
+
+  frame(frame: Uint8Array): void {
+    try {
+      this.onResponse(new ByteReader(frame));
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      for (const group of this.options.groups) group.refused(this.options.peer, error);
+      this.reconnect("protocol");
+    }
+  }
+
+  private onResponse(reader: ByteReader): void {
+    const { type, group: id } = readFrameHeader(reader);
+    const group = this.options.groups.find((candidate) => candidate.group === id);
+    if (group === undefined)
+      throw new LogError("unknown-group", `a response for group ${id}, which this link does not serve`);
+    if (type === "welcome") this.welcome(group, decodeHello(reader));
+    else if (type === "refuse") {
+      this.unanswered = 0;
+      group.refusedBy(this.options.peer, decodeRefusal(reader));
+      this.onRejected(group);
+    } else
+      throw new LogError("malformed-frame", `an unexpected frame of type ${type} on an outbound connection`);
+  }
+
+  private welcome(group: LinkGroup, hello: Hello): void {
+    if (hello.from !== this.options.peer) {
+      throw new LogError(
+        "unknown-node",
+        `${this.options.address} identifies as ${hello.from}, not as ${this.options.peer}`,
+      );
+    }
+    this.unanswered = 0;
+    const refusal = group.onHello(hello);
+    if (refusal !== undefined) {
+      group.refused(hello.from, refusal);
+      return this.onRejected(group);
+    }
+    this.attempts = 0;
+    this.refused.delete(group.group);
+    const isNew = !this.welcomed.has(group.group);
+    this.welcomed.set(group.group, hello.incarnation);
+    if (isNew) group.peerUp(this.options.peer);
+  }
+
+  /**
+   * One side rejected the other for a group. If that holds for all groups, the address may now resolve to a
+   * different node, so resolve it again and reconnect.
+   */
+  private onRejected({ group }: LinkGroup): void {
+    this.refused.add(group);
+    if (this.refused.size === this.options.groups.length) this.reconnect("protocol");
+  }
+
+  drained(): void {}
+
+  closed(reason: CloseReason): void {
+    this.connection = undefined;
+    this.reconnect(reason);
+  }
+
+  private reconnect(reason: CloseReason): void {
+    const wasUp = this.welcomed.size > 0;
+    this.connection?.close();
+    this.connection = undefined;
+    this.open = false;
+    this.welcomed.clear();
+    this.refused.clear();
+    if (this.stopped) return;
+    const gone = reason === "reset" || reason === "refused";
+    if (gone && (wasUp || reason === "refused"))
+      for (const group of this.options.groups) group.peerLost(this.options.peer);
+    this.timer = this.options.ports.clock.at(this.options.ports.clock.monotonic() + this.backoffDelay(), () =>
+      this.dial(),
+    );
+  }
+
+  /** The peer has connected to us, so it is back: skip the backoff. */
+  reconnectNow(): void {
+    if (this.connection !== undefined || this.stopped || this.timer === undefined) return;
+    this.timer.cancel();
+    this.dial();
+  }
+
+  /** Exponential backoff with up to 50% jitter, so that peers do not reconnect in lockstep. */
+  private backoffDelay(): Micros {
+    const { reconnectDelayMin, reconnectDelayMax } = this.options.limits;
+    let backoffDelay = reconnectDelayMin;
+    for (let n = 0; n < this.attempts && backoffDelay < reconnectDelayMax; n++) backoffDelay *= 2;
+    backoffDelay = Math.min(backoffDelay, reconnectDelayMax);
+    this.attempts += 1;
+    this.randomCounter += 1;
+    const draw = this.options.ports.random.draw(
+      `reconnect/${this.options.peer}/${this.options.lane}`,
+      this.randomCounter,
+    );
+    return between(draw, Math.ceil(backoffDelay / 2), backoffDelay);
+  }
+
+  stop(): void {
+    this.stopped = true;
+    this.timer?.cancel();
+    this.connection?.close();
+    this.connection = undefined;
+    this.open = false;
+    this.welcomed.clear();
+  }
+}

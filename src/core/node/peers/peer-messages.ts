@@ -1,0 +1,53 @@
+import type { GroupId, NodeId } from "../../base/brand.ts";
+import type { ByteReader } from "../../base/bytes.ts";
+import type { Micros } from "../../base/units.ts";
+import { decodeMessage } from "../../raft/codec.ts";
+import type { NodeConfig } from "../config.ts";
+import { repairBytesMax } from "../config.ts";
+import { decodeRecords, serveFetch } from "../repair/repair.ts";
+import type { Replica } from "../replica.ts";
+import type { GroupFrameType } from "./peer-frame.ts";
+import { decodeFetch } from "./peer-frame.ts";
+
+export interface PeerMessagesOptions {
+  readonly group: GroupId;
+  readonly config: NodeConfig;
+  now(): Micros;
+  send(to: NodeId, frame: Uint8Array): void;
+  /** Copies of records that are corrupt here arrived. */
+  received(copies: ReturnType<typeof decodeRecords>): void;
+  /** A leader's entries were dropped because the disk is full. */
+  droppedForSpace(): void;
+}
+
+/** Dispatches a group's peer frames after the handshake: Raft messages, snapshot transfer and repair. */
+export class PeerMessages {
+  private readonly options: PeerMessagesOptions;
+
+  constructor(options: PeerMessagesOptions) {
+    this.options = options;
+  }
+
+  /** @param reader is at the frame's body. @throws LogError if that is malformed. */
+  dispatch(replica: Replica, from: NodeId, type: GroupFrameType, reader: ByteReader): void {
+    if (type === "offer" || type === "want" || type === "piece")
+      return replica.snapshotTransfer.frame(from, type, reader);
+    if (type === "fetch") return this.onFetch(replica, from, reader);
+    if (type === "records") return this.options.received(decodeRecords(reader));
+    const message = decodeMessage(reader);
+    reader.done();
+    const { diskSpace, runner } = replica;
+    if (!diskSpace.admits(message)) this.options.droppedForSpace();
+    else runner.step({ type: "receive", now: this.options.now(), from, message });
+  }
+
+  private onFetch({ commitLog, opened, snapshotTransfer }: Replica, from: NodeId, reader: ByteReader): void {
+    const { group, config, send } = this.options;
+    const range = decodeFetch(reader);
+    // Those records are obsolete: offer the snapshot that covers them.
+    if (range.first <= commitLog.start.index && snapshotTransfer.offer(from, range.first)) return;
+    // Half of the peer's limit, because it adds the response to a partial chunk that it already holds.
+    const bytesMax = Math.min(config.limits.messageBytesMax, repairBytesMax(config) / 2);
+    serveFetch({ group, store: opened.store, bytesMax }, range, (records) => send(from, records));
+  }
+}

@@ -1,0 +1,321 @@
+import type { EntryContent, LogEnd } from "../../base/entry.ts";
+import { emptyLogEnd } from "../../base/entry.ts";
+import type { FaultCode } from "../../base/errors.ts";
+import { LogError } from "../../base/errors.ts";
+import type { Done } from "../../base/task.ts";
+import { runTask } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { millisecond } from "../../base/units.ts";
+import type { CommitLog } from "../../commitlog/commit-log.ts";
+import type { GroupChange } from "../../commitlog/group-entry.ts";
+import { changeContent } from "../../commitlog/group-entry.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import { isFull } from "../../io/disk.ts";
+import { trimmedFormatVersion } from "../../storage/format/format.ts";
+import type { LogStore } from "../../storage/log-store.ts";
+import type { SnapshotFile } from "../../storage/snapshot-files.ts";
+import type { Retention, RetentionPoint } from "./retention.ts";
+import { RetentionPolicy } from "./retention.ts";
+
+export interface LogCompactorOptions {
+  readonly clock: Clock;
+  readonly retention: Retention | undefined;
+  readonly commitLog: CommitLog;
+  readonly store: LogStore;
+  /** Whether this node leads, and has applied the whole log. */
+  isReadyLeader(): boolean;
+  /** Appends a configuration entry. Calls `done` once it is applied. */
+  propose(content: EntryContent, done: Done<unknown>): void;
+  /** Corruption up to `end` no longer needs repair. */
+  ignoreCorruptionUpTo(end: LogEnd): void;
+  /** The snapshot that a peer is fetching. The entries after it must be kept. */
+  pinnedSnapshot(): SnapshotFile | undefined;
+  /** Cancels a checkpoint that is being written: a snapshot has priority. */
+  cancelCheckpoint(): void;
+  /** A snapshot could not be written, renamed or removed. */
+  failed(error: Error): void;
+  notify(change: "begun" | "written" | "given-up", index: number): void;
+  /** The log now starts after `before` on all nodes. */
+  startMoved(before: LogEnd): void;
+  /** The directory's format version. */
+  format(): number;
+  /** Whether all other members have announced support for a format version. */
+  allSupport(version: number): boolean;
+  /** Saves the directory's format version. Calls `refused` if the disk is full. */
+  saveFormat(version: number, refused: () => void): void;
+}
+
+/** How often an operator's trim request checks its progress. */
+const trimPollInterval: Micros = 20 * millisecond;
+/** Trim requests that may wait at one time. */
+const trimRequestsMax = 1_024;
+
+/**
+ * Takes snapshots and deletes the log's oldest entries. This order keeps every node able to restart and to
+ * catch up others:
+ * 1. All members announce support for the new format, and a committed entry switches the group to it.
+ * 2. A snapshot marker (a `point` entry) makes every node write its state as of that entry.
+ * 3. Once the leader's snapshot is synced and retention allows it, a `start` entry moves the log's start past
+ *    the marker.
+ * 4. Each node deletes older snapshots, and the segments covered by its latest snapshot at or before the
+ *    start.
+ */
+export class LogCompactor {
+  private readonly options: LogCompactorOptions;
+  private readonly policy: RetentionPolicy;
+  private timer: Timer | undefined;
+  private writing = false;
+  private proposing = false;
+  /** The last write, of a snapshot or the format version, failed because the disk was full. */
+  private diskFull = false;
+  private stopped = false;
+  /** The latest snapshot that this leader requested. */
+  private requested: RetentionPoint = { end: emptyLogEnd, at: 0 };
+  /** The log's size at the last retention check. */
+  private checkedAtPos = 0;
+  /** The index before the log's first entry, as last reported. */
+  private startIndex = -1;
+  /** A snapshot that is waiting for the log to be durable up to `index`. */
+  private ready: { readonly index: number; readonly done: Done<void> } | undefined;
+  /** Called once no snapshot is being written. */
+  private idle: (() => void) | undefined;
+  /** The requests that wait for each trim in progress, by its index. */
+  private readonly trims = new Map<number, Done<number>[]>();
+  private trimRequests = 0;
+
+  constructor(options: LogCompactorOptions) {
+    this.options = options;
+    this.policy = new RetentionPolicy(options.retention ?? {});
+  }
+
+  start(): void {
+    this.applied();
+    if (this.options.retention !== undefined) this.arm();
+  }
+
+  private arm(): void {
+    const { clock } = this.options;
+    this.timer = clock.at(clock.monotonic() + this.policy.interval, () => {
+      this.check();
+      this.arm();
+    });
+  }
+
+  private check(): void {
+    this.checkedAtPos = this.options.commitLog.appliedEnd.pos;
+    if (this.options.isReadyLeader() && !this.proposing && !this.stopped) this.decide();
+  }
+
+  private checkEarly(): void {
+    const { commitLog, store, clock } = this.options;
+    const grown = commitLog.appliedEnd.pos - this.checkedAtPos;
+    if (!this.policy.isCheckDue(grown, store.snapshots.all.at(-1)?.bytes ?? 0)) return;
+    this.checkedAtPos = commitLog.appliedEnd.pos;
+    clock.soon(() => this.check());
+  }
+
+  // ---- As leader
+
+  private decide(): void {
+    const { clock, commitLog, store } = this.options;
+    if (!this.policy.isEnabled) return;
+    if (commitLog.format < trimmedFormatVersion) {
+      if (this.options.allSupport(trimmedFormatVersion))
+        this.propose({ kind: "format", version: trimmedFormatVersion });
+      return;
+    }
+    const now = { end: commitLog.appliedEnd, at: clock.wall() };
+    const snapshots = store.snapshots.all;
+    const expired = snapshots.findLast((one) => this.policy.isExpired(one, now));
+    if (expired !== undefined && expired.end.index > commitLog.start.index)
+      return this.propose({ kind: "start", before: expired.end });
+    const latest = snapshots[snapshots.length - 1];
+    const last =
+      latest !== undefined && latest.end.index > this.requested.end.index ? latest : this.requested;
+    if (this.writing || !this.policy.isSnapshotDue(last, now)) return;
+    this.requested = now;
+    this.propose({ kind: "point", at: now.at });
+  }
+
+  private propose(change: GroupChange): void {
+    this.proposing = true;
+    // If the proposal is rejected, the next periodic check tries again.
+    this.options.propose(changeContent(change), () => {
+      this.proposing = false;
+    });
+  }
+
+  /**
+   * Handles an operator's request to delete the entries before an index. The start moves past the latest
+   * snapshot before that index. If there is none, one is taken, which a later trim can use if this one
+   * cannot. A retried request joins the trim in progress.
+   */
+  trimBefore(before: number, done: Done<number>): void {
+    if (this.trimRequests >= trimRequestsMax)
+      return done(new LogError("pending-full", `${this.trimRequests} trim requests are already waiting`), 0);
+    this.trimRequests += 1;
+    const joined = this.trims.get(before);
+    if (joined !== undefined) return void joined.push(done);
+    const waiting = [done];
+    this.trims.set(before, waiting);
+    this.runTrim(before, (error, first) => {
+      this.trims.delete(before);
+      this.trimRequests -= waiting.length;
+      for (const one of waiting) one(error, first);
+    });
+  }
+
+  private runTrim(before: number, done: Done<number>): void {
+    let [requested, moved] = [false, false];
+    this.diskFull = false;
+    this.applied();
+    const check = (): void => {
+      const { clock, commitLog, store } = this.options;
+      // Another leader may still commit the new start.
+      const fail = (code: FaultCode, why: string): void =>
+        done(new LogError(code, why, moved ? { retry: "unknown" } : {}), 0);
+      if (this.stopped) return fail("stopping", "the node is stopping");
+      if (!this.options.isReadyLeader()) return fail("not-leader", "only the leader moves the log's start");
+      const { start, format } = commitLog;
+      if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
+        return fail("unavailable", "not all members have confirmed that they support trimmed logs");
+      const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
+      const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
+      // With a snapshot at or after the index, another one would serve neither this trim nor the next.
+      requested ||= store.snapshots.all.some(({ end }) => end.index >= before);
+      if (format < trimmedFormatVersion) {
+        if (!this.proposing) this.propose({ kind: "format", version: trimmedFormatVersion });
+      } else if (ready && snapshot !== undefined && snapshot.end.index > start.index) {
+        moved = true;
+        this.propose({ kind: "start", before: snapshot.end });
+      } else if (ready && !requested && !moved && start.index + 1 < before) {
+        requested = true;
+        this.propose({ kind: "point", at: clock.wall() });
+      } else if (this.diskFull && !this.writing)
+        return fail(
+          "disk-full",
+          "the disk is full, and its reserve is too small for the snapshot that a trim needs",
+        );
+      else if (ready) return done(undefined, start.index + 1);
+      clock.at(clock.monotonic() + trimPollInterval, check);
+    };
+    check();
+  }
+
+  // ---- On every node
+
+  /** Called from within `apply`, when the state is exactly that at a snapshot marker. */
+  onSnapshotMarker(at: Micros): void {
+    const { commitLog, store } = this.options;
+    const end = commitLog.appliedEnd;
+    // A node that is still writing the previous snapshot, or replaying its log, skips this one.
+    if (this.writing || this.stopped || this.options.format() < trimmedFormatVersion) return;
+    if (store.snapshots.all.some((one) => one.end.index >= end.index)) return;
+    this.writing = true;
+    this.options.cancelCheckpoint();
+    const chunks = this.untilStopped(commitLog.snapshot());
+    const ready = (done: Done<void>): void => this.whenDurable(end, done);
+    this.options.notify("begun", end.index);
+    const releaseSpace = (done: Done<boolean>): void => store.releaseReservedSpace(done);
+    runTask(store.snapshots.write({ end, at }, chunks, ready, releaseSpace), (error) => {
+      this.diskFull = isFull(error);
+      store.preallocator.reclaimSpace();
+      if (error !== undefined) this.options.failed(error);
+      this.options.notify(error === undefined ? "written" : "given-up", end.index);
+      // After a failure the log keeps its start, and the next marker triggers another attempt.
+      this.writing = false;
+      this.idle?.();
+      if (!this.stopped) this.trim();
+    });
+  }
+
+  private untilStopped(chunks: Iterator<Uint8Array>): Iterator<Uint8Array> {
+    return {
+      next: () => {
+        if (this.stopped) throw new LogError("stopping", "the log is closing");
+        return chunks.next();
+      },
+      return: () => chunks.return?.() ?? { done: true, value: undefined },
+    };
+  }
+
+  /**
+   * A leader may apply entries that its own disk has not synced, but a snapshot must never be ahead of the
+   * local log.
+   */
+  private whenDurable({ index }: LogEnd, done: Done<void>): void {
+    this.ready = { index, done };
+    this.options.clock.soon(() => this.synced());
+  }
+
+  synced(): void {
+    const { ready } = this;
+    if (ready === undefined || (!this.stopped && this.options.store.durableIndex < ready.index)) return;
+    this.ready = undefined;
+    ready.done(this.stopped ? new LogError("stopping", "the log is closing") : undefined, undefined);
+  }
+
+  applied(): void {
+    const { commitLog } = this.options;
+    if (commitLog.format > this.options.format()) this.saveFormat();
+    this.checkEarly();
+    if (commitLog.start.index === this.startIndex) return;
+    this.startIndex = commitLog.start.index;
+    this.options.startMoved(commitLog.start);
+    this.trim();
+  }
+
+  private saveFormat(): void {
+    const { commitLog, store } = this.options;
+    this.options.saveFormat(commitLog.format, () =>
+      store.releaseReservedSpace((_, released) => {
+        this.diskFull = !released;
+        if (released && !this.stopped) this.saveFormat();
+        store.preallocator.reclaimSpace();
+      }),
+    );
+  }
+
+  get isWriting(): boolean {
+    return this.writing;
+  }
+
+  /**
+   * The latest snapshot at or before the log's start. Together with the later entries, it represents the
+   * whole log.
+   */
+  get base(): SnapshotFile | undefined {
+    const { commitLog, store } = this.options;
+    return store.snapshots.all.findLast(({ end }) => end.index <= commitLog.start.index);
+  }
+
+  /**
+   * The snapshot for a follower that is behind the log's start. A leader that has just restarted may not know
+   * the start yet, and may need that follower to commit and find out. Any remaining snapshot is safe, as all
+   * cover only committed entries.
+   */
+  get offered(): SnapshotFile | undefined {
+    return this.base ?? this.options.store.snapshots.all[0];
+  }
+
+  private trim(): void {
+    const { commitLog, store, pinnedSnapshot } = this.options;
+    // These records will never be read again, so their corruption does not matter.
+    this.options.ignoreCorruptionUpTo(commitLog.start);
+    const base = pinnedSnapshot() ?? this.base;
+    if (base === undefined || this.options.format() < trimmedFormatVersion) return;
+    for (const one of store.snapshots.all)
+      if (one.end.index < base.end.index)
+        runTask(store.snapshots.remove(one), (error) => error && this.options.failed(error));
+    store.trim(base.end.index);
+  }
+
+  /** @param done is called once no write is in progress. */
+  stop(done: () => void): void {
+    this.stopped = true;
+    this.timer?.cancel();
+    if (!this.writing) return done();
+    this.idle = done;
+    this.synced();
+  }
+}

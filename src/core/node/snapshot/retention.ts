@@ -1,0 +1,89 @@
+import type { LogEnd } from "../../base/entry.ts";
+import { LogError } from "../../base/errors.ts";
+import type { Micros } from "../../base/units.ts";
+import { mebibyte, second } from "../../base/units.ts";
+
+/**
+ * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or
+ * once the log exceeds `bytesMax`. With neither, nothing is deleted automatically. A group without these
+ * settings keeps all entries and stays in the first release's format.
+ */
+export interface Retention {
+  readonly ageMax?: Micros;
+  readonly bytesMax?: number;
+  /** The minimum log growth between two snapshots. */
+  readonly snapshotBytes?: number;
+  /** How often the leader checks retention. */
+  readonly interval?: Micros;
+}
+
+const defaultSnapshotBytes = 64 * mebibyte;
+const defaultInterval: Micros = 10 * second;
+/** The start moves from snapshot to snapshot, so the retention window is divided into this many steps. */
+const snapshotsPerWindow = 8;
+
+/** A snapshot or the end of the log, with its time. */
+export interface RetentionPoint {
+  readonly end: LogEnd;
+  readonly at: Micros;
+}
+
+/** The leader's retention decisions, based on its own clock. */
+export class RetentionPolicy {
+  private readonly retention: Retention;
+
+  constructor(retention: Retention) {
+    this.retention = retention;
+  }
+
+  get interval(): Micros {
+    return this.retention.interval ?? defaultInterval;
+  }
+
+  /** Whether entries are ever deleted automatically. */
+  get isEnabled(): boolean {
+    return this.retention.ageMax !== undefined || this.retention.bytesMax !== undefined;
+  }
+
+  /** The log growth between two snapshots under size-based retention. */
+  private get stepBytes(): number {
+    const { bytesMax, snapshotBytes = defaultSnapshotBytes } = this.retention;
+    return bytesMax === undefined
+      ? Number.POSITIVE_INFINITY
+      : Math.max(snapshotBytes, bytesMax / snapshotsPerWindow);
+  }
+
+  /** Whether to check before the interval is over, because a fast-growing log would overshoot `bytesMax`. */
+  isCheckDue(grownBytes: number, snapshotBytes: number): boolean {
+    // Avoid writing large snapshots too often.
+    return grownBytes >= Math.max(this.stepBytes / 4, snapshotBytes);
+  }
+
+  /** Whether a snapshot is due, given the previous one and the current end of the log. */
+  isSnapshotDue(last: RetentionPoint, now: RetentionPoint): boolean {
+    const { ageMax, snapshotBytes = defaultSnapshotBytes } = this.retention;
+    const bytes = now.end.pos - last.end.pos;
+    if (bytes <= 0) return false;
+    if (bytes >= this.stepBytes) return true;
+    return (
+      ageMax !== undefined &&
+      bytes >= snapshotBytes &&
+      Math.abs(now.at - last.at) >= ageMax / snapshotsPerWindow
+    );
+  }
+
+  /** Whether the entries up to a snapshot have expired. */
+  isExpired(snapshot: RetentionPoint, now: RetentionPoint): boolean {
+    const { ageMax, bytesMax } = this.retention;
+    if (ageMax !== undefined && now.at - snapshot.at >= ageMax) return true;
+    return bytesMax !== undefined && now.end.pos - snapshot.end.pos >= bytesMax;
+  }
+}
+
+/** @throws LogError bad-configuration. */
+export function checkRetention(retention: Retention): void {
+  for (const [name, value] of Object.entries(retention)) {
+    if (Number.isSafeInteger(value) && value >= 0) continue;
+    throw new LogError("bad-configuration", `keeping.${name} is ${value}; it must be a non-negative integer`);
+  }
+}

@@ -1,0 +1,124 @@
+import type { GroupId, NodeId } from "../../base/brand.ts";
+import type { LogEnd } from "../../base/entry.ts";
+import type { Task } from "../../base/task.ts";
+import { runTask } from "../../base/task.ts";
+import { readSnapshot } from "../../commitlog/log-snapshot.ts";
+import type { IncomingSnapshot } from "../../storage/incoming-snapshot.ts";
+import type { LogStore } from "../../storage/log-store.ts";
+import type { SnapshotFile } from "../../storage/snapshot-files.ts";
+import type { SnapshotChunk } from "./snapshot-frame.ts";
+import { encodeChunkRequest } from "./snapshot-frame.ts";
+
+export interface SnapshotReceiverOptions {
+  readonly group: GroupId;
+  readonly store: LogStore;
+  /** The last applied index. */
+  appliedIndex(): number;
+  send(to: NodeId, frame: Uint8Array): void;
+  failed(error: Error): void;
+  /** The entries up to `end` are obsolete. */
+  ignoreCorruptionUpTo(end: LogEnd): void;
+  /** The complete snapshot is on disk under its final name. */
+  arrived(snapshot: SnapshotFile, chunks: readonly Uint8Array[]): void;
+}
+
+/** A snapshot being received. */
+interface Download {
+  readonly from: NodeId;
+  readonly offer: SnapshotFile;
+  readonly part: IncomingSnapshot;
+}
+
+/**
+ * Fetches the snapshot that a leader offers when this node's log ends before the group's start. The leader
+ * repeats the offer for as long as necessary, and each repetition triggers a new request for the missing
+ * chunk.
+ */
+export class SnapshotReceiver {
+  private readonly options: SnapshotReceiverOptions;
+  private download: Download | undefined;
+  /** A disk operation is in flight. */
+  private busy = false;
+  private stopped = false;
+  private idle: (() => void) | undefined;
+
+  constructor(options: SnapshotReceiverOptions) {
+    this.options = options;
+  }
+
+  offered(from: NodeId, offer: SnapshotFile): void {
+    const { store, appliedIndex } = this.options;
+    if (this.busy || this.stopped) return;
+    // We already have this state, so the offer must answer a repair request for records that are now
+    // obsolete.
+    if (offer.end.index <= appliedIndex()) return this.options.ignoreCorruptionUpTo(offer.end);
+    // There would be a gap between this snapshot and our log. The peer has a later one, or soon will.
+    if (offer.end.index < store.start.index) return;
+    const { download } = this;
+    if (download !== undefined && download.from === from && isSame(download.offer, offer))
+      return this.requestChunk(download);
+    download?.part.close();
+    const part = store.snapshots.receive(offer);
+    this.run(part.begin(), () => {
+      this.download = { from, offer, part };
+      this.requestChunk(this.download);
+    });
+  }
+
+  private requestChunk({ from, offer, part }: Download): void {
+    const wanted = { index: offer.end.index, offset: part.bytes };
+    this.options.send(from, encodeChunkRequest(this.options.group, wanted));
+  }
+
+  /** Late and duplicate chunks are ignored. */
+  received(from: NodeId, chunk: SnapshotChunk): void {
+    const { download } = this;
+    if (download === undefined || this.busy || this.stopped || from !== download.from) return;
+    if (chunk.index !== download.offer.end.index || chunk.offset !== download.part.bytes) return;
+    this.run(download.part.append(chunk.bytes), () => {
+      if (download.part.bytes < download.offer.bytes) this.requestChunk(download);
+      else this.finish(download);
+    });
+  }
+
+  private finish({ part, offer }: Download): void {
+    this.run(part.finish(readSnapshot), (chunks) => {
+      this.download = undefined;
+      if (offer.end.index > this.options.appliedIndex()) this.options.arrived(offer, chunks);
+    });
+  }
+
+  /** After a failure, a later offer restarts the download: a full disk may have space by then. */
+  private run<T>(task: Task<T>, then: (result: T) => void): void {
+    this.busy = true;
+    runTask(task, (error, result) => {
+      this.busy = false;
+      if (error !== undefined) {
+        this.abort();
+        this.options.failed(error);
+      } else if (!this.stopped) then(result as T);
+      if (this.stopped) this.abort();
+      this.idle?.();
+    });
+  }
+
+  private abort(): void {
+    this.download?.part.close();
+    this.download = undefined;
+  }
+
+  /** @param done is called once no write is in progress. */
+  stop(done: () => void): void {
+    this.stopped = true;
+    if (this.busy) {
+      this.idle = done;
+      return;
+    }
+    this.abort();
+    done();
+  }
+}
+
+function isSame(one: SnapshotFile, other: SnapshotFile): boolean {
+  return one.end.index === other.end.index && one.bytes === other.bytes && one.at === other.at;
+}

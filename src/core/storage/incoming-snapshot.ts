@@ -1,0 +1,70 @@
+import { LogError } from "../base/errors.ts";
+import type { Task } from "../base/task.ts";
+import { wait } from "../base/task.ts";
+import type { DiskFile } from "../io/disk.ts";
+import { DiskFault } from "../io/disk.ts";
+import type { SnapshotFile } from "./snapshot-files.ts";
+
+/** The staging area for a snapshot received from a peer. */
+export interface SnapshotStaging {
+  /** Creates an empty file under a temporary name. */
+  open(): Task<DiskFile>;
+  /** @throws LogError damaged unless it is the snapshot that was offered. */
+  read(offer: SnapshotFile): Task<Uint8Array[]>;
+  publish(offer: SnapshotFile): Task<SnapshotFile>;
+}
+
+/** The file of a snapshot that is being received in chunks. */
+export class IncomingSnapshot {
+  private readonly offer: SnapshotFile;
+  private readonly staging: SnapshotStaging;
+  private file: DiskFile | undefined;
+  /** Bytes received so far. */
+  bytes = 0;
+
+  constructor(offer: SnapshotFile, staging: SnapshotStaging) {
+    this.offer = offer;
+    this.staging = staging;
+  }
+
+  *begin(): Task<void> {
+    this.file = yield* this.staging.open();
+  }
+
+  /** Writes the next chunk. */
+  *append(chunk: Uint8Array): Task<void> {
+    yield* wait<void>((done) => this.file?.write(this.bytes, [chunk], done));
+    this.bytes += chunk.length;
+  }
+
+  /**
+   * Syncs and verifies the complete file, then gives it its final name.
+   * @param check throws if the chunks do not form one valid snapshot.
+   */
+  *finish(check: (chunks: readonly Uint8Array[]) => void): Task<readonly Uint8Array[]> {
+    yield* wait<void>((done) => this.file?.sync(done));
+    this.close();
+    const chunks = yield* this.readBack();
+    check(chunks);
+    yield* this.staging.publish(this.offer);
+    return chunks;
+  }
+
+  /** A failed read here does not imply that the log is bad. The snapshot is simply fetched again. */
+  private *readBack(): Task<Uint8Array[]> {
+    try {
+      return yield* this.staging.read(this.offer);
+    } catch (cause) {
+      if (!(cause instanceof DiskFault)) throw cause;
+      throw new LogError("damaged", `the snapshot that was fetched cannot be read: ${cause.message}`, {
+        cause,
+      });
+    }
+  }
+
+  /** Closes the file, whether complete or abandoned. */
+  close(): void {
+    this.file?.close(() => undefined);
+    this.file = undefined;
+  }
+}

@@ -1,0 +1,203 @@
+import type { LogEnd } from "../../base/entry.ts";
+import { emptyLogEnd } from "../../base/entry.ts";
+import { LogError } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
+import type { Disk } from "../../io/disk.ts";
+import { isFull } from "../../io/disk.ts";
+import type { ReadCheckpoint } from "../checkpoint.ts";
+import { Checkpoint } from "../checkpoint.ts";
+import { toFilePosition } from "../format/format.ts";
+import type { Identity } from "../format/identity.ts";
+import { checkIdentity, identityName, readIdentity, writeIdentity } from "../format/identity.ts";
+import type { SegmentManifest } from "../format/manifest.ts";
+import { matchesManifest, recoveryStart } from "../format/manifest.ts";
+import type { MetaRecord } from "../format/meta.ts";
+import { noTruncation } from "../format/meta.ts";
+import { segmentNumber, unfinishedNumber } from "../format/segment.ts";
+import { LogFiles } from "../log-files.ts";
+import type { MetaFile } from "../meta-file.ts";
+import { createMeta, metaName, openMeta } from "../meta-file.ts";
+import type { StoreOptions } from "../options.ts";
+import { isSnapshotName, SnapshotFiles } from "../snapshot-files.ts";
+import type { StoreEvents } from "../store-types.ts";
+import type { OpenedLog } from "./opened-log.ts";
+import { recoverLog, switchToSnapshot } from "./recover-log.ts";
+import { Replay } from "./replay.ts";
+import { scanLog } from "./scan-log.ts";
+
+/** The callbacks used during recovery. */
+type OpeningEvents = Pick<StoreEvents, "replay" | "restore" | "configured" | "progress">;
+
+/**
+ * Opens or creates a log directory. Creation writes the identity, the first segment and the meta file, in
+ * that order and each durably.
+ */
+export function* openLog(
+  disk: Disk,
+  options: StoreOptions,
+  newIdentity: () => Identity,
+  metaFailed: (error: Error, operation: string) => void,
+  events: OpeningEvents = {},
+): Task<OpenedLog> {
+  const { directory } = options;
+  yield* wait<void>((done) => disk.makeDirectory(directory, done));
+  const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
+  const created = !names.includes(identityName);
+  const used = names.some(
+    (name) => name === metaName || isSnapshotName(name) || segmentNumber(name) !== undefined,
+  );
+  if (created && used) throw corruptionError(`${directory}/${identityName} is missing beside a log`);
+  if (created) yield* writeIdentity(disk, directory, newIdentity());
+  const identity = yield* readIdentity(disk, directory);
+  checkIdentity(identity, { ...options, cluster: options.cluster ?? "", voters: options.voters });
+  const files = new LogFiles(disk, directory, options, identity);
+  const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
+  let meta: MetaFile | undefined;
+  try {
+    for (const number of numbers) files.segments.set(number, yield* files.open(number));
+    if (!names.includes(metaName)) {
+      // The meta file is created before the directory leaves the `empty` stage.
+      if (identity.stage !== "empty") throw corruptionError(`${directory}/${metaName} is missing`);
+      yield* finishCreation(files, options);
+    }
+    meta = yield* openMeta(disk, directory, files.seed, metaFailed);
+    const opened = yield* readDirectory(files, meta, names, { options, events });
+    return { files, meta, created, ...opened };
+  } catch (error) {
+    if (meta !== undefined) yield* meta.close();
+    yield* files.close();
+    throw error;
+  }
+}
+
+/**
+ * Recovers the directory:
+ * 1. Find the start of the log, and remove earlier segments.
+ * 2. Restore the latest valid state from the snapshots or the checkpoint.
+ * 3. Read the log, replaying committed entries after that state.
+ *
+ * If the log does not lead to the snapshot, a replacement was interrupted, and is completed now.
+ */
+function* readDirectory(
+  files: LogFiles,
+  meta: MetaFile,
+  names: readonly string[],
+  { options, events }: { readonly options: StoreOptions; readonly events: OpeningEvents },
+): Task<Omit<OpenedLog, "files" | "meta" | "created">> {
+  const { directory, disk } = files;
+  const unfinished = names.map(unfinishedNumber).filter((number) => number !== undefined);
+  const { committed, meta: known, start } = meta.record;
+  if (start !== undefined) {
+    files.start = { place: toFilePosition(start.position), end: start.previous };
+    yield* files.removeTrimmed();
+  }
+  const snapshots = new SnapshotFiles(disk, directory);
+  yield* snapshots.open(names);
+  const checkpoint = new Checkpoint(files);
+  const stored = { files, snapshots, checkpoint, names };
+  const { restored, manifest } = yield* restoreState(stored, meta.record, events.restore);
+  // Never apply a log that is known to have diverged.
+  const replayTo = known.divergedAt === undefined ? committed?.previous : undefined;
+  const replay = new Replay(replayTo, events.replay, restored, events.configured);
+  const reading = { replay, manifest: manifest, progress: events.progress };
+  let recovered = yield* recoverLog(files, meta, { options, unfinished, reading });
+  const { end, corruptRanges } = recovered.scan;
+  // The state that covers the trimmed entries is lost. A peer's snapshot will repair it.
+  if (restored.index < files.start.end.index)
+    corruptRanges.add({ before: restored, after: files.start.end, extents: [], batch: undefined });
+  const reachesSnapshot = !replay.differs && end.index >= restored.index;
+  if (!reachesSnapshot) recovered = yield* switchToSnapshot(files, meta, { ...recovered, options }, restored);
+  const read = reachesSnapshot ? manifest : undefined;
+  // Remove the checkpoint, so that the next recovery finds the same corruption.
+  if (read === undefined || recovered.scan.corruptRanges.all.length > 0) yield* checkpoint.remove();
+  const readFrom = recoveryStart(files, read).end;
+  const states = { replayed: replay.index, snapshots, checkpoint, restored, readFrom };
+  return { ...recovered, ...states };
+}
+
+interface Stored {
+  readonly files: LogFiles;
+  readonly snapshots: SnapshotFiles;
+  readonly checkpoint: Checkpoint;
+  /** The names of all files in the directory. */
+  readonly names: readonly string[];
+}
+
+/**
+ * Restores the latest valid state from the snapshots or the checkpoint.
+ * @returns its end, and the manifest of the segments that need not be read; undefined if all must be.
+ */
+function* restoreState(
+  { files, snapshots, checkpoint, names }: Stored,
+  record: MetaRecord,
+  restore: StoreEvents["restore"],
+): Task<{ readonly restored: LogEnd; readonly manifest: SegmentManifest | undefined }> {
+  const first = files.start.end;
+  if (restore === undefined) return { restored: first, manifest: undefined };
+  const savedCheckpoint = yield* checkpoint.read(names);
+  const restored = yield* restoreLatest(savedCheckpoint, first, snapshots, restore);
+  const isUsable =
+    savedCheckpoint !== undefined &&
+    record.meta.divergedAt === undefined &&
+    recoveryStart(files, savedCheckpoint.manifest).end.index <= restored.index &&
+    (yield* matchesManifest(files, savedCheckpoint.manifest, record));
+  return { restored, manifest: isUsable ? savedCheckpoint.manifest : undefined };
+}
+
+function* restoreLatest(
+  checkpoint: ReadCheckpoint | undefined,
+  first: LogEnd,
+  snapshots: SnapshotFiles,
+  restore: NonNullable<StoreEvents["restore"]>,
+): Task<LogEnd> {
+  const latest = Math.max(first.index, snapshots.all.at(-1)?.end.index ?? -1);
+  const ahead = checkpoint !== undefined && checkpoint.end.index > latest;
+  for (const state of [...snapshots.all, ...(ahead ? [checkpoint] : [])].reverse()) {
+    if (state.end.index < first.index) break;
+    const isCheckpoint = "chunks" in state;
+    try {
+      restore(isCheckpoint ? state.chunks : yield* snapshots.read(state));
+      return state.end;
+    } catch (error) {
+      // Ignore a checkpoint from a later version.
+      if (!(error instanceof LogError) || (error.code !== "damaged" && !isCheckpoint)) throw error;
+    }
+  }
+  return emptyLogEnd;
+}
+
+/** Closes all files of an idle log. */
+export function* closeOpened({
+  files,
+  meta,
+  spare,
+}: Pick<OpenedLog, "files" | "meta" | "spare">): Task<void> {
+  if (spare !== undefined) yield* wait<void>((done) => spare.file.close(done));
+  yield* meta.close();
+  yield* files.close();
+}
+
+/** Maps a full disk to the fault code `disk-full`. */
+export function openFault(error: Error | undefined): Error {
+  if (error !== undefined && isFull(error)) {
+    return new LogError("disk-full", error.message, { cause: error });
+  }
+  return error ?? new LogError("disk-error", "the log could not be opened");
+}
+
+function corruptionError(message: string): LogError {
+  return new LogError("damaged", message, { retry: "never" });
+}
+
+/** Completes a directory creation that a crash interrupted. Nothing can have been acknowledged yet. */
+function* finishCreation(files: LogFiles, options: StoreOptions): Task<void> {
+  const scan = yield* scanLog(files, { cut: noTruncation }, options);
+  if (scan.end.index >= 0 || scan.dirty.size > 0 || scan.corruptRanges.all.length > 0) {
+    throw corruptionError(`${files.directory}/${metaName} is missing beside a log`);
+  }
+  yield* files.removeUnfinished();
+  yield* files.remove([...files.segments.values()]);
+  files.segments.set(0, yield* files.create(0));
+  yield* createMeta(files.disk, files.directory, files.seed);
+}

@@ -1,0 +1,109 @@
+import { sameBytes } from "../../base/bytes.ts";
+import type { Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
+import { DiskFault } from "../../io/disk.ts";
+import { segmentHeaderBytes, toFilePosition } from "../format/format.ts";
+import type { Truncation } from "../format/meta.ts";
+import type { Segment } from "../format/segment.ts";
+import type { LogFiles } from "../log-files.ts";
+import type { MetaFile } from "../meta-file.ts";
+import { rewriteClippedHeader } from "../truncate.ts";
+import type { Scan } from "./scan-log.ts";
+
+/**
+ * Data that a read returns may not be on disk: the process may have been killed before a sync, or the kernel
+ * may have dropped a write after a failed sync. So recovery rewrites and syncs everything that no later
+ * header proves to be synced, before anything relies on it.
+ */
+
+/** How often to reread a range whose reads keep disagreeing. */
+const readAttemptsMax = 4;
+
+/**
+ * Rewrites the unproven records of the active segment, and the header of a batch that the last truncation
+ * split.
+ */
+export function* rewriteUnproven(
+  files: LogFiles,
+  scan: Scan,
+  truncation: Truncation,
+  chunkBytes: number,
+): Task<void> {
+  const { segment: number } = scan.place;
+  const segment = files.get(number);
+  const stop = Math.min(scan.truncation?.place.offset ?? scan.place.offset, segment.size);
+  const proven = toFilePosition(scan.proven);
+  const from = proven.segment === number ? proven.offset : 0;
+  yield* rewriteRange(segment, { from, to: stop }, chunkBytes);
+  const { batchBeforeTruncation } = scan;
+  if (batchBeforeTruncation?.place.segment === number)
+    yield* rewriteClippedHeader(files, segment, truncation, batchBeforeTruncation);
+  yield* wait<void>((done) => segment.file.sync(done));
+}
+
+/**
+ * Rewrites the zeros after the last truncation point, if it is in the active segment: truncated records may
+ * still be on disk where reads return zeros. Their generation identifies them only until the next truncation.
+ */
+export function* rezeroTruncated(files: LogFiles, { place }: Scan, truncation: Truncation): Task<void> {
+  if (truncation.generation === 0 || truncation.place.segment !== place.segment) return;
+  const segment = files.get(place.segment);
+  yield* files.zero(segment.file, place.offset, segment.size);
+  yield* wait<void>((done) => segment.file.sync(done));
+}
+
+/**
+ * Repeats the last repair write. It lies in the part that headers prove to be synced, but that proof predates
+ * it. This runs before the scan, which could otherwise see data that is not on disk. A missing segment has
+ * since been truncated away.
+ */
+export function* rewriteLastRepair(files: LogFiles, meta: MetaFile, chunkBytes: number): Task<void> {
+  const { mending } = meta.record;
+  if (mending === undefined) return;
+  const segment = files.segments.get(mending.segment);
+  if (segment !== undefined) {
+    const { from, to } = mending;
+    yield* rewriteRange(segment, { from, to: Math.min(to, segment.size) }, chunkBytes);
+    yield* wait<void>((done) => segment.file.sync(done));
+  }
+  yield* wait<void>((done) => meta.saveRepair(undefined, done));
+}
+
+/**
+ * The caller syncs. Each chunk is read until two reads agree: the records were verified from an earlier read,
+ * and a transient read error must not overwrite good data.
+ */
+function* rewriteRange(
+  { file }: Segment,
+  { from, to }: { readonly from: number; readonly to: number },
+  chunkBytes: number,
+): Task<void> {
+  for (let at = from; at < to; ) {
+    const offset = at;
+    const length = Math.min(chunkBytes, to - offset);
+    const read = (): Task<Uint8Array> => wait<Uint8Array>((done) => file.read(offset, length, done));
+    let bytes = yield* read();
+    for (let tries = 1; ; tries++) {
+      const again = yield* read();
+      if (sameBytes(again, bytes)) break;
+      if (tries === readAttemptsMax)
+        throw new DiskFault("io", "a place of the log reads differently each time");
+      bytes = again;
+    }
+    if (bytes.length === 0) break;
+    yield* wait<void>((done) => file.write(offset, [bytes], done));
+    at += bytes.length;
+  }
+}
+
+/** Rewrites lost segment headers. Their content can be derived from the log. */
+export function* restoreSegmentHeaders(files: LogFiles, scan: Scan, generation: number): Task<void> {
+  for (const [number, previous] of scan.headerless) {
+    if (number > scan.place.segment) continue;
+    if (number === scan.place.segment && scan.place.offset <= segmentHeaderBytes) continue;
+    const { file } = files.get(number);
+    const bytes = files.header(files.get(number), generation, previous, 0);
+    yield* wait<void>((done) => file.write(0, [bytes], done));
+    yield* wait<void>((done) => file.sync(done));
+  }
+}

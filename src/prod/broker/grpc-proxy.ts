@@ -1,0 +1,211 @@
+import type { IncomingHttpHeaders } from "node:http2";
+import type { Socket } from "node:net";
+import { fileURLToPath } from "node:url";
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
+import { LogError } from "../../core/base/errors.ts";
+import { bodyBytesMax } from "../../core/broker/limits.ts";
+import { joinAddress } from "../base/address.ts";
+import { hostsOf, limitUnsentBytes } from "../grpc/grpc-acceptor.ts";
+import { serverOptions } from "../grpc/grpc-options.ts";
+import { loadService } from "../grpc/service-definition.ts";
+import type { ServerTls } from "../log/config.ts";
+import type { Contained } from "../wire/contained-log.ts";
+import { logContained } from "../wire/contained-log.ts";
+import { BrokerRoutes } from "./broker-routes.ts";
+import type { Handler } from "./grpc-calls.ts";
+import { clientOf, GrpcCalls } from "./grpc-calls.ts";
+import { GrpcMessages } from "./grpc-messages.ts";
+import {
+  ackRequest,
+  anyRequest,
+  receiveRequest,
+  routeRequest,
+  sendRequest,
+  settleRequest,
+} from "./grpc-requests.ts";
+import { GrpcSends } from "./grpc-sends.ts";
+import type { Named } from "./grpc-status.ts";
+import { codes, noTransactions, ok, refusal } from "./grpc-status.ts";
+import { messageTypes, timeOf } from "./message-format.ts";
+import { renewalCheckMs } from "./renewals.ts";
+
+interface Endpoints {
+  readonly scheme: number;
+  readonly addresses: readonly { readonly host: string; readonly port: number }[];
+}
+interface Settings {
+  readonly clientType: number;
+  readonly publishing?: object | null;
+  readonly subscription?: object | null;
+}
+
+interface TelemetryCommand {
+  readonly settings?: Settings | null;
+}
+
+/** Java clients start slowly, and fail permanently if they are disconnected during startup. */
+const options = { ...serverOptions, "grpc.keepalive_time_ms": 30_000, "grpc.keepalive_timeout_ms": 20_000 };
+const deadlineSecondsMax = 1_000_000;
+const readWrite = 4;
+const acceptMessageTypes = [messageTypes.normal, messageTypes.ordered, messageTypes.delayed];
+
+/** The proxy for RocketMQ's gRPC clients. It stores no data, and survives broker failures. */
+export class GrpcProxy {
+  private readonly server = new Server(options);
+  private readonly routes: BrokerRoutes;
+  private readonly messages: GrpcMessages;
+  private readonly sends: GrpcSends;
+  private readonly calls: GrpcCalls;
+  private readonly tls: ServerTls | undefined;
+  private readonly sockets = new Set<Socket>();
+  private renewalTimer: NodeJS.Timeout | undefined;
+
+  /** @param tls used both for its clients and for its connections to brokers and name servers. */
+  constructor(nameServers: readonly string[], tls?: ServerTls, contained: Contained = logContained()) {
+    this.calls = new GrpcCalls(tls, contained);
+    this.tls = tls;
+    this.routes = new BrokerRoutes(nameServers, tls);
+    this.messages = new GrpcMessages(this.routes);
+    this.sends = new GrpcSends(this.routes);
+  }
+
+  /** @returns the port in use. @throws LogError unavailable when the port is taken. */
+  async start(host: string, port: number): Promise<number> {
+    const file = fileURLToPath(new URL("../proto/rocketmq.proto", import.meta.url));
+    const options = { longs: Number, defaults: true, oneofs: true };
+    const service = loadService(file, "apache.rocketmq.v2.MessagingService", options);
+    this.server.addService(service, this.handlers() as UntypedServiceImplementation);
+    const bound = await this.listen(host, port);
+    limitUnsentBytes(this.server);
+    this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
+    for (const one of hostsOf(this.server)) {
+      one.prependListener("stream", (_, headers) => dropDistantDeadline(headers));
+      one.on("connection", (socket: Socket) => {
+        this.sockets.add(socket);
+        socket.once("close", () => this.sockets.delete(socket));
+      });
+    }
+    return bound;
+  }
+
+  /** A method that is not listed here is not served. `read` covers everything that a consumer does. */
+  private handlers(): { readonly [method: string]: Handler } {
+    const { messages, sends, calls } = this;
+    const { renewals } = messages;
+    const read = (shape = anyRequest) => ({ needs: "read", shape }) as const;
+    return {
+      QueryRoute: calls.unary(read(routeRequest), this.route.bind(this)),
+      QueryAssignment: calls.unary(read(routeRequest), this.assignment.bind(this)),
+      SendMessage: calls.unary({ needs: "append", shape: sendRequest }, sends.send.bind(sends)),
+      EndTransaction: calls.unary({ needs: "append", shape: anyRequest }, async () => ({
+        status: noTransactions,
+      })),
+      ReceiveMessage: calls.streaming(read(receiveRequest), messages.receive.bind(messages)),
+      AckMessage: calls.unary(read(ackRequest), messages.acknowledge.bind(messages)),
+      ChangeInvisibleDuration: calls.unary(read(settleRequest), messages.extend.bind(messages)),
+      ForwardMessageToDeadLetterQueue: calls.unary(
+        read(settleRequest),
+        messages.sendToDeadLetter.bind(messages),
+      ),
+      Heartbeat: calls.unary(read(), async () => ({ status: ok })),
+      NotifyClientTermination: calls.unary(read(), async (_, client) => {
+        renewals.terminated(client);
+        return { status: ok };
+      }),
+      Telemetry: calls.duplex<TelemetryCommand>("read", (call) => {
+        const client = clientOf(call);
+        renewals.connected(client);
+        call.once("close", () => renewals.disconnected(client, performance.now()));
+        return ({ settings }) => (settings ? { status: ok, settings: completed(settings) } : undefined);
+      }),
+    };
+  }
+
+  private listen(host: string, port: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.server.bindAsync(joinAddress(host, port), credentialsOf(this.tls), (error, bound) => {
+        if (error === null) return resolve(bound);
+        reject(
+          new LogError("unavailable", `cannot listen on port ${port}: ${error.message}`, { cause: error }),
+        );
+      });
+    });
+  }
+
+  /** Routes every client back to this proxy, at the address that the client used. */
+  private async route({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
+    const routes = await this.routes.routes(topic.name);
+    if (routes.length === 0)
+      return { status: refusal(codes.noTopic, `no broker has the topic ${topic.name}`), messageQueues: [] };
+    const messageQueues = routes.flatMap(({ name, queues }) =>
+      Array.from({ length: queues }, (_, id) => ({
+        topic,
+        id,
+        permission: readWrite,
+        broker: { name, id: 0, endpoints },
+        acceptMessageTypes,
+      })),
+    );
+    return { status: ok, messageQueues };
+  }
+
+  private async assignment({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
+    const routes = await this.routes.routes(topic.name);
+    // With queue id -1, the broker serves each consumer from all queues.
+    const assignments = routes.map(({ name }) => ({
+      messageQueue: { topic, id: -1, permission: readWrite, broker: { name, id: 0, endpoints } },
+    }));
+    return { status: ok, assignments };
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.renewalTimer);
+    this.server.forceShutdown();
+    // Long-polling clients would otherwise keep their connections, and this process, alive.
+    for (const socket of this.sockets) socket.destroy();
+    await this.routes.close();
+  }
+}
+
+function credentialsOf(tls: ServerTls | undefined): ServerCredentials {
+  if (tls === undefined) return ServerCredentials.createInsecure();
+  const { ca, cert = "", key = "" } = tls.material;
+  const own = { cert_chain: Buffer.from(cert), private_key: Buffer.from(key) };
+  return ServerCredentials.createSsl(Buffer.from(ca), [own], tls.clientAuth);
+}
+
+/**
+ * Java clients give the telemetry call a deadline of 292 years. grpc-js stores milliseconds in 32 bits, and
+ * would cancel the call immediately.
+ */
+function dropDistantDeadline(headers: IncomingHttpHeaders): void {
+  const [, count, unit = ""] = /^(\d{1,8})([HMS])$/.exec(String(headers["grpc-timeout"])) ?? [];
+  const seconds = { H: 3_600, M: 60, S: 1 }[unit] ?? 0;
+  if (Number(count) * seconds > deadlineSecondsMax) delete headers["grpc-timeout"];
+}
+
+/** Clients send their settings and wait for the server to return them with the rest filled in. */
+function completed(settings: Settings): object {
+  const added = settings.publishing
+    ? {
+        backoffPolicy: {
+          maxAttempts: 3,
+          exponentialBackoff: { initial: timeOf(10), max: timeOf(1_000), multiplier: 2 },
+        },
+        publishing: { ...settings.publishing, maxBodySize: bodyBytesMax, validateMessageType: true },
+      }
+    : {
+        backoffPolicy: {
+          maxAttempts: 17,
+          customizedBackoff: { next: [1, 5, 10, 30, 60].map((s) => timeOf(s * 1_000)) },
+        },
+        subscription: {
+          ...settings.subscription,
+          fifo: false,
+          receiveBatchSize: 32,
+          longPollingTimeout: timeOf(20_000),
+        },
+      };
+  return { ...settings, ...added, metric: { on: false } };
+}

@@ -1,0 +1,39 @@
+import * as path from "node:path";
+import type { LegacyConfig, LegacyConfigName, LegacyTables } from "../../core/broker/legacy-config.ts";
+import { legacyConfigNames, legacyConfigOf } from "../../core/broker/legacy-config.ts";
+import { looseJson } from "../../core/broker/loose-json.ts";
+import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
+
+const bytesMax = 256 * 1_024 * 1_024;
+/** The consequence of each file being unreadable. */
+const effectIfMissing: { readonly [name in LegacyConfigName]: string } = {
+  topics: "only topics that have messages are imported",
+  subscriptionGroup: "only consumer groups that have stored offsets are imported",
+  consumerOffset: "every consumer group restarts from the oldest message",
+  delayOffset: "delayed messages without an id may be delivered twice",
+};
+
+/**
+ * Reads the `config` folder of a legacy master. Falls back on the `.bak` copy of a missing or corrupt file.
+ */
+export function readLegacyConfig(directory: string, warn: (warning: string) => void): LegacyConfig {
+  const tables: { [name in LegacyConfigName]?: unknown } = {};
+  for (const name of legacyConfigNames) {
+    const file = path.join(directory, `${name}.json`);
+    const reasons: string[] = [];
+    for (const one of [file, `${file}.bak`]) {
+      try {
+        const table = looseJson<unknown>(new TextDecoder().decode(readSmallFile(one, bytesMax)));
+        if (typeof table !== "object" || table === null) throw new Error("it does not contain a table");
+        tables[name] = table;
+        break;
+      } catch (error) {
+        reasons.push(whyUnreadable(error as NodeJS.ErrnoException));
+      }
+    }
+    if (tables[name] === undefined)
+      warn(`cannot read ${file}: ${reasons.join("; its .bak: ")}. As a result, ${effectIfMissing[name]}`);
+    else if (reasons.length > 0) warn(`cannot read ${file}: ${reasons[0]}. Using its .bak instead`);
+  }
+  return legacyConfigOf(tables as LegacyTables);
+}

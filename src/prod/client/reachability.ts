@@ -1,0 +1,105 @@
+import { LogError } from "../../core/base/errors.ts";
+import type { Micros } from "../../core/base/units.ts";
+import type { ClientPeer } from "../../core/client/client-config.ts";
+import type { Clock } from "../../core/io/clock.ts";
+import type { Address, Connection, ConnectionEvents, Network } from "../../core/io/network.ts";
+
+interface NodeContact {
+  /** When the last frame arrived from the node; -1 for never. */
+  heardAt: Micros;
+  /** Its last connection closed, and nothing has arrived since. */
+  disconnected: boolean;
+}
+
+/**
+ * Tracks which nodes respond to a client by observing its network. A call that times out knows only its last
+ * failure, which may be one dead node of three. This class can report whether a majority, or any node, is
+ * reachable.
+ */
+export class Reachability {
+  /** A function, because the client may discover more nodes. */
+  private readonly peersOf: () => readonly ClientPeer[];
+  private readonly clock: Pick<Clock, "monotonic">;
+  private readonly seen = new Map<Address, NodeContact>();
+
+  constructor(peersOf: () => readonly ClientPeer[], clock: Pick<Clock, "monotonic">) {
+    this.peersOf = peersOf;
+    this.clock = clock;
+  }
+
+  /** Wraps the network to observe its connections. */
+  watch(network: Network): Network {
+    return {
+      listen: (address, accept, done) => network.listen(address, accept, done),
+      connect: (address, service, events) =>
+        this.watched(this.of(address), (watching) => network.connect(address, service, watching), events),
+    };
+  }
+
+  private watched(
+    seen: NodeContact,
+    connect: (events: ConnectionEvents) => Connection,
+    events: ConnectionEvents,
+  ): Connection {
+    const connection = connect({
+      opened: () => events.opened(),
+      drained: () => events.drained(),
+      frame: (bytes) => {
+        seen.heardAt = this.clock.monotonic();
+        seen.disconnected = false;
+        events.frame(bytes);
+      },
+      closed: (reason) => {
+        seen.disconnected = true;
+        events.closed(reason);
+      },
+    });
+    return {
+      send: (frame, rest) => connection.send(frame, rest),
+      queuedBytes: () => connection.queuedBytes(),
+      close: () => {
+        // The client closes connections to unresponsive nodes.
+        seen.disconnected = true;
+        connection.close();
+      },
+    };
+  }
+
+  private of(address: Address): NodeContact {
+    const seen = this.seen.get(address) ?? { heardAt: -1, disconnected: false };
+    this.seen.set(address, seen);
+    return seen;
+  }
+
+  /** Whether any node has ever responded. Until then, no request has been sent. */
+  get anyHeard(): boolean {
+    return [...this.seen.values()].some(({ heardAt }) => heardAt >= 0);
+  }
+
+  /**
+   * Sets the cause of a `timeout` from the state of all nodes: `no-quorum` if a majority does not respond,
+   * `unavailable` only if no node does. Returns other errors unchanged.
+   * @param since when the call began.
+   * @param node the target of a call that only this node can serve.
+   */
+  explain(error: LogError, since: Micros, node?: string): LogError {
+    if (error.code !== "timeout") return error;
+    const peers = this.peersOf();
+    const asked = peers.find((peer) => peer.node === node);
+    if (asked !== undefined && this.of(asked.address).heardAt < since && this.of(asked.address).disconnected)
+      return error;
+    const names = (test: (seen: NodeContact) => boolean): string[] =>
+      peers.filter(({ address }) => test(this.of(address))).map(({ node, address }) => node || address);
+    const answered = names(({ heardAt }) => heardAt >= since);
+    const silent = names(({ heardAt, disconnected }) => disconnected && heardAt < since);
+    const { length } = peers;
+    if (answered.length > 0 && (length - silent.length) * 2 <= length) {
+      const who = `${answered.join(", ")} responded, ${silent.join(", ")} did not`;
+      const text = `timed out: a majority of the ${length} nodes is not responding (${who})`;
+      return new LogError("timeout", text, { cause: new LogError("no-quorum", who) });
+    }
+    const { cause } = error;
+    const blamesUnavailable = cause instanceof LogError && cause.code === "unavailable";
+    return blamesUnavailable && silent.length < length ? new LogError("timeout", error.message) : error;
+  }
+}

@@ -1,0 +1,77 @@
+import type { NodeId } from "../../core/base/brand.ts";
+import { LogError } from "../../core/base/errors.ts";
+import type { Application } from "../../core/commitlog/application.ts";
+import { noOutcome } from "../../core/commitlog/application.ts";
+import type { Clock } from "../../core/io/clock.ts";
+import type { Network } from "../../core/io/network.ts";
+import type { GroupConfig, NodeConfig } from "../../core/node/config.ts";
+import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
+import type { CommandOf, OutcomeOf } from "../../core/program/codec.ts";
+import { decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
+import { deepCopy } from "../../core/program/deep-copy.ts";
+import type { Turns } from "../base/turn.ts";
+import { checkedSwitch } from "../client/client-input.ts";
+import type { CallOptions, ReadOptions } from "../client/client-options.ts";
+import { LogClient } from "../client/log-client.ts";
+
+/** @throws LogError bad-configuration unless the node has exactly one group. */
+export function withProgram(config: NodeConfig, application: Application | undefined): NodeConfig {
+  if (application === undefined) return config;
+  return { ...config, groups: [{ ...onlyGroup(config), application }] };
+}
+
+function onlyGroup({ groups }: NodeConfig): GroupConfig {
+  const [group] = groups;
+  if (group !== undefined && groups.length === 1) return group;
+  throw new LogError(
+    "bad-configuration",
+    `a program needs exactly one group, but this node has ${groups.length}`,
+  );
+}
+
+export interface ProgramCallsOptions<P> {
+  readonly application: P;
+  readonly config: NodeConfig;
+  readonly clock: Clock;
+  readonly turns: Turns;
+  /** The network to the other nodes. */
+  readonly tcp: Network;
+}
+
+/** Proposals and queries from a node's own process to its program. */
+export class ProgramCalls<P extends Application> {
+  /** The node uses it too, so that requests to the local node need no socket. */
+  readonly network: Network;
+  private readonly application: P;
+  private readonly self: NodeId;
+  private readonly log: LogClient;
+
+  constructor({ application, config, clock, turns, tcp }: ProgramCallsOptions<P>) {
+    const { group, peers } = onlyGroup(config);
+    const own = peers.find(({ node }) => node === config.self)?.address ?? config.listen;
+    this.application = application;
+    this.self = config.self;
+    this.network = new InProcessNetwork(own, clock, tcp);
+    const voters = peers.map(({ node, address }) => `${node}-${address}`).join(";");
+    this.log = new LogClient({ group, peers: voters, name: config.self }, { turns, network: this.network });
+  }
+
+  async propose(command: CommandOf<P>, options?: CallOptions): Promise<OutcomeOf<P>> {
+    const body = encodeCommand(this.application, command);
+    const { outcome = noOutcome } = await this.log.append(body, options);
+    return decodeOutcome(this.application, outcome);
+  }
+
+  async query<T>(read: (program: P) => T, options: ReadOptions = {}): Promise<T> {
+    const { linearizable = true, ...call } = options;
+    if (checkedSwitch(linearizable, "linearizable")) await this.log.readIndex(call, this.self);
+    // An application without StateMaps returns its live objects.
+    const detached = (result: T): T => (result === (this.application as unknown) ? result : deepCopy(result));
+    const result = read(this.application);
+    return result instanceof Promise ? result.then(detached) : detached(result);
+  }
+
+  close(): Promise<void> {
+    return this.log.close();
+  }
+}

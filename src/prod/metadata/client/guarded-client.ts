@@ -1,0 +1,203 @@
+import type { EventEmitter } from "node:events";
+import type { Socket } from "node:net";
+import type { Client, Transaction } from "node-zookeeper-client";
+import zookeeper from "node-zookeeper-client";
+// @ts-expect-error: this part of the library has no types.
+import connectionManager from "node-zookeeper-client/lib/ConnectionManager.js";
+// @ts-expect-error: nor has this one.
+import exception from "node-zookeeper-client/lib/Exception.js";
+import type { Packet } from "./set-watches.ts";
+import { WatchRestorer } from "./set-watches.ts";
+
+/** The private fields of node-zookeeper-client that we patch. They match version 1.1.3 exactly. */
+interface ConnectionManager {
+  state: number;
+  xid: number;
+  pendingBuffer: Buffer | null;
+  connectTimeout: number;
+  sessionTimeout: number;
+  socket?: Socket;
+  chrootPath?: string;
+  packetQueue: EventEmitter & { queue: Packet[] };
+  connect(): void;
+  onSocketConnected(): void;
+  onSocketData(buffer: Buffer): void;
+  onSocketClosed(hasError: boolean): void;
+  onPacketQueueReadable(): void;
+}
+
+interface ExceptionModule {
+  create(code: number): Error;
+  readonly SYSTEM_ERROR: number;
+  readonly CONNECTION_LOSS: number;
+  readonly SESSION_EXPIRED: number;
+}
+
+interface Library {
+  createClient(
+    servers: string,
+    options: { sessionTimeout: number; spinDelay: number; retries: number },
+  ): Client;
+}
+
+/** The library's connection states. */
+interface States {
+  readonly CONNECTING: number;
+  readonly CONNECTED: number;
+  readonly SESSION_EXPIRED: number;
+  readonly CLOSED: number;
+}
+
+/** The xid wraps around here. The library would count on until its four bytes overflow, and then throw. */
+const xidMax = 2 ** 30;
+/** Longest pause before the first server of the list is tried again. */
+const spinDelayMs = 500;
+
+export interface GuardedClient {
+  readonly client: Client;
+  /**
+   * Drops the connection, as a server failure would. The client connects to the next server and keeps its
+   * session.
+   */
+  reconnect(): void;
+  /** Drops the connection permanently. An open session expires by timeout. */
+  abandon(): void;
+}
+
+/**
+ * A node-zookeeper-client instance with workarounds for its known bugs, applied per instance where possible:
+ *
+ * - it hung forever on a server that accepted the connection and never responded;
+ * - it parsed the rest of a truncated response as the start of the next connection's first response;
+ * - it never completed requests that were still unsent when the session expired;
+ * - its xid overflowed after 2^31 requests;
+ * - an unknown error code crashed the process;
+ * - it re-registered all watches in one request, which servers reject above 1 MiB.
+ * @param refused is called when a server accepts a connection and closes it without completing the handshake.
+ */
+export function guardedClient(
+  servers: string,
+  sessionTimeoutMs: number,
+  refused: () => void = () => undefined,
+): GuardedClient {
+  const library = zookeeper as unknown as Library;
+  const { STATES } = connectionManager as { STATES: States };
+  const exceptions = exception as ExceptionModule;
+  tolerateUnknownCodes(exceptions);
+  const client = library.createClient(servers, {
+    sessionTimeout: sessionTimeoutMs,
+    spinDelay: spinDelayMs,
+    // A retry would repeat creates that may have taken effect.
+    retries: 0,
+  });
+  const connection = (client as unknown as { connectionManager: ConnectionManager }).connectionManager;
+  checkFields(connection);
+  boundHandshake(connection, STATES);
+  failUnsentOnClose(connection, STATES, exceptions);
+  wrapXids(connection);
+  splitWatches(connection);
+  reportRefusals(connection, STATES, refused);
+  return {
+    client,
+    reconnect: () => connection.socket?.destroy(),
+    abandon: () => {
+      connection.connect = () => undefined;
+      // An attempt may be scheduled already, and would resume the session.
+      connection.onSocketConnected = () => connection.socket?.destroy();
+      connection.socket?.destroy();
+    },
+  };
+}
+
+/** In another version the fields may differ, and the patches would silently do nothing. */
+function checkFields(connection: ConnectionManager): void {
+  const wanted = ["onSocketConnected", "onSocketClosed", "onPacketQueueReadable"] as const;
+  const hasAllFields =
+    wanted.every((name) => typeof connection[name] === "function") &&
+    Array.isArray(connection.packetQueue?.queue) &&
+    typeof connection.xid === "number" &&
+    connection.pendingBuffer === null;
+  if (!hasAllFields) throw new Error("node-zookeeper-client must be version 1.1.3");
+}
+
+/** The library stops its timer once TCP connects. Extend the timeout to the server's first response. */
+function boundHandshake(connection: ConnectionManager, states: States): void {
+  const connected = connection.onSocketConnected;
+  connection.onSocketConnected = () => {
+    connected.call(connection);
+    const { socket } = connection;
+    const timer = setTimeout(() => {
+      if (connection.socket === socket && connection.state === states.CONNECTING) socket?.destroy();
+    }, connection.connectTimeout);
+    timer.unref();
+  };
+}
+
+function splitWatches(connection: ConnectionManager): void {
+  const restorer = new WatchRestorer();
+  const connected = connection.onSocketConnected;
+  connection.onSocketConnected = () => {
+    connected.call(connection);
+    restorer.split(connection.packetQueue.queue, connection.chrootPath);
+  };
+}
+
+function reportRefusals(connection: ConnectionManager, states: States, refused: () => void): void {
+  const { onSocketConnected: connected, onSocketClosed: closed } = connection;
+  let wasAccepted = false;
+  connection.onSocketConnected = () => {
+    wasAccepted = true;
+    connected.call(connection);
+  };
+  connection.onSocketClosed = (hasError) => {
+    if (wasAccepted && connection.state === states.CONNECTING) refused();
+    wasAccepted = false;
+    closed.call(connection, hasError);
+  };
+}
+
+function failUnsentOnClose(connection: ConnectionManager, states: States, exceptions: ExceptionModule): void {
+  const closed = connection.onSocketClosed;
+  connection.onSocketClosed = (hasError) => {
+    const expired = connection.state === states.SESSION_EXPIRED;
+    connection.pendingBuffer = null;
+    closed.call(connection, hasError);
+    if (connection.state !== states.CLOSED) return;
+    const unsent = connection.packetQueue.queue.splice(0);
+    const code = expired ? exceptions.SESSION_EXPIRED : exceptions.CONNECTION_LOSS;
+    for (const { callback } of unsent) callback?.(exceptions.create(code));
+  };
+}
+
+function wrapXids(connection: ConnectionManager): void {
+  const send = connection.onPacketQueueReadable;
+  connection.onPacketQueueReadable = () => {
+    if (connection.xid > xidMax) connection.xid = 1;
+    send.call(connection);
+  };
+  // The library bound its own function to the queue.
+  connection.packetQueue.removeAllListeners("readable");
+  connection.packetQueue.on("readable", () => connection.onPacketQueueReadable());
+}
+
+/** The library shares its error codes between all clients, so this patch is applied only once. */
+function tolerateUnknownCodes(exceptions: ExceptionModule & { guarded?: boolean }): void {
+  if (exceptions.guarded === true) return;
+  exceptions.guarded = true;
+  const { create } = exceptions;
+  exceptions.create = (code) => {
+    try {
+      return create.call(exceptions, code);
+    } catch {
+      const error = create.call(exceptions, exceptions.SYSTEM_ERROR);
+      return Object.assign(error, { code, message: `the server refused with code ${code}` });
+    }
+  };
+}
+
+/** The library treats version 0 as unset, which would make a conditional write unconditional. */
+export function setVersion(transaction: Transaction, version: number): void {
+  const { ops } = transaction as unknown as { ops: { version: number }[] };
+  const last = ops.at(-1);
+  if (last !== undefined) last.version = version;
+}

@@ -1,0 +1,385 @@
+import type { Client, Event, Stat } from "node-zookeeper-client";
+import type { Done } from "../../../core/base/task.ts";
+import type { Micros } from "../../../core/base/units.ts";
+import { millisecond } from "../../../core/base/units.ts";
+import type { Clock, Timer } from "../../../core/io/clock.ts";
+import type {
+  Metadata,
+  MetadataOperation,
+  MetadataResult,
+  NodeKind,
+  SessionState,
+  Watch,
+  Znode,
+  ZnodeStat,
+} from "../../../core/io/metadata.ts";
+import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../../core/io/metadata.ts";
+import { createFlags, errors } from "../../../core/metadata/codes.ts";
+import type { Turns } from "../../base/turn.ts";
+import type { GuardedClient } from "./guarded-client.ts";
+import { guardedClient, setVersion } from "./guarded-client.ts";
+import { faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
+import { ZookeeperWatches } from "./zookeeper-watches.ts";
+
+export interface ZookeeperMetadataOptions {
+  /** A comma-separated list of `host:port`. */
+  readonly servers: string;
+  readonly sessionTimeoutMs: number;
+}
+
+const flags: { readonly [kind in NodeKind]: number } = {
+  persistent: createFlags.persistent,
+  ephemeral: createFlags.ephemeral,
+  "persistent-sequential": createFlags.persistentSequential,
+  "ephemeral-sequential": createFlags.ephemeralSequential,
+};
+
+/** A failing write goes through the log like any other, so later reads see every write before it. */
+const barrierPath = "/zookeeper/quorumlog-nothing";
+
+type Watcher = (event: Event) => void;
+/** The library's errors have a code, but not all are typed as `Error`. */
+type Settle<T> = (error: unknown, value: T) => void;
+
+/**
+ * The metadata port, implemented with node-zookeeper-client for our ensemble or Apache's. An expired session
+ * is replaced automatically.
+ */
+export class ZookeeperMetadata implements Metadata {
+  private readonly options: ZookeeperMetadataOptions;
+  private readonly clock: Clock;
+  private readonly turns: Turns;
+  private readonly listeners = new Set<(state: SessionState) => void>();
+  private readonly watches: ZookeeperWatches;
+  private current: GuardedClient;
+  private connected = false;
+  private closed = false;
+  /** Pending calls, as functions that fail them. */
+  private readonly calls = new Set<(fault: MetadataFault) => void>();
+  /**
+   * The send time of the latest request that got a response. The servers have heard from this session since
+   * then.
+   */
+  private heardAt: Micros;
+  private probe: Timer | undefined;
+
+  constructor(options: ZookeeperMetadataOptions, clock: Clock, turns: Turns) {
+    this.options = options;
+    this.clock = clock;
+    this.turns = turns;
+    this.watches = new ZookeeperWatches(turns);
+    this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
+    this.current = this.begin();
+    this.keepAlive();
+  }
+
+  private get sessionTimeout(): Micros {
+    const client = this.current.client as Client & { getSessionTimeout(): number };
+    return client.getSessionTimeout() * millisecond;
+  }
+
+  // ---- Session
+
+  private begin(): GuardedClient {
+    let hasSession = false;
+    const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, () => {
+      this.turns.enter();
+      // Servers that were restored from a backup reject a client that has seen a later zxid, and never report
+      // its session as expired.
+      if (hasSession && this.current === guarded && this.clock.monotonic() > this.leaseUntil())
+        this.expired(guarded);
+    });
+    const { client } = guarded;
+    const on = (event: string, handle: () => void): void => {
+      client.on(event, () => {
+        this.turns.enter();
+        if (this.current === guarded) handle();
+      });
+    };
+    on("connected", () => {
+      hasSession = true;
+      this.connected = true;
+      // Only a response from now on renews the lease. Until then the session may have expired.
+      this.ping();
+      this.notify("connected");
+    });
+    on("disconnected", () => {
+      if (!this.connected) return;
+      this.connected = false;
+      if (!this.closed) this.notify("suspended");
+    });
+    on("expired", () => this.expired(guarded));
+    client.connect();
+    return guarded;
+  }
+
+  private expired(old: GuardedClient): void {
+    this.connected = false;
+    if (!this.closed) this.current = this.begin();
+    old.abandon();
+    this.endCalls("session-expired");
+    this.watches.end();
+    this.notify("expired");
+  }
+
+  private notify(state: SessionState): void {
+    for (const listener of [...this.listeners]) this.clock.soon(() => listener(state));
+  }
+
+  /**
+   * Pings the server periodically, and reconnects if it has not responded for two thirds of the session
+   * timeout.
+   */
+  private keepAlive(): void {
+    const now = this.clock.monotonic();
+    this.probe = this.clock.at(now + this.sessionTimeout / 6, () => {
+      if (this.closed) return;
+      const silence = this.clock.monotonic() - this.heardAt;
+      if (this.connected && silence > (this.sessionTimeout * 2) / 3) this.current.reconnect();
+      else if (this.connected && silence > this.sessionTimeout / 6) this.ping();
+      this.keepAlive();
+    });
+  }
+
+  private ping(): void {
+    this.call<Stat>(
+      "/",
+      (client, settle) => client.exists("/", settle),
+      () => undefined,
+    );
+  }
+
+  leaseUntil(): Micros {
+    return this.heardAt + this.sessionTimeout;
+  }
+
+  onSession(listener: (state: SessionState) => void): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  /** Stops without notifying the servers, like a killed process. The session lasts until it times out. */
+  simulateCrash(): void {
+    this.closed = true;
+    this.probe?.cancel();
+    this.current.abandon();
+  }
+
+  close(done: Done<void>): void {
+    const { current, connected } = this;
+    const first = !this.closed;
+    this.closed = true;
+    this.probe?.cancel();
+    if (!first || !connected) {
+      if (first) current.abandon();
+      return this.clock.soon(() => {
+        this.endCalls();
+        done(undefined, undefined);
+      });
+    }
+    let finished = false;
+    const end = (): void => {
+      if (finished) return;
+      finished = true;
+      timer.cancel();
+      current.abandon();
+      this.watches.end();
+      this.endCalls();
+      done(undefined, undefined);
+    };
+    const timer = this.clock.at(this.clock.monotonic() + this.sessionTimeout / 3, end);
+    current.client.once("disconnected", () => {
+      this.turns.enter();
+      this.clock.soon(end);
+    });
+    current.client.close();
+  }
+
+  /**
+   * Fails all pending calls. Without a connection nothing else would, and their timers would keep the process
+   * alive for a session timeout.
+   */
+  private endCalls(code: "closed" | "session-expired" = "closed"): void {
+    for (const end of [...this.calls]) end(new MetadataFault(code, "/"));
+  }
+
+  // ---- Calls
+
+  /** Makes one library call. `done` runs exactly once, in a later turn, and within the session timeout. */
+  private call<T>(path: string, make: (client: Client, settle: Settle<T>) => void, done: Done<T>): void {
+    const refuse = (fault: MetadataFault): void => this.clock.soon(() => done(fault, undefined as never));
+    if (this.closed) return refuse(new MetadataFault("closed", path));
+    if (this.calls.size >= metadataCallsMax) return refuse(new MetadataFault("busy", path));
+    const startedAt = this.clock.monotonic();
+    const end = (fault: MetadataFault): void => settle(fault, undefined as never);
+    this.calls.add(end);
+    let isSynchronous = true;
+    const settle = (error: unknown, value: T): void => {
+      if (!this.calls.delete(end)) return;
+      timer.cancel();
+      const fault = error === null || error === undefined ? undefined : faultOf(path, error);
+      const hasResponse = fault === undefined || !localFaults.has(fault.code);
+      if (hasResponse && startedAt > this.heardAt) this.heardAt = startedAt;
+      if (isSynchronous) this.clock.soon(() => done(fault, value));
+      else done(fault, value);
+    };
+    const timer = this.clock.at(startedAt + this.sessionTimeout, () =>
+      end(new MetadataFault("connection-lost", path)),
+    );
+    try {
+      make(this.current.client, (error, value) => {
+        this.turns.enter();
+        settle(error, value);
+      });
+    } catch (cause) {
+      // The library validates paths with assertions.
+      settle(new MetadataFault("bad-arguments", path, -1, cause), undefined as never);
+    }
+    isSynchronous = false;
+  }
+
+  create(path: string, data: Uint8Array, kind: NodeKind, done: Done<string>): void {
+    if (this.tooLarge(path, data.length, done)) return;
+    this.call<string>(
+      path,
+      (client, settle) => client.create(path, bufferOf(data), flags[kind], settle),
+      done,
+    );
+  }
+
+  /** A read that may set a watch. The watch is removed if the read fails. */
+  private read<T>(
+    path: string,
+    watch: Watch | undefined,
+    make: (client: Client, settle: Settle<T>, watcher: Watcher | undefined) => void,
+    done: Done<T>,
+  ): void {
+    const watching = this.watches.add(path, watch);
+    this.call<T>(
+      path,
+      (client, settle) => make(client, settle, watching?.watcher),
+      (error, value) => {
+        if (error !== undefined) this.watches.drop(watching);
+        done(error, value);
+      },
+    );
+  }
+
+  get(path: string, done: Done<Znode>, watch?: Watch): void {
+    const make = (client: Client, settle: Settle<Znode>, watcher: Watcher | undefined): void => {
+      const onResponse = (error: unknown, data: Buffer | undefined, stat: Stat): void =>
+        settle(error, error ? (undefined as never) : { data: bytesOf(data), stat: statOf(stat) });
+      if (watcher === undefined) client.getData(path, onResponse);
+      else client.getData(path, watcher, onResponse);
+    };
+    this.read(path, watch, make, done);
+  }
+
+  exists(path: string, done: Done<ZnodeStat | undefined>, watch?: Watch): void {
+    const make = (
+      client: Client,
+      settle: Settle<ZnodeStat | undefined>,
+      watcher: Watcher | undefined,
+    ): void => {
+      const onResponse = (error: unknown, stat: Stat | null): void =>
+        settle(error, stat ? statOf(stat) : undefined);
+      if (watcher === undefined) client.exists(path, onResponse);
+      else client.exists(path, watcher, onResponse);
+    };
+    this.read(path, watch, make, done);
+  }
+
+  children(path: string, done: Done<readonly string[]>, watch?: Watch): void {
+    const make = (client: Client, settle: Settle<readonly string[]>, watcher: Watcher | undefined): void => {
+      const onResponse = (error: unknown, names: string[] | undefined): void =>
+        settle(error, names === undefined ? [] : [...names].sort());
+      if (watcher === undefined) client.getChildren(path, onResponse);
+      else client.getChildren(path, watcher, onResponse);
+    };
+    this.read(path, watch, make, done);
+  }
+
+  set(path: string, data: Uint8Array, version: number, done: Done<ZnodeStat>): void {
+    if (this.tooLarge(path, data.length, done)) return;
+    const write = (client: Client, settle: Settle<ZnodeStat>): void =>
+      client.setData(path, bufferOf(data), version, (error, stat) =>
+        settle(error, error ? (undefined as never) : statOf(stat)),
+      );
+    this.call<ZnodeStat>(path, write, done);
+  }
+
+  remove(path: string, version: number, done: Done<void>): void {
+    const write = (client: Client, settle: Settle<void>): void =>
+      client.remove(path, version, (error) => settle(error, undefined));
+    this.call<void>(path, write, done);
+  }
+
+  multi(operations: readonly MetadataOperation[], done: Done<readonly MetadataResult[]>): void {
+    const [first] = operations;
+    if (first === undefined) return this.clock.soon(() => done(undefined, []));
+    let bytes = 0;
+    for (const one of operations) bytes += one.path.length + ("data" in one ? one.data.length : 0);
+    if (this.tooLarge(first.path, bytes, done)) return;
+    const write = (client: Client, settle: Settle<readonly MetadataResult[]>): void => {
+      const transaction = client.transaction();
+      for (const one of operations) {
+        if (one.type === "create") transaction.create(one.path, bufferOf(one.data), flags[one.kind]);
+        else if (one.type === "set") transaction.setData(one.path, bufferOf(one.data));
+        else if (one.type === "remove") transaction.remove(one.path);
+        else transaction.check(one.path);
+        if (one.type !== "create") setVersion(transaction, one.version);
+      }
+      transaction.commit((error, results: readonly Outcome[] | undefined) => {
+        if (error) return settle(multiFault(operations, error, results ?? []), []);
+        settle(
+          null,
+          operations.map((one, at) => resultOf(one, results?.[at])),
+        );
+      });
+    };
+    this.call<readonly MetadataResult[]>(first.path, write, done);
+  }
+
+  sync(path: string, done: Done<void>): void {
+    const write = (client: Client, settle: Settle<void>): void =>
+      client.setData(barrierPath, Buffer.alloc(0), -1, (error) => {
+        const code = (error as { code?: number } | null)?.code;
+        settle(code === errors.noNode ? null : error, undefined);
+      });
+    this.call<void>(path, write, done);
+  }
+
+  private tooLarge<T>(path: string, bytes: number, done: Done<T>): boolean {
+    if (bytes <= metadataBytesMax) return false;
+    this.clock.soon(() => done(new MetadataFault("too-large", path), undefined as never));
+    return true;
+  }
+}
+
+/** Errors that do not come from a server's response. */
+const localFaults: ReadonlySet<string> = new Set([
+  "connection-lost",
+  "session-expired",
+  "closed",
+  "bad-arguments",
+]);
+
+interface Outcome {
+  readonly err?: number;
+  readonly path?: string;
+  readonly stat?: Stat;
+}
+
+function resultOf({ type }: MetadataOperation, outcome: Outcome | undefined): MetadataResult {
+  if (type === "create") return { type, path: outcome?.path ?? "" };
+  if (type === "set") return { type, stat: statOf(outcome?.stat as Stat) };
+  return { type };
+}
+
+function bufferOf(data: Uint8Array): Buffer {
+  return Buffer.from(data.buffer, data.byteOffset, data.length);
+}
+
+function bytesOf(data: Buffer | undefined | null): Uint8Array {
+  return data ? new Uint8Array(data) : new Uint8Array(0);
+}

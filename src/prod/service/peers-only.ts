@@ -1,0 +1,29 @@
+import type { PeerAddress } from "../../core/node/config.ts";
+import { nodesAt } from "../client/tls-options.ts";
+import type { ServerTls } from "../log/config.ts";
+import { AccessControl } from "../tls/access-control.ts";
+import { contextOf } from "../tls/tls-files.ts";
+import type { NetworkOptions } from "./network.ts";
+
+/**
+ * TLS options for a group whose log only its own nodes access. Clients use another protocol, on other ports.
+ * @param peers a function, because members and their addresses change.
+ */
+export function peersOnly(
+  tls: ServerTls | undefined,
+  peers: () => readonly PeerAddress[],
+): Pick<NetworkOptions, "dial" | "listen"> {
+  if (tls === undefined) return {};
+  const { material } = tls;
+  const accessControl = new AccessControl({
+    acceptsPeers: true,
+    clientAuth: true,
+    authorise: (identity) => identity?.roles.includes("node") === true,
+    whyRefused: (who) =>
+      `this peer port accepts only a node's certificate, not that of ${who}. Pass a node's with --tls-cert and --tls-key`,
+  });
+  return {
+    dial: { context: contextOf(material), nodeAt: nodesAt(peers) },
+    listen: { material, accessControl },
+  };
+}

@@ -1,0 +1,121 @@
+import { constants } from "node:crypto";
+import type * as net from "node:net";
+import type { Server, TLSSocket } from "node:tls";
+import { createServer } from "node:tls";
+import type { Presented } from "./access-control.ts";
+import type { TlsMaterial } from "./tls-files.ts";
+import { identityOf } from "./tls-identity.ts";
+
+const handshakeMsMax = 5_000;
+
+export interface TlsAcceptorEvents {
+  secured(socket: net.Socket): void;
+  /** The handshake failed: the remote end rejected this node's certificate, or uses another TLS version. */
+  failed(why: string, from: string): void;
+}
+
+/**
+ * The server side of TLS handshakes. A client with an invalid certificate, or none, completes the handshake
+ * and gets an explanation on its first call, because a TLS alert tells the user nothing.
+ */
+export class TlsAcceptor {
+  private readonly server: Server;
+  private readonly presented = new Map<string, Presented>();
+  /** Connections with a handshake in progress, by remote address. */
+  private readonly handshaking = new Map<string, net.Socket>();
+
+  constructor({ ca, cert, key }: TlsMaterial, events: TlsAcceptorEvents) {
+    this.server = createServer(
+      {
+        ca,
+        cert,
+        key,
+        minVersion: "TLSv1.3",
+        // A session ticket would admit a client based on a certificate that was verified long ago.
+        secureOptions: constants.SSL_OP_NO_TICKET,
+        requestCert: true,
+        rejectUnauthorized: false,
+        ALPNProtocols: ["h2"],
+        handshakeTimeout: handshakeMsMax,
+      },
+      (socket) => {
+        this.handshaking.delete(addressOf(socket));
+        this.remember(socket, presentedBy(socket));
+        events.secured(socket);
+      },
+    );
+    this.server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
+      // A client that simply disconnected is not a handshake failure.
+      if (error.code !== "ECONNRESET") events.failed(error.message, socket.remoteAddress ?? "");
+      socket.destroy();
+    });
+  }
+
+  /** Accepts a connection that begins with a TLS handshake. */
+  accept(socket: net.Socket): void {
+    const address = addressOf(socket);
+    // The socket has already closed.
+    if (socket.remoteAddress === undefined) return void socket.destroy();
+    this.handshaking.set(address, socket);
+    socket.once("close", () => {
+      if (this.handshaking.get(address) === socket) this.handshaking.delete(address);
+    });
+    this.server.emit("connection", socket);
+  }
+
+  /** The number of tracked connections. */
+  get size(): number {
+    return this.handshaking.size + this.presented.size;
+  }
+
+  /** Aborts the handshakes in progress. */
+  close(): void {
+    for (const socket of this.handshaking.values()) socket.destroy();
+  }
+
+  /** What the remote end presented. `address` includes the port, as gRPC reports it. */
+  of(address: string): Presented {
+    return this.presented.get(address) ?? { fault: "this connection is closed" };
+  }
+
+  /** @param socket is tracked until it closes. */
+  remember(socket: net.Socket, presented: Presented): void {
+    const address = addressOf(socket);
+    this.presented.set(address, presented);
+    socket.once("close", () => {
+      // Another connection may have reused the address by now.
+      if (this.presented.get(address) === presented) this.presented.delete(address);
+    });
+  }
+}
+
+/** The remote address of a connection, in gRPC's format. */
+export function addressOf(socket: net.Socket): string {
+  return `${socket.remoteAddress}:${socket.remotePort}`;
+}
+
+function presentedBy(socket: TLSSocket): Presented {
+  const certificate = socket.getPeerCertificate();
+  const { subject } = certificate as Partial<typeof certificate>;
+  if (subject === undefined) return {};
+  if (socket.authorized) return { identity: identityOf(subject) };
+  const error = socket.authorizationError as unknown;
+  return { fault: `the presented certificate was rejected: ${refusalText(error)}` };
+}
+
+/** Explains OpenSSL's error codes. */
+function refusalText(error: unknown): string {
+  const code = String(
+    error instanceof Error ? ((error as NodeJS.ErrnoException).code ?? error.message) : error,
+  );
+  const descriptions: { readonly [code: string]: string } = {
+    CERT_HAS_EXPIRED: "it has expired; renew it (quorumlog certs --renew)",
+    CERT_NOT_YET_VALID: "it is not valid yet; is a clock wrong?",
+    DEPTH_ZERO_SELF_SIGNED_CERT: "it is self-signed, and is not in this node's tlsCa",
+    SELF_SIGNED_CERT_IN_CHAIN: "its CA is not in this node's tlsCa",
+    UNABLE_TO_GET_ISSUER_CERT: "its CA is not in this node's tlsCa",
+    UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its CA is not in this node's tlsCa",
+    UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its CA is not in this node's tlsCa",
+  };
+  return descriptions[code] ?? code;
+}

@@ -1,0 +1,71 @@
+import type { AppendEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
+import { membersOf } from "../../../core/raft/members.ts";
+import type { Checker, Report } from "../checker.ts";
+import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import type { VoterList } from "../model/voter-lists.ts";
+
+/**
+ * A leader changes the membership one step at a time. It has committed an entry of its own term and the
+ * previous membership, and the new one adds or removes at most one vote. Otherwise two majorities might not
+ * overlap. Source: dissertation §4.1, and its 2015 correction.
+ */
+export class ValidMembershipChange implements Checker {
+  readonly name = "lawful-members";
+  readonly kinds: readonly TraceKind[] = ["append"];
+  private readonly report: Report;
+  private readonly model: ClusterModel;
+
+  constructor(report: Report, model: ClusterModel) {
+    this.report = report;
+    this.model = model;
+  }
+
+  onEvent(event: TraceEvent): void {
+    if (event.kind !== "append") return;
+    const leader = this.model.of(event);
+    if (leader.role !== "leader") return;
+    for (const entry of event.entries)
+      if (entry.term === leader.term && membersOf(entry) !== undefined)
+        this.check(event, leader, entry.index);
+  }
+
+  private check(event: AppendEvent, leader: Member, index: number): void {
+    const [list, before] = leader.group.lists.in(leader).filter((one) => one.index <= index);
+    if (list === undefined || before === undefined || list.index !== index) return;
+    const { commitIndex } = leader;
+    if (before.index > commitIndex)
+      this.fail(
+        event,
+        "before the previous change was committed",
+        `That change is at index ${before.index}.`,
+      );
+    else if (leader.termAt(commitIndex) !== leader.term)
+      this.fail(
+        event,
+        "before it had committed an entry of its own term",
+        "It may not know the latest membership.",
+      );
+    else if (votesApart(list, before) > 1)
+      this.fail(event, "by more than one vote", `${describe(before)} became ${describe(list)}.`);
+  }
+
+  private fail({ node, group, term }: AppendEvent, how: string, explanation: string): void {
+    this.report.fail({
+      checker: this.name,
+      kind: "safety",
+      message: `${node}, the leader of term ${term}, changed the members of ${group} ${how}`,
+      explanation,
+    });
+  }
+}
+
+function votesApart(one: VoterList, other: VoterList): number {
+  const shared = one.votes.filter(({ member, directory }) =>
+    other.votes.some((vote) => vote.member === member && vote.directory === directory),
+  ).length;
+  return one.votes.length + other.votes.length - 2 * shared;
+}
+
+function describe({ votes }: VoterList): string {
+  return votes.map(({ member, directory }) => `${member.node} (${directory})`).join(", ");
+}

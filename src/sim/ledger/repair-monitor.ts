@@ -1,0 +1,138 @@
+import type { Micros } from "../../core/base/units.ts";
+import { second } from "../../core/base/units.ts";
+import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { ServiceWorld } from "../service.ts";
+import type { RepairObserver } from "./bookies.ts";
+import { repair } from "./bookies.ts";
+import type { LedgerCluster } from "./ledger-cluster.ts";
+import { sessionTimeout } from "./ledger-cluster.ts";
+import type { EntryRef, LedgerRegistry } from "./ledger-registry.ts";
+
+/**
+ * A bookie that is partitioned from the metadata notices it within its session timeout, by a clock that may
+ * drift.
+ */
+const noticedWithin: Micros = 1.25 * sessionTimeout;
+/** An auditor may be paused between its decision and its write. */
+const decisionAgeMax: Micros = 10 * second;
+
+/** A period in which a bookie was not registered. */
+interface Absence {
+  readonly bookie: BookieId;
+  readonly from: Micros;
+  until: Micros | undefined;
+  /** The most bookies that were writable at one time during it. */
+  writableMax: number;
+}
+
+/** The entries that a bookie lost with its disk. */
+interface Loss {
+  entries: readonly EntryRef[];
+  /** When its registration first changed afterwards. No other bookie can know of the loss before that. */
+  visibleAt: Micros | undefined;
+}
+
+/**
+ * Checks that statuses do not claim copies that do not exist, and that repair fences no writer needlessly.
+ *
+ * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places
+ *   on it.
+ * - `none-lacking-is-true`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
+ *   any bookie.
+ * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
+ *   was registered.
+ */
+export class RepairMonitor implements RepairObserver {
+  private readonly world: ServiceWorld;
+  private readonly cluster: LedgerCluster;
+  private readonly register: LedgerRegistry;
+  private readonly losses = new Map<BookieId, Loss>();
+  private absences: Absence[] = [];
+
+  constructor(world: ServiceWorld, cluster: LedgerCluster, register: LedgerRegistry) {
+    this.world = world;
+    this.cluster = cluster;
+    this.register = register;
+    const available = `${cluster.root}/available/`;
+    cluster.ensemble.observe((path) => {
+      const bookie = path.slice(path.lastIndexOf("/") + 1);
+      if (path.startsWith(available) && bookie !== "readonly") this.registrationChanged(bookie);
+    });
+    cluster.onLostDisk = (bookie) =>
+      this.losses.set(bookie, { entries: register.settledOn(bookie), visibleAt: undefined });
+  }
+
+  private get now(): Micros {
+    return this.world.world.scheduler.now;
+  }
+
+  private registrationChanged(bookie: BookieId): void {
+    const { ensemble, root } = this.cluster;
+    const { now } = this;
+    const loss = this.losses.get(bookie);
+    if (loss !== undefined) loss.visibleAt ??= now;
+    const writable = [...ensemble.tree.childrenOf(`${root}/available`)].filter((name) => name !== "readonly");
+    const isRegistered =
+      writable.includes(bookie) || ensemble.view(`${root}/available/readonly/${bookie}`) !== undefined;
+    this.absences = this.absences.filter(({ until = now }) => now - until <= decisionAgeMax);
+    const current = this.absences.find((one) => one.bookie === bookie && one.until === undefined);
+    if (current !== undefined && isRegistered) current.until = now;
+    if (current === undefined && !isRegistered)
+      this.absences.push({ bookie, from: now, until: undefined, writableMax: 0 });
+    for (const absence of this.absences)
+      if (absence.until === undefined) absence.writableMax = Math.max(absence.writableMax, writable.length);
+  }
+
+  /** Rejoining closed the ledgers that were open, so the bookie must receive their entries too. */
+  rejoined(bookie: BookieId): void {
+    const loss = this.losses.get(bookie);
+    if (loss !== undefined) loss.entries = this.register.settledOn(bookie);
+  }
+
+  private missingOn(bookie: BookieId): string | undefined {
+    const watch = this.cluster.watch(bookie);
+    const missing = this.losses
+      .get(bookie)
+      ?.entries.find(
+        (one) => !watch.holds(one.ledgerId, one.entryId) && this.register.isPlacedOn(bookie, one),
+      );
+    return missing && `${bookie} lacks entry ${missing.entryId} of ledger ${missing.ledgerId}`;
+  }
+
+  status(bookie: BookieId, isReady: boolean, underReplicatedLedgers: number | undefined): void {
+    const own = isReady || underReplicatedLedgers === 0 ? this.missingOn(bookie) : undefined;
+    if (own !== undefined && isReady)
+      this.fail("ready-has-its-copies", `${own}, but reports that it is ready`);
+    if (underReplicatedLedgers !== 0) return;
+    for (const [other, { visibleAt = this.now }] of this.losses) {
+      const missing =
+        other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
+      if (missing !== undefined)
+        this.fail(
+          "none-lacking-is-true",
+          `${missing}, but ${bookie} reports that no ledger is under-replicated`,
+        );
+    }
+  }
+
+  fences(auditor: BookieId, path: string, metadata: LedgerMetadata): void {
+    const { bookies } = lastFragment(metadata);
+    const { now } = this;
+    const isJustified = this.absences.some(
+      ({ bookie, from, until = now, writableMax }) =>
+        bookies.includes(bookie) &&
+        now - until <= decisionAgeMax &&
+        until - from >= 0.9 * (repair.lostAfter + repair.openLedgerGrace) &&
+        writableMax >= metadata.ensembleSize,
+    );
+    if (isJustified) return;
+    const text = `${auditor} fences ${path}, though none of ${bookies.join(", ")} was lost while there was a spare bookie`;
+    this.fail("no-needless-fence", text);
+  }
+
+  private fail(checker: string, message: string): void {
+    const explanation = "Operators rely on this to replace the next disk, and writers to keep writing.";
+    this.world.fail({ checker, kind: "safety", message, explanation });
+  }
+}

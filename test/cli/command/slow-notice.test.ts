@@ -1,0 +1,34 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { expect } from "chai";
+import { withSlowNotice } from "#cli/command/slow-notice";
+
+describe("a command that waits", () => {
+  it("says so on a terminal", async () => {
+    const said = await new Promise<string>((resolve) => {
+      const to = { isTTY: true, write: resolve };
+      // The call ends only once something was said.
+      void withSlowNotice(
+        () => "waiting",
+        () => new Promise<void>(() => undefined),
+        { to, afterMs: 0 },
+      );
+    });
+    expect(said).to.equal("waiting\n");
+  });
+
+  it("is silent elsewhere, where there is nothing to tell, and once it has ended", async () => {
+    const said: string[] = [];
+    const write = (text: string): number => said.push(text);
+    // Timers of the same length end in the order in which they began.
+    const late = (): Promise<void> => pause(1);
+    await withSlowNotice(() => "waiting", late, { to: { write }, afterMs: 0 });
+    await withSlowNotice(() => undefined, late, { to: { isTTY: true, write }, afterMs: 0 });
+    const ended = await withSlowNotice(
+      () => "waiting",
+      async () => 7,
+      { to: { isTTY: true, write }, afterMs: 0 },
+    );
+    await late();
+    expect([ended, said]).to.deep.equal([7, []]);
+  });
+});

@@ -1,0 +1,64 @@
+import { expect } from "chai";
+import type { NodeId } from "#core/base/brand";
+import type { MembershipChangerOptions } from "#core/node/membership/membership-changer";
+import { MembershipChanger } from "#core/node/membership/membership-changer";
+
+const nodes = ["n0", "n1", "n2"] as NodeId[];
+
+/** The roster of n0 in a group whose log names no members, led by `leader`; n2 runs an older build. */
+function rosterUnder(leader: string, votes = true): MembershipChanger {
+  const hello = (node: NodeId) => ({
+    incarnation: node,
+    stage: "active",
+    versionHigh: node === "n2" ? 1 : 2,
+  });
+  const view = {
+    role: leader === "n0" ? "leader" : "follower",
+    leader,
+    progress: () => undefined,
+    lastIndex: 3,
+  };
+  return new MembershipChanger({
+    self: nodes[0],
+    configured: nodes.map((node) => ({ node, address: `${node}:1` })),
+    clock: { monotonic: () => 0 },
+    view,
+    identities: {
+      directoryId: "n0",
+      isVoter: votes,
+      latestHello: hello,
+      pinned: (node: NodeId) => node,
+      allSupport: () => false,
+      duplicates: { duplicateOf: () => undefined, refusalBy: () => undefined },
+    },
+    lagMax: 0,
+    applied: () => undefined,
+    groupFormat: () => 1,
+    isLeader: () => leader === "n0",
+  } as unknown as MembershipChangerOptions);
+}
+
+function refusalOf(roster: MembershipChanger): string {
+  let told = "";
+  roster.change({ kind: "remove", node: nodes[1] as NodeId }, (error) => {
+    told = `${(error as { code?: string } | undefined)?.code}: ${error?.message}`;
+  });
+  return told;
+}
+
+describe("a group with a node of an older build", () => {
+  it("refuses to change its members, and names whom to upgrade, whoever leads", () => {
+    for (const leader of ["n0", "n2"])
+      expect(refusalOf(rosterUnder(leader))).to.match(/^wrong-version: .*: upgrade n2$/);
+  });
+
+  it("leaves it to the leader to tell of the members, unless that one runs the older build", () => {
+    expect(refusalOf(rosterUnder("n1"))).to.match(/^not-leader/);
+    expect([
+      rosterUnder("n0").reportsStatus,
+      rosterUnder("n1").reportsStatus,
+      rosterUnder("n2").reportsStatus,
+    ]).to.deep.equal([true, false, true]);
+    expect(rosterUnder("n2", false).reportsStatus, "one without a vote knows too little").to.equal(false);
+  });
+});

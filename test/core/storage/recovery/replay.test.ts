@@ -1,0 +1,116 @@
+import { expect } from "chai";
+import { identity, makeEntries, smallOptions, TestLog } from "#bench/storage/log-script";
+import { MemoryDisk } from "#bench/storage/memory-disk";
+import type { Entry } from "#core/base/entry";
+import { emptyLogEnd } from "#core/base/entry";
+import { openStore } from "#core/storage/recovery/open-store";
+
+const none = (): void => undefined;
+
+/** Indexes that are handed on while the log is opened; at most `wanted` of them. */
+function replayed(disk: MemoryDisk, wanted = Number.POSITIVE_INFINITY): { seen: number[]; told: number } {
+  const seen: number[] = [];
+  let told = -2;
+  const replay = ({ index }: Entry): boolean => {
+    if (seen.length >= wanted) return false;
+    seen.push(index);
+    return true;
+  };
+  const events = { synced: none, saved: none, failed: none, replay };
+  openStore(
+    disk,
+    smallOptions,
+    () => identity,
+    events,
+    (error, opened) => {
+      if (error !== undefined) throw error;
+      told = opened.recovered.replayed;
+    },
+  );
+  disk.run();
+  return { seen, told };
+}
+
+/** Entries in batches of one, of which `committed` are committed; the log is idle then. */
+function written(count: number, committed: number): TestLog {
+  const log = new TestLog(new MemoryDisk());
+  for (const entry of makeEntries(emptyLogEnd, 1, new Array<number>(count).fill(900))) {
+    log.store.append([entry]);
+    log.disk.run();
+  }
+  log.store.committed(committed - 1);
+  log.store.markIdle();
+  log.disk.run();
+  return log;
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n);
+
+describe("what is committed is replayed while a log is opened", () => {
+  it("from the first entry on, and nothing that may still be cut", () => {
+    const { disk } = written(12, 9);
+    expect(replayed(disk.crashed(() => 0))).to.deep.equal({ seen: upTo(9), told: 8 });
+    expect(replayed(written(3, 0).disk.killed())).to.deep.equal({ seen: [], told: -1 });
+  });
+
+  it("as far as it is wanted, and not behind damage", () => {
+    const { disk } = written(12, 12);
+    expect(
+      replayed(
+        disk.crashed(() => 0),
+        5,
+      ),
+    ).to.deep.equal({ seen: upTo(5), told: 4 });
+    const hurt = disk.crashed(() => 0);
+    hurt.flip("g0/segment-0000000001", 4_096 + 64 + 60);
+    const { seen, told } = replayed(hurt);
+    expect(seen).to.deep.equal(upTo(told + 1));
+    expect(told).to.be.within(1, 10);
+  });
+
+  it("also of a log that was never idle, but for the segment in use", () => {
+    const log = new TestLog(new MemoryDisk());
+    makeEntries(emptyLogEnd, 1, new Array<number>(12).fill(900)).forEach((entry, index) => {
+      log.store.append([entry]);
+      log.disk.run();
+      log.store.committed(index);
+    });
+    const { told } = replayed(log.disk.killed());
+    expect(told).to.be.within(4, 10);
+  });
+
+  it("once a leader's own disk has what the others committed before", () => {
+    const log = new TestLog(new MemoryDisk());
+    log.store.committed(2);
+    log.store.append(makeEntries(emptyLogEnd, 1, [10, 10, 10]));
+    log.disk.run();
+    log.store.markIdle();
+    log.disk.run();
+    expect(replayed(log.disk.killed()).told).to.equal(2);
+  });
+
+  it("while it says how much of the files has been read", () => {
+    const told: (readonly [number, number])[] = [];
+    const events = { synced: none, saved: none, failed: none };
+    const progress = (readBytes: number, bytes: number): void => void told.push([readBytes, bytes]);
+    const disk = written(100, 100).disk.killed();
+    openStore(
+      disk,
+      smallOptions,
+      () => identity,
+      { ...events, progress },
+      (error) => {
+        if (error !== undefined) throw error;
+      },
+    );
+    disk.run();
+    expect(told.length).to.equal(100);
+    const read = told.map(([readBytes]) => readBytes);
+    expect(read).to.deep.equal([...new Set(read)].sort((a, b) => a - b));
+    const totals = [...new Set(told.map(([, bytes]) => bytes))];
+    expect(totals.length).to.equal(1);
+    // Behind the last entry there is at most the rest of its segment, and the one that comes next.
+    const [total] = totals as [number];
+    expect(read.at(-1)).to.be.within(total - 2 * smallOptions.segmentBytes, total);
+  });
+});

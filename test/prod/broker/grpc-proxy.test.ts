@@ -1,0 +1,157 @@
+import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { deflateSync, gunzipSync, gzipSync } from "node:zlib";
+import { expect } from "chai";
+import fc from "fast-check";
+import { mebibyte } from "#core/base/units";
+import { requests } from "#core/broker/codes";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { mutated, mutatedSequences, mutationsOf } from "../../core/broker/support/mutations.ts";
+import { textOf } from "../../core/broker/support/own-broker.ts";
+import { messageOf, messagingService, OwnCluster, receiveOf, validCalls } from "./support/own-cluster.ts";
+
+const ok = 20_000;
+
+describe("RocketMQ's gRPC endpoint", function () {
+  this.timeout(120_000);
+  let cluster: OwnCluster;
+  beforeEach(async () => {
+    cluster = await new OwnCluster().start();
+    cluster.connect();
+  });
+  afterEach(() => cluster.stop());
+
+  const send = async (...messages: object[]) => (await cluster.call("SendMessage", { messages }))[0];
+  const received = async (topic: string): Promise<string[]> =>
+    (await cluster.call("ReceiveMessage", receiveOf(topic))).flatMap(({ message }) =>
+      message ? [`${message.body}`] : [],
+    );
+
+  describe("with mutated requests", () => {
+    /** A call for a group of brokers that does not exist waits until the endpoint gives up, so calls run side by side. */
+    async function survives(calls: readonly (readonly [string, object])[]): Promise<void> {
+      const answered = calls.map(async ([method, request]) => {
+        let bytes: Buffer;
+        try {
+          bytes = messagingService[method].requestSerialize(request);
+        } catch {
+          // Protobuf has no way to send this type here.
+          return;
+        }
+        const [first] = await cluster.call(method, bytes);
+        const asksNothing =
+          method === "Telemetry" && !messagingService[method].requestDeserialize(bytes).settings;
+        if (!asksNothing) expect(first?.status?.code, method).to.be.at.least(ok);
+      });
+      await Promise.all(answered);
+      expect(cluster.contained).to.deep.equal([]);
+      expect((await send(messageOf("hello", {}, "other"))).status.code).to.equal(ok);
+      expect(await received("other")).to.deep.equal(["hello"]);
+    }
+
+    it("is given a valid request of every method to begin with", async () => {
+      expect(validCalls.map(([method]) => method)).to.have.members(Object.keys(messagingService));
+      await send(messageOf("first"));
+      for (const [method, request] of validCalls)
+        expect((await cluster.call(method, request))[0].status.code, method).to.equal(
+          method === "EndTransaction" ? 50_500 : ok,
+        );
+    });
+
+    it("answers every change of a single field, and works afterwards @slow", () =>
+      survives(
+        validCalls.flatMap(([method, request]) =>
+          mutationsOf(request).map((change) => [method, mutated(request, change)] as const),
+        ),
+      ));
+
+    it("answers random requests with several changes, and works afterwards @slow", () =>
+      survives(fc.sample(mutatedSequences(validCalls), 60).flat()));
+  });
+
+  it("keeps the order of a message group when a message has to be sent again", async () => {
+    cluster.broker.faults.push("pending-full");
+    const texts = ["one", "two", "three"];
+    const { status } = await send(...texts.map((text) => messageOf(text, { messageGroup: "m" })));
+    expect(status.code).to.equal(ok);
+    expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(texts);
+  });
+
+  it("stores nothing of a request with an invalid message, and reports mixed results per message", async () => {
+    const invalid = await send(messageOf("valid"), messageOf("long", { tag: "订".repeat(12_000) }));
+    expect([invalid.status.code, cluster.broker.pull("t").length]).to.deep.equal([43_101, 0]);
+    const mixed = await send(messageOf("stored"), messageOf("lost", {}, "unknown"));
+    expect([mixed, ...mixed.entries].map(({ status }) => status.code)).to.deep.equal([30_000, ok, 40_402]);
+  });
+
+  it("does not refuse a send that an earlier attempt may have stored", async () => {
+    cluster.broker.faults.push("outcome-unknown", "entry-too-large");
+    expect((await send(messageOf("uncertain"))).status.code).to.equal(50_400);
+    expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(["uncertain"]);
+  });
+
+  it("delivers the neighbours of a message that decompresses to more than gRPC carries", async () => {
+    cluster.broker.send("t", "before");
+    cluster.broker.ask(
+      requests.sendMessageV2,
+      { b: "t", e: "0", f: "1" },
+      deflateSync(Buffer.alloc(9 * mebibyte)),
+    );
+    cluster.broker.send("t", "after");
+    expect(await received("t")).to.deep.equal(["before", "after"]);
+  });
+
+  it("accepts a request of 8 MiB as sent, and of 16 MiB after decompression @slow", async () => {
+    const body = Buffer.alloc(3.5 * mebibyte);
+    const [plain, compressed] = [messageOf(body), messageOf(gzipSync(body), { bodyEncoding: 2 })];
+    const refused = await send(plain, plain, plain).catch((error) => error);
+    expect(refused.message).to.contain("RESOURCE_EXHAUSTED");
+    expect((await send(...Array(5).fill(compressed))).status.code).to.equal(41_301);
+    expect(cluster.broker.state.queue("t", 0).end).to.equal(0);
+    expect((await send(plain, plain, compressed, compressed)).status.code).to.equal(ok);
+  });
+
+  const sendCompressed = (body: Uint8Array, properties = "") =>
+    cluster.broker.ask(requests.sendMessageV2, { b: "t", e: "0", f: "1", i: properties }, deflateSync(body));
+
+  it("keeps a large body compressed for the Node.js client, which receives at most 4 MiB", async () => {
+    const large = Buffer.alloc(6 * mebibyte, "abc");
+    sendCompressed(large);
+    sendCompressed(Buffer.from("small"));
+    const messagesFor = async (language: string) =>
+      (await cluster.call("ReceiveMessage", receiveOf("t", language), { "x-mq-language": language })).flatMap(
+        ({ message }) => message ?? [],
+      );
+    const [plain] = await messagesFor("JAVA");
+    expect(large.equals(plain.body)).to.equal(true);
+    cluster.connect(undefined, { "grpc.max_receive_message_length": 4 * mebibyte });
+    const [{ body, systemProperties }, small] = await messagesFor("HTTP");
+    expect([systemProperties.bodyEncoding, `${small.body}`]).to.deep.equal([2, "small"]);
+    expect(large.equals(gunzipSync(body))).to.equal(true);
+    expect(systemProperties.bodyDigest.checksum).to.equal(
+      createHash("md5").update(body).digest("hex").toUpperCase(),
+    );
+  });
+
+  it("makes a dead letter of an undeliverable message at once, so that its queue moves on", async () => {
+    sendCompressed(Buffer.alloc(9 * mebibyte), "__SHARDINGKEY\u0001k");
+    cluster.broker.send("t", "same group", { __SHARDINGKEY: "k" });
+    cluster.broker.send("t", "no group");
+    expect(await received("t")).to.deep.equal([]);
+    for (let n = 0; n < 500 && cluster.broker.state.queue("%DLQ%g", 0).end === 0; n++) await sleep(10);
+    expect(await received("t")).to.deep.equal(["same group", "no group"]);
+    expect(cluster.broker.pull("%DLQ%g")).to.have.length(1);
+  });
+
+  it("has a client of brokers that keeps large requests in order, and no caller's buffer", async () => {
+    const client = new RemotingClient();
+    const body = new Uint8Array(3 * mebibyte);
+    const asked = [1, 2, 3, 4].map((n) =>
+      client.send(cluster.addresses.broker, requests.sendMessageV2, { b: "t", e: "0" }, body.fill(n), 60_000),
+    );
+    await Promise.all(asked).finally(() => client.close());
+    expect([0, 1, 2, 3].map((offset) => cluster.broker.pull("t", offset)[0]?.body[0])).to.deep.equal([
+      1, 2, 3, 4,
+    ]);
+  });
+});

@@ -1,0 +1,36 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import type { DiskFile } from "#core/io/disk";
+import { promised } from "#prod/copy/promised";
+import { OverlayDisk } from "#prod/ports/overlay-disk";
+
+describe("a directory that another process goes on changing", () => {
+  let root: string;
+  beforeEach(() => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-held-"));
+    fs.mkdirSync(path.join(root, "g0"));
+  });
+  afterEach(() => fs.rmSync(root, { recursive: true }));
+
+  it("is read as it was when it was held: bytes, lengths and names", async () => {
+    const file = path.join(root, "g0/one");
+    const before = Buffer.alloc(200_000);
+    before.write("first", 0);
+    before.write("last", 150_000);
+    fs.writeFileSync(file, before);
+    const disk = new OverlayDisk(root);
+    expect(disk.freezeList("g0")).to.deep.equal(["one"]);
+    disk.freezeFile("g0/one");
+
+    fs.writeFileSync(file, "other");
+    fs.writeFileSync(path.join(root, "g0/two"), "");
+    expect(await promised((done) => disk.list("g0", done))).to.deep.equal(["one"]);
+    const held = await promised<DiskFile>((done) => disk.open("g0/one", "existing", done));
+    expect(await promised<number>((done) => held.size(done))).to.equal(before.length);
+    const read = await promised<Uint8Array>((done) => held.read(0, before.length, done));
+    expect(before.equals(read)).to.equal(true);
+    await promised<void>((done) => held.close(done));
+  });
+});

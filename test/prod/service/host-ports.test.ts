@@ -1,0 +1,43 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import type { ConnectionEvents, Listener } from "#core/io/network";
+import { hostPorts } from "#prod/service/host-ports";
+import { freePort } from "../../support/free-ports.ts";
+
+const silent: ConnectionEvents = {
+  opened: () => undefined,
+  frame: () => undefined,
+  drained: () => undefined,
+  closed: () => undefined,
+};
+
+describe("the ports of this machine", () => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-ports-"));
+  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+
+  it("carry a service: a frame comes over the network, and stands on the disk", async () => {
+    const address = `127.0.0.1:${await freePort()}`;
+    const { disk, network } = hostPorts(directory);
+    let listener: Listener | undefined;
+    const written = new Promise<Error | undefined>((resolve) => {
+      const keep = (frame: Uint8Array): void =>
+        disk.open("frame", "new", (error, file) => {
+          if (error !== undefined) return resolve(error);
+          file.writeSynced(0, [frame], (failed) => file.close(() => resolve(failed)));
+        });
+      listener = network.listen(
+        address,
+        () => ({ ...silent, frame: keep }),
+        (refused) => refused && resolve(refused),
+      );
+    });
+    const client = hostPorts(directory).network.connect(address, "client", silent);
+    client.send(new TextEncoder().encode("a ticket, please"));
+    expect(await written).to.equal(undefined);
+    client.close();
+    listener?.close();
+    expect(fs.readFileSync(path.join(directory, "frame"), "utf8")).to.equal("a ticket, please");
+  });
+});

@@ -1,0 +1,94 @@
+import { expect } from "chai";
+import { nodeId } from "#core/base/brand";
+import type { Connection, ConnectionEvents, Network } from "#core/io/network";
+import { PeerReachability } from "#prod/service/peer-reachability";
+
+describe("which peers a node reaches", () => {
+  const address = "10.0.0.2:40911";
+  const ignored: ConnectionEvents = {
+    opened: () => undefined,
+    frame: () => undefined,
+    drained: () => undefined,
+    closed: () => undefined,
+  };
+  let peers = [{ node: nodeId("n1"), address }];
+  let now: number;
+  let lines: string[];
+  let events: ConnectionEvents;
+  let reach: PeerReachability;
+  let network: Network;
+
+  beforeEach(() => {
+    now = 0;
+    lines = [];
+    const logger = {
+      info: (_fields: unknown, text?: string) => lines.push(`info ${text}`),
+      warn: (_fields: unknown, text?: string) => lines.push(`warn ${text}`),
+    };
+    reach = new PeerReachability(
+      () => peers,
+      logger as never,
+      () => now,
+    );
+    const connection: Connection = { send: () => true, queuedBytes: () => 0, close: () => undefined };
+    network = reach.watch({
+      listen: () => ({ close: () => undefined }),
+      connect: (_address, _service, watching) => {
+        events = watching;
+        return connection;
+      },
+    });
+  });
+
+  const connected = (): readonly boolean[] => [...reach.peers()].map((peer) => peer.connected);
+  /** Dials as a node does, once a second, and is refused. */
+  const refuse = (seconds: number): void => {
+    for (let second = 0; second < seconds; second += 1) {
+      network.connect(address, "peer-control", ignored);
+      events.closed("refused");
+      now += 1_000;
+    }
+  };
+
+  it("tells once of a peer that stays away, and once of its return", () => {
+    refuse(10);
+    expect(connected()).to.deep.equal([false]);
+    expect(lines).to.deep.equal(["warn peer n1 has been unreachable for 3 s: refused"]);
+    network.connect(address, "peer-control", ignored);
+    events.opened();
+    expect(connected()).to.deep.equal([true]);
+    expect(lines.at(-1)).to.equal("info peer n1 is reachable again");
+  });
+
+  it("leaves no line of one that restarts", () => {
+    network.connect(address, "peer-control", ignored);
+    events.opened();
+    now = 60_000;
+    events.closed("reset");
+    expect(connected()).to.deep.equal([false]);
+    refuse(2);
+    network.connect(address, "peer-control", ignored);
+    events.opened();
+    expect([connected(), lines]).to.deep.equal([[true], []]);
+  });
+
+  it("knows the peers that the group has now", () => {
+    network.connect(address, "peer-control", ignored);
+    events.opened();
+    const before = peers;
+    peers = [...peers, { node: nodeId("n2"), address: "10.0.0.3:40911" }];
+    expect([...reach.peers()].map(({ peer, connected }) => [peer, connected])).to.deep.equal([
+      ["n1", true],
+      ["n2", false],
+    ]);
+    peers = before;
+    expect(connected()).to.deep.equal([true]);
+  });
+
+  it("counts a peer as away that the node gave up because it was silent", () => {
+    const connection = network.connect(address, "peer-control", ignored);
+    events.opened();
+    connection.close();
+    expect(connected()).to.deep.equal([false]);
+  });
+});

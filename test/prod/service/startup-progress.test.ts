@@ -1,0 +1,38 @@
+import { expect } from "chai";
+import { groupId } from "#core/base/brand";
+import type { GroupStatus, Opening } from "#core/node/status";
+import { progressText, withStartupProgress } from "#prod/service/startup-progress";
+
+describe("what a node says while it starts", () => {
+  it("is how much of its log it has read, in a unit that fits the whole", () => {
+    const mib = 2 ** 20;
+    expect(progressText({ readBytes: 0, bytes: 0 })).to.equal("it is opening its log");
+    expect(progressText({ readBytes: 32 * mib, bytes: 128 * mib })).to.equal(
+      "it has read 32.0 of 128.0 MiB of its log",
+    );
+    expect(progressText({ readBytes: 512 * mib, bytes: 3_072 * mib })).to.equal(
+      "it has read 0.5 of 3.0 GiB of its log",
+    );
+  });
+
+  it("goes to its log while it reads, and not before it has the directory nor afterwards", async () => {
+    const said: string[] = [];
+    const info = (_: unknown, text?: string): number => said.push(text ?? "");
+    let opening: Opening | undefined = { readBytes: 0, bytes: 0 };
+    const group = groupId("g");
+    const groups = new Map([[group, { group, status: () => ({ opening }) as GroupStatus }]]);
+    const until = async (length: number): Promise<void> => {
+      while (said.length < length) await new Promise((resolve) => setTimeout(resolve, 1));
+    };
+    const start = async (): Promise<void> => {
+      await new Promise((resolve) => setTimeout(resolve, 10));
+      expect(said).to.deep.equal([]);
+      opening = { readBytes: 2 ** 20, bytes: 2 ** 22 };
+      await until(2);
+      opening = undefined;
+    };
+    await withStartupProgress({ groups }, { info }, start, { slow: () => said.push("slow"), everyMs: 1 });
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    expect(said).to.deep.equal(["slow", "still starting: it has read 1.0 of 4.0 MiB of its log"]);
+  });
+});

@@ -1,0 +1,26 @@
+import { expect } from "chai";
+import { emptyLogEnd, encodeEntries } from "#core/base/entry";
+import { changeContent } from "#core/commitlog/group-entry";
+import { group, lastOf, nodeOf, noOp, Trace } from "../trace-builder.ts";
+
+describe("obeys-its-members", () => {
+  const members = [0, 1, 2].map((i) => ({
+    node: nodeOf(i),
+    address: `h${i}:1`,
+    directory: i === 2 ? "" : "first",
+  }));
+  const first = noOp(emptyLogEnd, 1);
+  const named = encodeEntries(lastOf(first), 1, [changeContent({ kind: "members", members })]);
+
+  /** n1 has got the entry that names the members, and says that it obeys those of `index`. */
+  function obeying(index: number): Trace {
+    const trace = new Trace().append(1, 1, [...first, ...named]);
+    return trace.emit({ kind: "members", node: nodeOf(1), group, index, voters: [] });
+  }
+
+  it("fails on a node that obeys the members of an entry that was cut, or not those of the last one", () => {
+    expect(obeying(1).role(1, 1, "follower").verdict).to.equal("none");
+    expect(obeying(-1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");
+    expect(obeying(1).truncate(1, 1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");
+  });
+});

@@ -1,0 +1,25 @@
+import { expect } from "chai";
+import { nodeId } from "#core/base/brand";
+import { DiskOracle } from "#sim/log/disk-oracle";
+import { underWay } from "../support/calm.ts";
+
+describe("what the disks hold", () => {
+  it("is read from their bytes: each record with its term, and whether it waits for a sync", () => {
+    const run = underWay(1);
+    const [group] = run.groupNames;
+    if (group === undefined) throw new Error("a run has a group");
+    const truth = new DiskOracle(run.cluster);
+    const n0 = nodeId("n0");
+    for (let index = 0; index < 50; index++) {
+      const { hasTruncatedData, record } = truth.inspect(n0, group, index);
+      expect(hasTruncatedData).to.equal(false);
+      expect(record).to.deep.include({ settled: true });
+      expect(record?.term).to.be.greaterThan(0);
+    }
+    expect(truth.inspect(n0, group, 1_000_000).record).to.equal(undefined);
+    expect(truth.hasTwoVoteCopies(n0, group)).to.equal(true);
+    expect(truth.isWhole(n0)).to.equal(true);
+    run.cluster.diskOf(n0).tree.wipe();
+    expect(truth.hasTwoVoteCopies(n0, group)).to.equal(false);
+  });
+});

@@ -1,0 +1,60 @@
+import { expect } from "chai";
+import { second } from "#core/base/units";
+import { runSeed } from "#sim/run-seed";
+import type { RunOptions, RunResult, Scenario } from "#sim/scenario";
+import { standardLoad } from "#sim/workload/loads";
+import type { Decision } from "#sim/world/decisions";
+
+const scenario: Scenario = {
+  name: "missing",
+  summary: "nothing happens until the end",
+  nodes: [5],
+  duration: second,
+  budget: "recoverable",
+  workload: standardLoad,
+  faults: { "operator.majorityFirst": 1 },
+};
+
+/** What the seed has left broken; "" when nothing is. */
+function leftBroken({ decisions = [] }: RunResult): string {
+  return String(decisions.find(({ kind }) => kind === "missing")?.value ?? "");
+}
+
+const run = (seed: number, options: RunOptions = {}): RunResult =>
+  runSeed(scenario, seed, { decisions: "record", ...options });
+
+describe("a majority that is healed first", () => {
+  const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
+  const results = (): string[] => seeds.map((seed) => leftBroken(run(seed)));
+
+  it("does without a minority, whatever that has, or with nodes that take no appends @slow", () => {
+    const all = results();
+    for (const value of all.filter((one) => one !== "")) {
+      const gone = value.split(", ").filter((one) => !one.endsWith("read-only"));
+      expect(gone.length, value).to.be.at.most(2);
+    }
+    for (const ill of ["down", "paused", "apart", "mute", "deaf", "read-only"])
+      expect(all.join(", "), ill).to.contain(ill);
+  }).timeout(60_000);
+
+  it("is one decision, which can be replayed, edited and left out @slow", () => {
+    const replay = (value: string): RunResult => {
+      const decisions: Decision[] = value === "" ? [] : [{ kind: "missing", key: "missing", value }];
+      return run(3, { decisions });
+    };
+    for (const value of ["", "n0 down, n3 paused", "n1 apart", "n9 down", "n1 bored"]) {
+      const { verdict, faults } = replay(value);
+      expect(verdict, value).to.equal("pass");
+      expect(faults["missing"], value).to.equal(/^n[0-4] (down|apart)/.test(value) ? 1 : undefined);
+    }
+  });
+
+  it("fails where the others cannot do without those that are missing", () => {
+    const decisions: Decision[] = [
+      { kind: "missing", key: "missing", value: "n0 down, n1 paused, n2 apart" },
+    ];
+    const { verdict, violation } = run(3, { decisions });
+    expect(verdict).to.equal("liveness");
+    expect(violation?.checker).to.equal("majority-goes-on");
+  });
+});

@@ -1,0 +1,21 @@
+import { expect } from "chai";
+import { FailedAllocations } from "#sim/world/failed-allocations";
+
+describe("room that a disk refused", () => {
+  it("is known to its process once that has taken the file back, until the disk has room again", () => {
+    const refused = new FailedAllocations();
+    const known: boolean[] = [];
+    const look = (): unknown => known.push(refused.isKnown("log/7"));
+    refused.grew("log/7", false);
+    look();
+    refused.removed("log/7");
+    refused.syncs();
+    look();
+    refused.synced("log", false);
+    look();
+    refused.onSpaceFreed();
+    look();
+    expect(known).to.deep.equal([false, false, true, false]);
+    expect(refused.isEmpty).to.equal(true);
+  });
+});

@@ -1,0 +1,4 @@
+module.exports = {
+  ...require("../../.mocharc.json"),
+  spec: ["test/interop/**/*.test.ts"],
+};

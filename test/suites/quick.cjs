@@ -1,0 +1,9 @@
+module.exports = {
+  ...require("../../.mocharc.json"),
+  parallel: true,
+  jobs: 2,
+  spec: ["test/**/*.test.ts"],
+  ignore: ["test/e2e/**", "test/interop/**"],
+  fgrep: "@slow",
+  invert: true,
+};
