@@ -7,12 +7,14 @@ import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
 import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
+import type { ServiceSettings } from "../config/service-keys.ts";
+import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
 import type { ServerTls } from "../log/config.ts";
 import { nameServersOf, nameServersRule } from "./port-config.ts";
 import { storeDirectory } from "./store-directory.ts";
 
 /** The supported settings of a broker's configuration file. */
-export interface BrokerSettings {
+export interface BrokerSettings extends ServiceSettings {
   readonly cluster: string;
   readonly name: string;
   readonly port: number;
@@ -81,6 +83,8 @@ const rules = {
   sendMessageThreadPoolNums: wholeNumber(1, 10_000, 16),
   fileReservedTime: wholeNumber(1, 87_600, 72),
   ...tlsRules,
+  ...logRules,
+  ...httpRules,
 };
 
 type Config = ApacheConfig<keyof typeof rules>;
@@ -111,6 +115,7 @@ export function loadBrokerSettings(file: string, machine: Machine = thisMachine(
   ];
   const tls = readServerTls(config, { file, node: self, dials: true, places });
   const settings = {
+    ...serviceSettingsOf(config),
     cluster: config.value("brokerClusterName"),
     name,
     port: Number(config.value("listenPort")),

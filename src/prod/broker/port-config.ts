@@ -4,10 +4,12 @@ import { hostName, serverList, wholeNumber } from "../config/apache-rules.ts";
 import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
+import type { ServiceSettings } from "../config/service-keys.ts";
+import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
 import type { ServerTls } from "../log/config.ts";
 
 /** Where a name server or a gRPC proxy listens. */
-export interface PortSettings {
+export interface PortSettings extends ServiceSettings {
   readonly host: string;
   readonly port: number;
   readonly tls: ServerTls | undefined;
@@ -20,7 +22,7 @@ export interface GrpcProxySettings extends PortSettings {
 
 export const nameServersRule: Rule = serverList("127.0.0.1:9876", 9_876, ";");
 
-const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules };
+const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules, ...logRules, ...httpRules };
 const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
 const grpcProxyRules = {
   grpcServerPort: wholeNumber(1, 65_535, 8_081),
@@ -49,7 +51,7 @@ function listening(config: Reader<keyof typeof portRules>): Omit<PortSettings, "
   const host = config.value("bindAddress");
   const places = [{ key: "bindAddress", host }];
   const tls = readServerTls(config, { file: config.file, dials: true, places });
-  return { host, tls, warnings: config.warnings };
+  return { ...serviceSettingsOf(config), host, tls, warnings: config.warnings };
 }
 
 /** @throws LogError bad-configuration, with one line per problem. */

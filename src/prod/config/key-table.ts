@@ -1,4 +1,5 @@
 import { editDistance } from "../base/suggest.ts";
+import { serviceKeys } from "./service-keys.ts";
 
 /**
  * Safety-relevant keys that this server cannot obey. A name that ends in `*` matches all keys with that
@@ -78,7 +79,10 @@ export class KeyClassifier {
     this.honoured = honoured;
     this.table = table;
     const spelt = (isHarmless: boolean) => (name: string) => ({ name, text: folded(name), isHarmless });
-    const safety = [...honoured, ...table.restricted.flatMap(({ keys }) => keys)];
+    const safety = [
+      ...honoured.filter((key) => !serviceKeys.includes(key)),
+      ...table.restricted.flatMap(({ keys }) => keys),
+    ];
     this.spellings = [...safety.map(spelt(false)), ...table.harmless.map(spelt(true))];
   }
 

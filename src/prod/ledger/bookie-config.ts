@@ -14,6 +14,7 @@ import { exposureOf } from "../config/exposure.ts";
 import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
 import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
+import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 
 /** Where a cluster of bookies keeps its metadata. */
@@ -41,6 +42,7 @@ export interface BookieSettings extends MetadataLocation {
   readonly repairs: boolean;
   /** A bookie that is down for longer is considered lost. */
   readonly lostAfterSeconds: number;
+  readonly logLevel: string;
   readonly warnings: readonly string[];
 }
 
@@ -79,6 +81,7 @@ const rules = {
   autoRecoveryDaemonEnabled: { ...trueOrFalse, fallback: "true" },
   lostBookieRecoveryDelay: wholeNumber(0, 10_000_000, 300),
   allowInsecure: trueOrFalse,
+  ...logRules,
 } satisfies { readonly [key: string]: Rule };
 
 type Config = ApacheConfig<keyof typeof rules>;
@@ -113,6 +116,7 @@ export function loadBookieSettings(
     readOnly: config.flag("forceReadOnlyBookie") || readOnly,
     repairs: config.flag("autoRecoveryDaemonEnabled"),
     lostAfterSeconds: config.number("lostBookieRecoveryDelay"),
+    logLevel: config.value("logLevel"),
     warnings: config.warnings,
   };
   checkExposure(config, host);

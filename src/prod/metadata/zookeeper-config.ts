@@ -13,12 +13,14 @@ import { tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
 import { exposureOf } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
+import type { ServiceSettings } from "../config/service-keys.ts";
+import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
 import type { ServerTls } from "../log/config.ts";
 import type { TlsSetting } from "../tls/tls-files.ts";
 import { readTls } from "../tls/tls-files.ts";
 
 /** The supported settings of a ZooKeeper configuration file. */
-export interface ZookeeperConfig {
+export interface ZookeeperConfig extends ServiceSettings {
   readonly dataDir: string;
   readonly dataLogDir: string;
   /** The client ports. `secure` ones use TLS. */
@@ -71,6 +73,8 @@ const rules = {
   extendedTypesEnabled: trueOrFalse,
   "DigestAuthenticationProvider.superDigest": anyText(""),
   ...tlsRules,
+  ...logRules,
+  ...httpRules,
 };
 
 type Config = ApacheConfig<keyof typeof rules>;
@@ -109,6 +113,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     .split(",")
     .map((word) => word.trim());
   const loaded: ZookeeperConfig = {
+    ...serviceSettingsOf(config),
     dataDir,
     dataLogDir: dataLogDirOf(config, dataDir),
     listeners: listenersOf(config, own, tls !== undefined),

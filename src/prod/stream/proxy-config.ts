@@ -7,6 +7,7 @@ import { readServerTls, tlsRules } from "../config/apache-tls.ts";
 import type { Environment } from "../config/environment.ts";
 import { KeyClassifier } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
+import { logRules } from "../config/service-keys.ts";
 import type { ServerTls } from "../log/config.ts";
 
 /**
@@ -18,6 +19,7 @@ export interface ProxySettings {
   readonly host: string;
   readonly tls: ServerTls | undefined;
   readonly zkTimeoutMs: number;
+  readonly logLevel: string;
   readonly warnings: readonly string[];
 }
 
@@ -50,6 +52,7 @@ const rules = {
   zkSessionTimeoutSeconds: wholeNumber(1, 600, 10),
   listenHost: hostName("127.0.0.1"),
   ...tlsRules,
+  ...logRules,
 };
 
 /** The keys that a write proxy honours. */
@@ -104,6 +107,7 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const host = config.value("listenHost");
   const tls = readServerTls(config, { file, dials: false, places: [{ key: "listenHost", host }] });
   const zkTimeoutMs = config.number("zkSessionTimeoutSeconds") * 1_000;
+  const logLevel = config.value("logLevel");
   config.check();
-  return { streams, host, tls, zkTimeoutMs, warnings: config.warnings };
+  return { streams, host, tls, zkTimeoutMs, logLevel, warnings: config.warnings };
 }

@@ -11,6 +11,7 @@ import {
   rocketmqProxyKeys,
 } from "#prod/config/keys/rocketmq-keys";
 import { zookeeperKeys } from "#prod/config/keys/zookeeper-keys";
+import { serviceKeys } from "#prod/config/service-keys";
 import { bookieKeys } from "#prod/ledger/bookie-config";
 import { metadataKeys } from "#prod/metadata/zookeeper-config";
 import { proxyKeys } from "#prod/stream/proxy-config";
@@ -31,6 +32,8 @@ interface Expected {
 }
 
 const tls = { "tlsCert=a": "tlsKey", "tlsKey=a": "tlsCert", "tlsCa=a": "tlsCert" };
+const logging = { "logLevel=WARNING": { logLevel: "warn" } };
+const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 /** Their effect needs other keys, and is tested with those. */
 const dependent = ["allowInsecure", "tlsClientAuth", "secureClientPortAddress", "sendMessageThreadPoolNums"];
 
@@ -39,6 +42,8 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: metadataKeys,
     table: zookeeperKeys,
     effects: {
+      ...logging,
+      ...http,
       "dataDir=/srv/a": { dataDir: "/srv/a", dataLogDir: "/srv/a" },
       "dataLogDir=/srv/b": { dataLogDir: "/srv/b" },
       "clientPort=2190": { "listeners[0].address": "127.0.0.1:2190" },
@@ -70,6 +75,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: bookieKeys,
     table: bookkeeperKeys,
     effects: {
+      ...logging,
       "metadataServiceUri=zk+hierarchical://a:1;b/x/y": { zkServers: "a:1,b:2181", ledgersRoot: "/x/y" },
       "zkServers=a, b:1,": { zkServers: "a:2181,b:1" },
       "zkTimeout=500": { zkTimeoutMs: 500 },
@@ -102,6 +108,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: proxyKeys,
     table: distributedlogKeys,
     effects: {
+      ...logging,
       "ensemble-size=5": { "streams.ensembleSize": 5 },
       "write-quorum-size=2": { "streams.writeQuorumSize": 2 },
       "ack-quorum-size=3": { "streams.ackQuorumSize": 3 },
@@ -132,6 +139,8 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: brokerSettingKeys,
     table: rocketmqBrokerKeys,
     effects: {
+      ...logging,
+      ...http,
       "brokerClusterName=a": { cluster: "a" },
       "brokerName=a": { name: "a" },
       "brokerIP1=127.0.0.2": { host: "127.0.0.2" },
@@ -163,7 +172,13 @@ const servers: { readonly [server in Server]: Expected } = {
   nameServer: {
     honoured: nameServerKeys,
     table: rocketmqNameServerKeys,
-    effects: { "listenPort=4000": { port: 4_000 }, "bindAddress=127.0.0.2": { host: "127.0.0.2" }, ...tls },
+    effects: {
+      ...logging,
+      ...http,
+      "listenPort=4000": { port: 4_000 },
+      "bindAddress=127.0.0.2": { host: "127.0.0.2" },
+      ...tls,
+    },
     unsafe: "enableControllerInNamesrv=true tls.server.mode=enforcing enableAllTopicList=false",
     stock: "listenPort=9876 kvConfigPath=/a serverWorkerThreads=8",
   },
@@ -171,6 +186,8 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: grpcProxyKeys,
     table: rocketmqProxyKeys,
     effects: {
+      ...logging,
+      ...http,
       "listenPort=4000": { port: 4_000 },
       "grpcServerPort=4001": { port: 4_001 },
       "namesrvAddr=a:1;b:2": { nameServers: ["a:1", "b:2"] },
@@ -256,7 +273,7 @@ for (const [server, { honoured, table, effects, unsafe, stock }] of Object.entri
 
     it("is refused with a suggestion when it is a near miss of an honoured or refused key", () => {
       const names = [
-        ...honoured,
+        ...honoured.filter((key) => !serviceKeys.includes(key)),
         ...restricted.map(({ name }) => name).filter((name) => !name.endsWith("*")),
       ];
       for (const name of names)
