@@ -55,7 +55,7 @@ const runElsewhere = [
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
-  "docs/SCALE.md", // test/e2e/apache/apache-servers.test.ts
+  "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
 /** Benchmarks measure nothing here, and `npm test` runs the soaks' short forms: they must only run. */

@@ -1,10 +1,6 @@
-import { spawn } from "node:child_process";
 import { expect } from "chai";
 import type { Client, Stat } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
-import { apacheHome, briefJava } from "../support/apache-zookeeper.ts";
-import { skipLoudly } from "../support/skip.ts";
-import { eventually } from "./support/cluster.ts";
 import { Ensemble } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
@@ -46,57 +42,5 @@ describe("e2e: three servers of ours and node-zookeeper-client", function () {
     expect(count.toString()).to.equal("20");
     holder.close();
     writer.close();
-  });
-
-  it("Apache's zkCli keeps its session and its ephemeral node through the same", async function () {
-    const classes = apacheHome();
-    if (classes === undefined) skipLoudly(this, "Debian's package zookeeper or java is not installed");
-    const main = "org.apache.zookeeper.ZooKeeperMain";
-    const leader = await ensemble.leader();
-    const others = ensemble.servers.filter((server) => server !== leader);
-    // It may begin at any of them: one that names the leader alone would not come back.
-    const shell = spawn("java", [
-      ...briefJava,
-      "-cp",
-      `${classes}/*`,
-      main,
-      "-timeout",
-      "30000",
-      "-server",
-      ensemble.hosts,
-    ]);
-    let said = "";
-    for (const stream of [shell.stdout, shell.stderr])
-      stream.on("data", (bytes) => {
-        said += bytes;
-      });
-    const says = (text: RegExp): Promise<RegExpExecArray> =>
-      eventually(`zkCli says ${text}`, async () => text.exec(said) ?? undefined, 60_000);
-    try {
-      shell.stdin.write("create -e /cli here\n");
-      await says(/Created \/cli/);
-      const watcher = await connected(others.map(({ port }) => `127.0.0.1:${port}`).join(","));
-      const owner = async (): Promise<string | undefined> =>
-        (await call<Stat | null>((done) => watcher.exists("/cli", done)))?.ephemeralOwner.toString("hex");
-      const before = await owner();
-      await ensemble.kill(leader, "SIGKILL");
-      // What it is told to do while it is without a server fails at once.
-      const from = said.length;
-      const session = await eventually(
-        "zkCli is back",
-        async () => {
-          shell.stdin.write("stat /cli\n");
-          await new Promise((resolve) => setTimeout(resolve, 500));
-          return /ephemeralOwner = 0x([0-9a-f]+)/.exec(said.slice(from))?.[1];
-        },
-        60_000,
-      );
-      expect(session.padStart(16, "0")).to.equal(before);
-      expect(await owner()).to.equal(before);
-      watcher.close();
-    } finally {
-      shell.kill("SIGKILL");
-      await ensemble.start(leader);
-    }
   });
 });

@@ -1,67 +1,12 @@
-import type { Metadata } from "#core/io/metadata";
-import { Turns } from "#prod/base/turn";
-import { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
-import { SystemClock } from "#prod/ports/clock";
 import { Ensemble } from "../e2e/support/ensemble.ts";
-import { ApacheServer, apacheHome } from "../support/apache-zookeeper.ts";
-import { skipLoudly } from "../support/skip.ts";
 import { metadataSuite } from "./metadata.suite.ts";
-import type { MetadataWorld } from "./metadata-world.ts";
-
-const sessionTimeoutMs = 4_000;
-
-/** Clients of the library over real sockets. */
-function worldOf(hosts: string, end: () => Promise<void>): MetadataWorld {
-  const clients = new Set<ZookeeperMetadata>();
-  const settle = async (until: () => boolean, within = 20_000_000): Promise<void> => {
-    const deadline = performance.now() + within / 1_000;
-    while (!until()) {
-      if (performance.now() > deadline) throw new Error("it did not settle");
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
-  };
-  return {
-    open: async () => {
-      const turns = new Turns();
-      const client = new ZookeeperMetadata(
-        { servers: hosts, sessionTimeoutMs },
-        new SystemClock(turns),
-        turns,
-      );
-      clients.add(client);
-      let connected = false;
-      client.onSession((state) => {
-        connected = state === "connected";
-      });
-      await settle(() => connected);
-      return client;
-    },
-    vanish: (client: Metadata) => (client as ZookeeperMetadata).simulateCrash(),
-    expiry: 4 * sessionTimeoutMs * 1_000,
-    settle,
-    dispose: async () => {
-      for (const client of clients) client.close(() => undefined);
-      await end();
-    },
-  };
-}
+import { socketWorld } from "./metadata-prod-world.ts";
 
 describe("metadata through node-zookeeper-client, kept by our server", function () {
   this.timeout(60_000);
   metadataSuite(async () => {
     const ensemble = await Ensemble.create(1);
     await ensemble.startAll();
-    return worldOf(ensemble.hosts, () => ensemble.dispose());
-  });
-});
-
-describe("metadata through node-zookeeper-client, kept by Apache ZooKeeper", function () {
-  this.timeout(60_000);
-  before(function () {
-    if (apacheHome() === undefined) skipLoudly(this, "Debian's package zookeeper or java is not installed");
-  });
-  metadataSuite(async () => {
-    const server = await ApacheServer.start();
-    return worldOf(server.hosts, () => server.stop());
+    return socketWorld(ensemble.hosts, () => ensemble.dispose());
   });
 });

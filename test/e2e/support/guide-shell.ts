@@ -4,14 +4,10 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { apacheHome, briefJava } from "../../support/apache-zookeeper.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 const commandMsMax = 60_000;
 const service = "./distributedlog-service";
-/** What may keep the guide's metadata: `dlog zookeeper`, or Apache's server on the same configuration file. */
-export type Zookeeper = "our metadata server" | "Apache ZooKeeper";
-const ours: Zookeeper = "our metadata server";
 
 /** Stands behind the output of each command, with its exit code. */
 const endMark = "\u0001end";
@@ -53,8 +49,7 @@ export class GuideShell {
   }
 
   /** Why there can be none here; undefined when there can. */
-  static lacks(zookeeper: Zookeeper = ours): string | undefined {
-    if (zookeeper !== ours && apacheHome() === undefined) return `${zookeeper} is not installed`;
+  static lacks(): string | undefined {
     const tried = spawnSync("unshare", [
       "--net",
       "--mount",
@@ -116,24 +111,24 @@ export class GuideShell {
     if (code !== 0) throw new Error(`${command}: ${code}\n${output}`);
   }
 
-  /** The guide's section "Zookeeper". */
-  async startZookeeper(zookeeper: Zookeeper = ours): Promise<void> {
+  /** The guide's section "Zookeeper". @param otherServer a command that runs another server on the same configuration file. */
+  async startZookeeper(otherServer?: string): Promise<void> {
     const conf = `${service}/conf/zookeeper.conf`;
     await this.run(`cp ${conf}.template ${conf}`);
     await this.run("mkdir -p /tmp/data/zookeeper/txlog && echo 1 > /tmp/data/zookeeper/myid");
-    if (zookeeper === ours) return await this.run(`${service}/bin/dlog-daemon.sh start zookeeper ${conf}`);
-    const server = `java -Xmx256m ${briefJava.join(" ")} -cp '${apacheHome()}/*' org.apache.zookeeper.server.quorum.QuorumPeerMain ${conf}`;
-    await this.run(`{ ${server} > zookeeper.log 2>&1 & }`);
+    if (otherServer === undefined)
+      return await this.run(`${service}/bin/dlog-daemon.sh start zookeeper ${conf}`);
+    await this.run(`{ ${otherServer} ${conf} > zookeeper.log 2>&1 & }`);
     const answers = "{ echo srvr >&3 && grep -q Mode: <&3; } 3<>/dev/tcp/127.0.0.1/2181";
     const wait = `timeout 90 bash -c 'until ${answers}; do sleep 0.1; done' 2>/dev/null`;
     await this.run(`${wait} || { tail -n 30 zookeeper.log; false; }`);
   }
 
   /** The guide's ZooKeeper and its three bookies. */
-  async startBookies(zookeeper: Zookeeper = ours): Promise<void> {
+  async startBookies(otherServer?: string): Promise<void> {
     const conf = `\${DL_HOME}/distributedlog-service/conf`;
     const run = (command: string): Promise<void> => this.run(command);
-    await this.startZookeeper(zookeeper);
+    await this.startZookeeper(otherServer);
     const nodes = ["/messaging", "/messaging/bookkeeper", "/messaging/bookkeeper/ledgers"];
     await this.pipe(
       `${service}/bin/dlog zkshell localhost:2181`,

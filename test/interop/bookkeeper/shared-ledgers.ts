@@ -1,13 +1,13 @@
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import type { Originals } from "./originals.ts";
+import type { ApacheDriver } from "./apache-driver.ts";
 
 const password = "secret";
 const small = Array.from({ length: 30 }, (_, n) => `${n}`.padEnd(10, "."));
 const large = Array.from({ length: 3 }, (_, n) => `${30 + n}`.padEnd(1_000_000, "."));
 
 interface Bookies {
-  readonly originals: Originals;
+  readonly apache: ApacheDriver;
   readonly servers: string;
   readonly ledgersRoot: string;
 }
@@ -15,11 +15,11 @@ interface Bookies {
 /** What holds of our client and Apache BookKeeper's, on the bookies of either. */
 export function sharesLedgers(bookies: () => Bookies): void {
   let client: LedgerClient;
-  let originals: Originals;
+  let apache: ApacheDriver;
   let uri = "";
   before(() => {
     const { servers, ledgersRoot } = bookies();
-    originals = bookies().originals;
+    apache = bookies().apache;
     client = new LedgerClient({ zkServers: servers, ledgersRoot });
     uri = `zk+hierarchical://${servers}${ledgersRoot}`;
   });
@@ -32,17 +32,17 @@ export function sharesLedgers(bookies: () => Bookies): void {
     return read;
   };
   const readThere = async (id: bigint, digest: string, recover = true): Promise<readonly string[]> => {
-    const read = await originals.run<readonly string[]>("read-ledger", uri, id, digest, recover);
+    const read = await apache.run<readonly string[]>("read-ledger", uri, id, digest, recover);
     return read.map((data) => Buffer.from(data, "base64").toString());
   };
 
   for (const digestType of ["CRC32C", "CRC32", "MAC", "DUMMY"] as const)
     it(`each client reads the other's ledger with digest ${digestType}`, async () => {
       const all = digestType === "CRC32C" ? [...small, ...large] : small;
-      const theirs = BigInt(await originals.run<string>("create-ledger", "l", uri, digestType));
-      await originals.run("append", "l", 0, small.length, 10);
-      if (all !== small) await originals.run("append", "l", small.length, large.length, 1_000_000);
-      await originals.run("close-ledger", "l");
+      const theirs = BigInt(await apache.run<string>("create-ledger", "l", uri, digestType));
+      await apache.run("append", "l", 0, small.length, 10);
+      if (all !== small) await apache.run("append", "l", small.length, large.length, 1_000_000);
+      await apache.run("close-ledger", "l");
       expect(await readHere(theirs)).to.deep.equal(all);
 
       const ours = await client.create({ password, digestType });
@@ -52,10 +52,10 @@ export function sharesLedgers(bookies: () => Bookies): void {
     });
 
   it("each client closes a ledger that the other left open, with all its entries, and shuts the writer out", async () => {
-    const theirs = BigInt(await originals.run<string>("create-ledger", "open", uri, "CRC32C"));
-    await originals.run("append", "open", 0, small.length, 10);
+    const theirs = BigInt(await apache.run<string>("create-ledger", "open", uri, "CRC32C"));
+    await apache.run("append", "open", 0, small.length, 10);
     expect(await readHere(theirs)).to.deep.equal(small);
-    const refused = await originals.run("append", "open", 99, 1, 0).catch((error: Error) => error.message);
+    const refused = await apache.run("append", "open", 99, 1, 0).catch((error: Error) => error.message);
     expect(refused).to.contain("LedgerFenced");
 
     const ours = await client.create({ password });
@@ -66,10 +66,10 @@ export function sharesLedgers(bookies: () => Bookies): void {
   });
 
   it("each client follows a ledger that the other is still writing", async () => {
-    const theirs = BigInt(await originals.run<string>("create-ledger", "growing", uri, "CRC32C"));
-    await originals.run("append", "growing", 0, 5, 10);
+    const theirs = BigInt(await apache.run<string>("create-ledger", "growing", uri, "CRC32C"));
+    await apache.run("append", "growing", 0, 5, 10);
     // The writer says with each entry which ones before it are safe.
-    await originals.run("append", "growing", 5, 1, 10);
+    await apache.run("append", "growing", 5, 1, 10);
     expect(await readHere(theirs, false)).to.deep.equal(small.slice(0, 5));
     const ours = await client.create({ password });
     for (const data of small.slice(0, 6)) await ours.append(data);

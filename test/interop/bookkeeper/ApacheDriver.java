@@ -37,10 +37,10 @@ import org.apache.zookeeper.server.ServerConfig;
 import org.apache.zookeeper.server.ZooKeeperServerMain;
 
 /**
- * The Apache originals, driven by lines on standard input: a command and its words, with blanks between. Each is answered by one line of
+ * The Apache apache, driven by lines on standard input: a command and its words, with blanks between. Each is answered by one line of
  * JSON: {"ok": ...} or {"error": "..."}. What a command opens gets a name of the caller's, and stays open for the next ones.
  */
-public class Originals {
+public class ApacheDriver {
   static final long SECONDS_MAX = 40;
   static final byte[] PASSWORD = "secret".getBytes(StandardCharsets.UTF_8);
   final Map<String, Object> open = new HashMap<>();
@@ -48,12 +48,12 @@ public class Originals {
   final Map<String, BookKeeper> clients = new HashMap<>();
 
   public static void main(String[] args) throws Exception {
-    Originals originals = new Originals();
+    ApacheDriver apache = new ApacheDriver();
     BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     System.out.println("{\"ok\":\"ready\"}");
     for (String line; (line = lines.readLine()) != null; ) {
       try {
-        System.out.println("{\"ok\":" + originals.run(line.trim().split(" +")) + "}");
+        System.out.println("{\"ok\":" + apache.run(line.trim().split(" +")) + "}");
       } catch (Throwable error) {
         Throwable cause = error instanceof ExecutionException ? error.getCause() : error;
         System.out.println("{\"error\":" + text(cause.toString()) + "}");

@@ -1,7 +1,8 @@
 import { expect } from "chai";
+import { GuideShell } from "../../e2e/support/guide-shell.ts";
 import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
-import { RocketClients } from "./support/rocket-clients.ts";
+import { requireJava } from "../support/java.ts";
+import { RocketClients } from "./rocket-clients.ts";
 
 interface Settled {
   readonly sent: { readonly [client: string]: { readonly count: number } };
@@ -9,7 +10,7 @@ interface Settled {
   readonly lost: { readonly [client: string]: readonly string[] };
 }
 
-describe("e2e: Apache's own clients of brokers", function () {
+describe("interop: RocketMQ's Java clients on our brokers", function () {
   this.timeout(300_000);
   let shell: GuideShell;
   let clients: RocketClients;
@@ -22,13 +23,14 @@ describe("e2e: Apache's own clients of brokers", function () {
   const leader = async (): Promise<string | undefined> =>
     / 0 +127\.0\.0\.1:(\d+)/.exec(await type("sh bin/mqadmin clusterList"))?.[1];
 
+  const classPath = requireJava("rocketmq");
   before(async function () {
-    const lacks = GuideShell.lacks() ?? RocketClients.lacks();
+    const lacks = GuideShell.lacks();
     if (lacks !== undefined) skipLoudly(this, lacks);
     shell = GuideShell.open();
     await type("cd distributedlog-service && sh bin/dledger/fast-try.sh start");
     while ((await leader()) === undefined);
-    clients = await RocketClients.start(shell);
+    clients = await RocketClients.start(shell, classPath());
   });
   after(() => shell?.close());
 

@@ -4,35 +4,34 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
+import { commandsOf } from "../../e2e/support/documents.ts";
+import { run } from "../../e2e/support/run.ts";
 import { freePort } from "../../support/free-ports.ts";
-import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { commandsOf } from "../support/documents.ts";
-import { run } from "../support/run.ts";
-import type { OriginalRecord } from "./support/originals.ts";
-import { Originals } from "./support/originals.ts";
-import { sharesLedgers } from "./support/shared-ledgers.ts";
+import { requireJava } from "../support/java.ts";
+import type { ApacheRecord } from "./apache-driver.ts";
+import { ApacheDriver } from "./apache-driver.ts";
+import { sharesLedgers } from "./shared-ledgers.ts";
 
-describe("e2e: our clients and proxies on Apache's servers", function () {
+describe("interop: our clients and proxies on Apache's servers", function () {
   this.timeout(180_000);
   const data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-apache-servers-"));
-  let originals: Originals;
+  let apache: ApacheDriver;
   let servers = "";
 
-  before(async function () {
-    const lacks = Originals.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    originals = await Originals.start();
+  requireJava("bookkeeper");
+  before(async () => {
+    apache = await ApacheDriver.start();
     const port = await freePort();
-    await originals.run("servers", data, port);
+    await apache.run("servers", data, port);
     servers = `127.0.0.1:${port}`;
   });
   after(async () => {
-    await originals?.stop();
+    await apache?.stop();
     fs.rmSync(data, { recursive: true, force: true });
   });
 
-  describe("ledgers", () => sharesLedgers(() => ({ originals, servers, ledgersRoot: "/ledgers" })));
+  describe("ledgers", () => sharesLedgers(() => ({ apache, servers, ledgersRoot: "/ledgers" })));
 
   describe("streams, by the commands of docs/SCALE.md", () => {
     const commands = commandsOf("docs/SCALE.md").map(({ text }) => text);
@@ -61,8 +60,8 @@ describe("e2e: our clients and proxies on Apache's servers", function () {
       const namespace = /distributedlog:\S+/.exec(bind)?.[0] ?? "";
       await type(bind);
       await type(bind.replace(namespace, old()));
-      await originals.run("stream-writer", "w", old(), "orders", "periodicFlushFrequencyMilliSeconds=5");
-      await originals.run("write", "w", 1, 100, 0);
+      await apache.run("stream-writer", "w", old(), "orders", "periodicFlushFrequencyMilliSeconds=5");
+      await apache.run("write", "w", 1, 100, 0);
       await type(shown("start writeproxy"));
 
       const copy = spawn("bash", ["-c", `exec ${shown("move-streams")}`], { cwd: projectRoot });
@@ -81,8 +80,8 @@ describe("e2e: our clients and proxies on Apache's servers", function () {
         if (read.push(`${txid}`) === 101) break;
       }
       expect(read).to.deep.equal(numbers(101));
-      await originals.run("stream-reader", "r", namespace, "orders");
-      const there = await originals.run<readonly OriginalRecord[]>("read", "r", 101);
+      await apache.run("stream-reader", "r", namespace, "orders");
+      const there = await apache.run<readonly ApacheRecord[]>("read", "r", 101);
       expect(there.map(({ txid }) => txid)).to.deep.equal(numbers(101));
     });
 
@@ -92,11 +91,11 @@ describe("e2e: our clients and proxies on Apache's servers", function () {
       const { segments } = JSON.parse(await type(`bin/dlog tool show -u ${namespace} -s orders --json`));
       expect(segments).to.have.length(1);
       expect(segments[0]).to.deep.include({ isCompleted: true, records: 101 });
-      await originals.run("stream-writer", "w2", namespace, "orders", "periodicFlushFrequencyMilliSeconds=5");
-      await originals.run("write", "w2", 102, 9, 0);
-      await originals.run("close-writer", "w2");
-      await originals.run("stream-reader", "r2", namespace, "orders");
-      const there = await originals.run<readonly OriginalRecord[]>("read", "r2", 110);
+      await apache.run("stream-writer", "w2", namespace, "orders", "periodicFlushFrequencyMilliSeconds=5");
+      await apache.run("write", "w2", 102, 9, 0);
+      await apache.run("close-writer", "w2");
+      await apache.run("stream-reader", "r2", namespace, "orders");
+      const there = await apache.run<readonly ApacheRecord[]>("read", "r2", 110);
       expect(there.map(({ txid }) => txid)).to.deep.equal(numbers(110));
       await using client = new StreamClient({ namespace });
       const read: string[] = [];

@@ -1,8 +1,8 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Names what Originals.java needs. `mvn dependency:build-classpath` fetches it and prints the class path. -->
+  <!-- The libraries of ApacheDriver.java. This file only lists them; Maven builds nothing from it. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>quorumlog</groupId>
-  <artifactId>originals</artifactId>
+  <artifactId>interop-bookkeeper</artifactId>
   <version>1</version>
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -25,7 +25,7 @@
       <artifactId>distributedlog-core</artifactId>
       <version>${bookkeeper.version}</version>
     </dependency>
-    <!-- ZooKeeper's server needs these two and does not name them. -->
+    <!-- ZooKeeper's server needs these two and declares them as provided. -->
     <dependency>
       <groupId>org.xerial.snappy</groupId>
       <artifactId>snappy-java</artifactId>

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Names what RocketClients.java needs. `mvn dependency:build-classpath` fetches it and prints the class path. -->
+  <!-- The libraries of RocketClients.java. This file only lists them; Maven builds nothing from it. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>quorumlog</groupId>
   <artifactId>rocketmq-clients</artifactId>

@@ -1,6 +1,6 @@
 import { LedgerClient } from "quorumlog";
+import type { ApacheDriver } from "./apache-driver.ts";
 import type { KillableBookies } from "./killable-bookies.ts";
-import type { Originals } from "./originals.ts";
 
 const password = "secret";
 
@@ -47,20 +47,20 @@ export function ourClient({ servers, ledgersRoot }: KillableBookies): InteropCli
   };
 }
 
-export function apacheClient({ servers, ledgersRoot }: KillableBookies, originals: Originals): InteropClient {
+export function apacheClient({ servers, ledgersRoot }: KillableBookies, apache: ApacheDriver): InteropClient {
   const uri = `zk+hierarchical://${servers}${ledgersRoot}`;
   const decoded = (all: readonly string[]): readonly string[] =>
     all.map((data) => Buffer.from(data, "base64").toString());
   return {
     create: async () => {
-      const id = BigInt(await originals.run<string>("create-ledger", "new", uri, "CRC32C"));
-      await originals.run("name-ledger", "new", id);
+      const id = BigInt(await apache.run<string>("create-ledger", "new", uri, "CRC32C"));
+      await apache.run("name-ledger", "new", id);
       return id;
     },
-    append: (id, first, count) => originals.run("append", id, first, count, 10),
-    recover: async (id) => decoded(await originals.run("read-ledger", uri, id, "CRC32C", true)),
-    tail: async (id, count) => decoded(await originals.run("tail-ledger", uri, id, count)),
-    remove: (id) => originals.run("delete-ledger", uri, id),
-    close: () => originals.stop(),
+    append: (id, first, count) => apache.run("append", id, first, count, 10),
+    recover: async (id) => decoded(await apache.run("read-ledger", uri, id, "CRC32C", true)),
+    tail: async (id, count) => decoded(await apache.run("tail-ledger", uri, id, count)),
+    remove: (id) => apache.run("delete-ledger", uri, id),
+    close: () => apache.stop(),
   };
 }

@@ -5,60 +5,49 @@ import * as os from "node:os";
 import * as path from "node:path";
 import * as readline from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { briefJava } from "../../../support/apache-zookeeper.ts";
-import { JavaLibraries } from "../../../support/java-libraries.ts";
-import { projectRoot } from "../../../support/sources.ts";
+import { classPathOf, shortLivedJvm } from "#bench/support/java";
 
-const sources = path.join(projectRoot, "test/e2e/apache/java");
-const libraries = new JavaLibraries(
-  "the originals",
-  path.relative(projectRoot, path.join(sources, "pom.xml")),
-);
-/** BookKeeper's buffers reach into these. */
+/** BookKeeper's buffers need reflective access to these packages. */
 const opened = ["java.base/java.nio", "java.base/jdk.internal.misc", "java.base/java.lang"];
 
 /** A record as Apache DistributedLog's library read it. */
-export interface OriginalRecord {
+export interface ApacheRecord {
   readonly txid: string;
   readonly dlsn: readonly [segment: number, entryId: number, slot: number];
   /** Base64. */
   readonly data: string;
 }
 
-/** Apache BookKeeper and Apache DistributedLog in one Java process, which `java/Originals.java` lets tests command. */
-export class Originals {
+/** Apache BookKeeper and Apache DistributedLog in one JVM, controlled through `ApacheDriver.java`. */
+export class ApacheDriver {
   private readonly java: ChildProcessByStdio<Writable, Readable, null>;
   private readonly directory: string;
   private readonly log: string;
   private readonly answers: AsyncIterator<string>;
 
   private constructor(classPath: string) {
-    this.directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-originals-"));
+    this.directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-apache-"));
     this.log = path.join(this.directory, "log");
     const log = fs.openSync(this.log, "w");
     const options = [
-      ...["-Xmx768m", "-XX:MaxDirectMemorySize=512m", ...briefJava],
+      ...["-Xmx768m", "-XX:MaxDirectMemorySize=512m", ...shortLivedJvm],
       ...opened.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
       ...["-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"],
     ];
-    const program = path.join(sources, "Originals.java");
-    this.java = spawn("java", [...options, "-cp", classPath, program], { stdio: ["pipe", "pipe", log] });
+    this.java = spawn("java", [...options, "-cp", classPath, "ApacheDriver"], {
+      stdio: ["pipe", "pipe", log],
+    });
     fs.closeSync(log);
     this.answers = readline.createInterface({ input: this.java.stdout })[Symbol.asyncIterator]();
   }
 
-  /** Why they cannot run here; undefined when they can. */
-  static lacks(): string | undefined {
-    return libraries.lacks();
+  static async start(): Promise<ApacheDriver> {
+    const apache = new ApacheDriver(await classPathOf("test/interop/bookkeeper"));
+    await apache.answer("start");
+    return apache;
   }
 
-  static async start(): Promise<Originals> {
-    const originals = new Originals(libraries.classPath() ?? "");
-    await originals.answer("start");
-    return originals;
-  }
-
-  /** @param words a command of `Originals.java`. @throws Error with what the original said. */
+  /** @param words a command of `ApacheDriver.java`. @throws Error with the Java exception. */
   async run<T = unknown>(...words: readonly (string | number | bigint | boolean)[]): Promise<T> {
     const command = words.join(" ");
     this.java.stdin.write(`${command}\n`);
@@ -68,7 +57,7 @@ export class Originals {
   private async answer<T>(command: string): Promise<T> {
     const { value, done } = await this.answers.next();
     if (done === true)
-      throw new Error(`${command}: Java ended\n${fs.readFileSync(this.log, "utf8").slice(-2_000)}`);
+      throw new Error(`${command}: the JVM exited\n${fs.readFileSync(this.log, "utf8").slice(-2_000)}`);
     const { ok, error } = JSON.parse(value) as { ok: T; error?: string };
     if (error !== undefined) throw new Error(`${command}: ${error}`);
     return ok;

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { digestIdentity } from "#core/metadata/acl";
-import { ApacheServer, apacheHome } from "../support/apache-zookeeper.ts";
-import { skipLoudly } from "../support/skip.ts";
-import type { Turn } from "./support/differential/player.ts";
-import { Stage } from "./support/differential/player.ts";
-import { turns } from "./support/differential/turns.ts";
-import { Ensemble } from "./support/ensemble.ts";
+import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { requireJava } from "../support/java.ts";
+import { ApacheServer } from "./apache-zookeeper.ts";
+import type { Turn } from "./differential/player.ts";
+import { Stage } from "./differential/player.ts";
+import { turns } from "./differential/turns.ts";
 
 const sequences = Number(process.env["DIFFERENTIAL_RUNS"] ?? 300);
 const superUser = "super:admin";
@@ -15,16 +15,16 @@ const settings = [
   `DigestAuthenticationProvider.superDigest=${digestIdentity(new TextEncoder().encode(superUser)).id}`,
 ];
 
-describe("our metadata server and Apache ZooKeeper, side by side", function () {
+describe("interop: our metadata server and Apache ZooKeeper, side by side", function () {
   this.timeout(20 * 60_000);
   let ensemble: Ensemble | undefined;
   let apache: ApacheServer | undefined;
   const stages: Stage[] = [];
 
-  before(async function () {
-    if (apacheHome() === undefined) skipLoudly(this, "Debian's package zookeeper or java is not installed");
+  const classPath = requireJava("zookeeper");
+  before(async () => {
     ensemble = await Ensemble.create(1, settings);
-    [apache] = await Promise.all([ApacheServer.start(settings), ensemble.startAll()]);
+    [apache] = await Promise.all([ApacheServer.start(classPath(), settings), ensemble.startAll()]);
     for (const { hosts } of [ensemble, apache])
       stages.push(await Stage.open(Number(hosts.split(":")[1]), superUser));
   });
@@ -34,7 +34,7 @@ describe("our metadata server and Apache ZooKeeper, side by side", function () {
     await ensemble?.dispose();
   });
 
-  /** @returns undefined when both tell their clients the same. */
+  /** @returns undefined if both servers respond identically. */
   async function difference(sequence: readonly Turn[]): Promise<string | undefined> {
     for (let again = false; ; again = true) {
       const [ours, theirs] = await Promise.all(stages.map((stage) => stage.play(sequence)));
@@ -50,7 +50,7 @@ describe("our metadata server and Apache ZooKeeper, side by side", function () {
     }
   }
 
-  it(`tell their clients the same in ${sequences} random sequences of requests`, async () => {
+  it(`respond identically to ${sequences} random sequences of requests`, async () => {
     await fc.assert(
       fc.asyncProperty(turns, async (sequence) => {
         const found = await difference(sequence);
@@ -66,8 +66,8 @@ function firstDifference(client: number, ours: readonly string[], theirs: readon
   const first = at < 0 ? ours.length : at;
   if (at < 0 && ours.length === theirs.length) return [];
   return [
-    `client ${client} is told`,
-    `  by quorumlog:        ${ours[first] ?? "nothing more"}`,
-    `  by Apache ZooKeeper: ${theirs[first] ?? "nothing more"}`,
+    `client ${client} received`,
+    `  from quorumlog:        ${ours[first] ?? "nothing more"}`,
+    `  from Apache ZooKeeper: ${theirs[first] ?? "nothing more"}`,
   ];
 }

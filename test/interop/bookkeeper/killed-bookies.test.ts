@@ -2,12 +2,12 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
-import type { InteropClient } from "./support/interop-client.ts";
-import { apacheClient, ourClient } from "./support/interop-client.ts";
-import type { KillableBookies } from "./support/killable-bookies.ts";
-import { apacheBookies, ourBookies } from "./support/killable-bookies.ts";
-import { Originals } from "./support/originals.ts";
+import { requireJava } from "../support/java.ts";
+import { ApacheDriver } from "./apache-driver.ts";
+import type { InteropClient } from "./interop-client.ts";
+import { apacheClient, ourClient } from "./interop-client.ts";
+import type { KillableBookies } from "./killable-bookies.ts";
+import { apacheBookies, ourBookies } from "./killable-bookies.ts";
 
 const numbers = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => `${at}`.padEnd(10, "."));
@@ -22,7 +22,7 @@ const pairs: readonly Pair[] = [
   {
     title: "Apache's client on our bookies",
     bookies: ourBookies,
-    client: async (bookies) => apacheClient(bookies, await Originals.start()),
+    client: async (bookies) => apacheClient(bookies, await ApacheDriver.start()),
   },
   { title: "our client on Apache's bookies", bookies: apacheBookies, client: async (on) => ourClient(on) },
 ];
@@ -36,9 +36,8 @@ for (const { title, bookies: start, client: connect } of pairs)
     let reader: InteropClient;
     let kept = 0n;
 
-    before(async function () {
-      const lacks = Originals.lacks();
-      if (lacks !== undefined) skipLoudly(this, lacks);
+    requireJava("bookkeeper");
+    before(async () => {
       bookies = await start(directory);
       [writer, reader] = await Promise.all([connect(bookies), connect(bookies)]);
     });

@@ -1,21 +1,23 @@
 import type { ChildProcess } from "node:child_process";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
-import { freePort } from "./free-ports.ts";
+import { shortLivedJvm } from "#bench/support/java";
+import { freePort } from "../../support/free-ports.ts";
 
-/** Where Debian's package `zookeeper` puts its classes. */
-const classes = "/usr/share/java";
-const startMsMax = 30_000;
-/** For a Java process that lives for seconds: the second compiler and a collector of many threads cost more than they give. */
-export const briefJava: readonly string[] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+const startMsMax = 60_000;
 
-/** The jars' folder where Apache ZooKeeper can run here; undefined without Java or the package. */
-export function apacheHome(): string | undefined {
-  const java = spawnSync("java", ["-version"]);
-  return java.status === 0 && fs.existsSync(path.join(classes, "zookeeper.jar")) ? classes : undefined;
+/** The arguments of `java` that run a server, except for its configuration file. */
+export function serverArguments(classPath: string): readonly string[] {
+  return [
+    "-Xmx256m",
+    ...shortLivedJvm,
+    "-cp",
+    classPath,
+    "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+  ];
 }
 
 /** One standalone server of Apache ZooKeeper, for comparison. */
@@ -30,7 +32,7 @@ export class ApacheServer {
     this.root = root;
   }
 
-  static async start(more: readonly string[] = []): Promise<ApacheServer> {
+  static async start(classPath: string, more: readonly string[] = []): Promise<ApacheServer> {
     const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-apache-zookeeper-"));
     const port = await freePort();
     const config = path.join(root, "zoo.cfg");
@@ -45,8 +47,7 @@ export class ApacheServer {
     ];
     fs.writeFileSync(config, `${lines.join("\n")}\n`);
     const log = fs.openSync(path.join(root, "log"), "w");
-    const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-    const child = spawn("java", ["-Xmx256m", ...briefJava, "-cp", `${classes}/*`, main, config], {
+    const child = spawn("java", [...serverArguments(classPath), config], {
       stdio: ["ignore", log, log],
     });
     fs.closeSync(log);
@@ -63,7 +64,7 @@ export class ApacheServer {
     return server;
   }
 
-  /** It listens, and answers `ruok`, before it takes sessions. */
+  /** Uses `srvr`, because the server answers `ruok` before it accepts sessions. */
   private answers(port: number): Promise<boolean> {
     return new Promise((resolve) => {
       const socket = net.connect(port, "127.0.0.1", () => socket.write("srvr"));

@@ -1,35 +1,34 @@
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
-import { skipLoudly } from "../../support/skip.ts";
-import { LocalCluster } from "../support/local-cluster.ts";
-import type { OriginalRecord } from "./support/originals.ts";
-import { Originals } from "./support/originals.ts";
-import { sharesLedgers } from "./support/shared-ledgers.ts";
+import { LocalCluster } from "../../e2e/support/local-cluster.ts";
+import { requireJava } from "../support/java.ts";
+import type { ApacheRecord } from "./apache-driver.ts";
+import { ApacheDriver } from "./apache-driver.ts";
+import { sharesLedgers } from "./shared-ledgers.ts";
 
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
-const textOf = ({ data }: OriginalRecord): string => Buffer.from(data, "base64").toString();
+const textOf = ({ data }: ApacheRecord): string => Buffer.from(data, "base64").toString();
 const dots = (number: number, bytes: number): string => `${number}`.padEnd(bytes, ".");
 const numbers = (from: number, count: number): number[] =>
   Array.from({ length: count }, (_, at) => from + at);
 
-describe("e2e: Apache's libraries on our servers", function () {
+describe("interop: Apache's libraries on our servers", function () {
   this.timeout(180_000);
-  let originals: Originals;
+  let apache: ApacheDriver;
   let cluster: LocalCluster;
   let client: StreamClient;
   let namespace = "";
 
-  before(async function () {
-    const lacks = Originals.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    [originals, cluster] = await Promise.all([Originals.start(), LocalCluster.start()]);
+  requireJava("bookkeeper");
+  before(async () => {
+    [apache, cluster] = await Promise.all([ApacheDriver.start(), LocalCluster.start()]);
     namespace = cluster.namespace;
     client = new StreamClient({ namespace });
   });
   after(async () => {
     await client?.close();
     await cluster?.stop();
-    await originals?.stop();
+    await apache?.stop();
   });
 
   const readHere = async (stream: string, count: number): Promise<readonly string[]> => {
@@ -40,13 +39,13 @@ describe("e2e: Apache's libraries on our servers", function () {
 
   it("DistributedLog reads what our proxies write, small and large, while they write it", async () => {
     await client.create("ours");
-    await originals.run("stream-reader", "r", namespace, "ours");
+    await apache.run("stream-reader", "r", namespace, "ours");
     const written = [
       ...numbers(0, 100).map((n) => dots(n, 10)),
       ...numbers(100, 5).map((n) => dots(n, 1_000_000)),
     ];
     const places = await Promise.all(written.map((data) => client.append("ours", data)));
-    const read = await originals.run<readonly OriginalRecord[]>("read", "r", written.length);
+    const read = await apache.run<readonly ApacheRecord[]>("read", "r", written.length);
     expect(read.map(textOf)).to.deep.equal(written);
     expect(read.map(({ dlsn }) => dlsn)).to.deep.equal(
       places.map(({ segment, entryId, slot }) => [segment, entryId, slot]),
@@ -59,12 +58,12 @@ describe("e2e: Apache's libraries on our servers", function () {
   ])
     it(`our readers read what DistributedLog writes with ${settings}`, async () => {
       const stream = `theirs-${settings.length}`;
-      await originals.run("stream-writer", "w", namespace, stream, settings);
+      await apache.run("stream-writer", "w", namespace, stream, settings);
       const all = numbers(1, 55).map((n) => dots(n, n <= 50 ? 10 : 1_000_000));
-      await originals.run("write", "w", 1, 50, 10);
+      await apache.run("write", "w", 1, 50, 10);
       expect(await readHere(stream, 50)).to.deep.equal(all.slice(0, 50));
-      await originals.run("write", "w", 51, 5, 1_000_000);
-      await originals.run("close-writer", "w");
+      await apache.run("write", "w", 51, 5, 1_000_000);
+      await apache.run("close-writer", "w");
       expect(await readHere(stream, 55)).to.deep.equal(all);
     });
 
@@ -76,7 +75,7 @@ describe("e2e: Apache's libraries on our servers", function () {
       written.push(`${number}`);
     };
     const there = async (writer: string, first: number): Promise<void> => {
-      await originals.run("write", writer, first, 3, 0);
+      await apache.run("write", writer, first, 3, 0);
       written.push(...numbers(first, 3).map(String));
     };
     const faultOf = (call: Promise<unknown>): Promise<unknown> =>
@@ -87,34 +86,34 @@ describe("e2e: Apache's libraries on our servers", function () {
     const withoutLock = ["writeLockEnabled=false", "periodicFlushFrequencyMilliSeconds=5"];
     await here(1);
     await here(2);
-    await originals.run("stream-writer", "a", namespace, "shared", ...withoutLock);
+    await apache.run("stream-writer", "a", namespace, "shared", ...withoutLock);
     await there("a", 10);
     expect(await faultOf(client.append("shared", "lost"))).to.include({ code: "stream-taken" });
     await here(20);
-    expect(`${await faultOf(originals.run("write", "a", 21, 1, 0))}`).to.contain("Exception");
-    await originals.run("stream-writer", "b", namespace, "shared", ...withoutLock);
+    expect(`${await faultOf(apache.run("write", "a", 21, 1, 0))}`).to.contain("Exception");
+    await apache.run("stream-writer", "b", namespace, "shared", ...withoutLock);
     await there("b", 30);
     expect(await readHere("shared", written.length)).to.deep.equal(written);
-    await originals.run("stream-reader", "all", namespace, "shared");
-    const read = await originals.run<readonly OriginalRecord[]>("read", "all", written.length);
+    await apache.run("stream-reader", "all", namespace, "shared");
+    const read = await apache.run<readonly ApacheRecord[]>("read", "all", written.length);
     expect(read.map(textOf)).to.deep.equal(written);
   });
 
   it("leaves a stream to the DistributedLog writer that has its lock, until it lets go", async () => {
     await client.create("locked");
-    await originals.run("stream-writer", "l", namespace, "locked", "periodicFlushFrequencyMilliSeconds=5");
-    await originals.run("write", "l", 1, 1, 0);
+    await apache.run("stream-writer", "l", namespace, "locked", "periodicFlushFrequencyMilliSeconds=5");
+    await apache.run("write", "l", 1, 1, 0);
     const waits = client.append("locked", "2");
     await new Promise((resolve) => setTimeout(resolve, 500));
-    await originals.run("write", "l", 2, 1, 0);
-    await originals.run("close-writer", "l");
+    await apache.run("write", "l", 2, 1, 0);
+    await apache.run("close-writer", "l");
     await waits;
     expect(await readHere("locked", 3)).to.deep.equal(["1", "2", "2"]);
   });
 
   describe("ledgers", () =>
     sharesLedgers(() => ({
-      originals,
+      apache,
       servers: cluster.servers,
       ledgersRoot: "/messaging/bookkeeper/ledgers",
     })));

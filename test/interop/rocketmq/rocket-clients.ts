@@ -1,37 +1,24 @@
-import * as path from "node:path";
-import { briefJava } from "../../../support/apache-zookeeper.ts";
-import { JavaLibraries } from "../../../support/java-libraries.ts";
-import { projectRoot } from "../../../support/sources.ts";
-import type { GuideShell } from "../../support/guide-shell.ts";
+import { shortLivedJvm } from "#bench/support/java";
+import type { GuideShell } from "../../e2e/support/guide-shell.ts";
 
-const sources = path.join(projectRoot, "test/e2e/broker/java");
-const libraries = new JavaLibraries(
-  "Apache's clients",
-  path.relative(projectRoot, path.join(sources, "pom.xml")),
-);
-
-/** Apache's Java clients and its `mqadmin`, in the network of a shell. `java/RocketClients.java` lets tests command the clients. */
+/** Apache's Java clients and its `mqadmin`, in the network of a shell. Tests control the clients through `RocketClients.java`. */
 export class RocketClients {
   private readonly shell: GuideShell;
+  private readonly classPath: string;
   private asked = 0;
 
-  private constructor(shell: GuideShell) {
+  private constructor(shell: GuideShell, classPath: string) {
+    this.classPath = classPath;
     this.shell = shell;
   }
 
-  /** Why they cannot run here; undefined when they can. */
-  static lacks(): string | undefined {
-    return libraries.lacks();
-  }
-
-  static async start(shell: GuideShell): Promise<RocketClients> {
-    const program = path.join(sources, "RocketClients.java");
-    const options = `-Xmx512m ${briefJava.join(" ")} -Duser.home=$PWD -cp ${libraries.classPath()}`;
+  static async start(shell: GuideShell, classPath: string): Promise<RocketClients> {
+    const options = `-Xmx512m ${shortLivedJvm.join(" ")} -Duser.home=$PWD -cp ${classPath}`;
     await shell.type("mkfifo asked && touch answered");
     await shell.type(
-      `java ${options} ${program} 127.0.0.1:9876 127.0.0.1:8081 < asked > answered 2> complained & exec 9> asked`,
+      `java ${options} RocketClients 127.0.0.1:9876 127.0.0.1:8081 < asked > answered 2> complained & exec 9> asked`,
     );
-    const clients = new RocketClients(shell);
+    const clients = new RocketClients(shell, classPath);
     await clients.run("hello");
     return clients;
   }
@@ -54,7 +41,7 @@ export class RocketClients {
 
   /** Apache's own `mqadmin`. */
   async admin(command: string): Promise<string> {
-    const options = `-Xmx128m ${briefJava.join(" ")} -Duser.home=$PWD -Drocketmq.home.dir=$PWD -cp ${libraries.classPath()}`;
+    const options = `-Xmx128m ${shortLivedJvm.join(" ")} -Duser.home=$PWD -Drocketmq.home.dir=$PWD -cp ${this.classPath}`;
     const program = "org.apache.rocketmq.tools.command.MQAdminStartup";
     return (await this.shell.type(`java ${options} ${program} ${command} -n 127.0.0.1:9876`)).output;
   }

@@ -2,10 +2,10 @@ import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { freePort, freePorts } from "../../../support/free-ports.ts";
-import { projectRoot } from "../../../support/sources.ts";
-import { LocalCluster } from "../../support/local-cluster.ts";
-import { Originals } from "./originals.ts";
+import { LocalCluster } from "../../e2e/support/local-cluster.ts";
+import { freePort, freePorts } from "../../support/free-ports.ts";
+import { projectRoot } from "../../support/sources.ts";
+import { ApacheDriver } from "./apache-driver.ts";
 
 /** Bookies, each a process that can be killed and started again. */
 export interface KillableBookies {
@@ -62,11 +62,11 @@ export async function ourBookies(directory: string): Promise<KillableBookies> {
 /** Apache's, each in a Java process of its own. */
 export async function apacheBookies(directory: string): Promise<KillableBookies> {
   const [zookeeper = 0, ...ports] = await freePorts(4);
-  const metadata = await Originals.start();
+  const metadata = await ApacheDriver.start();
   await metadata.run("zookeeper", directory, zookeeper);
-  const running = new Map<number, Originals>();
+  const running = new Map<number, ApacheDriver>();
   const start = async (at: number, isFirst = false): Promise<void> => {
-    const bookie = await Originals.start();
+    const bookie = await ApacheDriver.start();
     running.set(at, bookie);
     await bookie.run("bookie", path.join(directory, `bookie-${at}`), ports[at] ?? 0, zookeeper, isFirst);
   };

@@ -1,13 +1,15 @@
 import { expect } from "chai";
+import { GuideShell } from "../../e2e/support/guide-shell.ts";
 import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { requireJava } from "../support/java.ts";
+import { serverArguments } from "./apache-zookeeper.ts";
 
 const service = "distributedlog-service";
 const path = "/messaging/distributedlog/mynamespace";
 const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
 /** Those commands of DistributedLog's cluster guide that read or write metadata, where Apache's server keeps it. */
-describe("e2e: the cluster guide, with Apache ZooKeeper", function () {
+describe("interop: the cluster guide, with Apache ZooKeeper", function () {
   this.timeout(240_000);
   let shell: GuideShell | undefined;
   const type = async (command: string): Promise<string> => {
@@ -24,11 +26,12 @@ describe("e2e: the cluster guide, with Apache ZooKeeper", function () {
       `${service}/bin/dlog admin bind -dlzr 127.0.0.1:2181 -dlzw 127.0.0.1:2181 -s 127.0.0.1:2181 -bkzr 127.0.0.1:2181 -l ${ledgers} -i false -r true ${more} ${uri}`,
     );
 
+  const classPath = requireJava("zookeeper");
   before(async function () {
-    const lacks = GuideShell.lacks("Apache ZooKeeper");
+    const lacks = GuideShell.lacks();
     if (lacks !== undefined) skipLoudly(this, lacks);
     shell = GuideShell.open();
-    await shell.startBookies("Apache ZooKeeper");
+    await shell.startBookies(`java ${serverArguments(classPath()).join(" ")}`);
   });
   after(() => shell?.close());
 
