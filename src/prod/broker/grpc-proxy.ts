@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
-import { fileURLToPath } from "node:url";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { LogError } from "../../core/base/errors.ts";
@@ -72,9 +71,8 @@ export class GrpcProxy {
 
   /** @returns the port in use. @throws LogError unavailable when the port is taken. */
   async start(host: string, port: number): Promise<number> {
-    const file = fileURLToPath(new URL("../proto/rocketmq.proto", import.meta.url));
     const options = { longs: Number, defaults: true, oneofs: true };
-    const service = loadService(file, "apache.rocketmq.v2.MessagingService", options);
+    const service = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", options);
     this.server.addService(service, this.handlers() as UntypedServiceImplementation);
     const bound = await this.listen(host, port);
     limitUnsentBytes(this.server);

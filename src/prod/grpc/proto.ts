@@ -1,4 +1,3 @@
-import { fileURLToPath } from "node:url";
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { LogError } from "../../core/base/errors.ts";
 import { frameItemsMax } from "../../core/commitlog/limits.ts";
@@ -22,8 +21,7 @@ const sessionMethod: MethodDefinition<Frames, Frames> = {
 
 /** The client service from the .proto file. 64-bit fields stay below 2^53 and are decoded as numbers. */
 export function loadLogService(): ServiceDefinition {
-  const file = fileURLToPath(new URL("../proto/quorumlog.proto", import.meta.url));
-  const methods = loadService(file, `${packageName}.Log`, { longs: Number, defaults: true });
+  const methods = loadService("quorumlog", `${packageName}.Log`, { longs: Number, defaults: true });
   const stream = methods["AppendStream"] as MethodDefinition<object, object>;
   const requestDeserialize = (bytes: Buffer): Batch<object> => new Batch(bytes, stream.requestDeserialize);
   return { ...methods, Session: sessionMethod, AppendStream: { ...stream, requestDeserialize } };
@@ -31,8 +29,7 @@ export function loadLogService(): ServiceDefinition {
 
 /** The standard gRPC health service. */
 export function loadHealthService(): ServiceDefinition {
-  const file = fileURLToPath(new URL("../proto/health.proto", import.meta.url));
-  return loadService(file, "grpc.health.v1.Health", { enums: String, defaults: true });
+  return loadService("health", "grpc.health.v1.Health", { enums: String, defaults: true });
 }
 
 /**

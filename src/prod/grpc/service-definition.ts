@@ -1,17 +1,22 @@
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import type { IConversionOptions, Method, Type } from "protobufjs";
 import protobuf from "protobufjs";
+import { protoSources } from "../proto/sources.ts";
 
 type Message = object;
 
 /**
- * Loads a gRPC service definition from a .proto file. `@grpc/proto-loader` also builds descriptors for every
+ * Loads a gRPC service definition from an embedded .proto file. `@grpc/proto-loader` also builds descriptors for every
  * message, which we do not need and which took a tenth of a node's startup time.
  * @param name the fully qualified service name.
  * @param options how incoming messages are converted.
  */
-export function loadService(file: string, name: string, options: IConversionOptions): ServiceDefinition {
-  const root = new protobuf.Root().loadSync(file).resolveAll();
+export function loadService(
+  file: keyof typeof protoSources,
+  name: string,
+  options: IConversionOptions,
+): ServiceDefinition {
+  const root = protobuf.parse(protoSources[file]).root.resolveAll();
   const methods = root.lookupService(name).methodsArray;
   return Object.fromEntries(methods.map((method) => [method.name, definitionOf(method, name, options)]));
 }

@@ -1,8 +1,10 @@
+import * as fs from "node:fs";
 import * as path from "node:path";
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { expect } from "chai";
 import { loadService } from "#prod/grpc/service-definition";
+import { protoSources } from "#prod/proto/sources";
 import { projectRoot } from "../../support/sources.ts";
 
 type AnyMethod = MethodDefinition<object, object>;
@@ -23,10 +25,15 @@ const messages: readonly (readonly [file: string, service: string, method: strin
 describe("a service of a .proto file", () => {
   const options = { longs: Number, enums: String, defaults: true, oneofs: true } as const;
 
+  it("is embedded as it is in the file (after an edit, run scripts/embed-protos.mjs)", () => {
+    for (const [file, text] of Object.entries(protoSources))
+      expect(text).to.equal(fs.readFileSync(path.join(projectRoot, `src/prod/proto/${file}.proto`), "utf8"));
+  });
+
   for (const [file, name, method, message] of messages)
     it(`${name}: has the methods that gRPC's own loader finds, and reads and writes ${method} as it does`, () => {
       const proto = path.join(projectRoot, `src/prod/proto/${file}.proto`);
-      const own = loadService(proto, name, options);
+      const own = loadService(file, name, options);
       const other = loadSync(proto, options)[name] as ServiceDefinition;
       const shape = (service: ServiceDefinition): object[] =>
         Object.entries(service).map(

@@ -1,4 +1,3 @@
-import * as path from "node:path";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { requests } from "#core/broker/codes";
@@ -14,13 +13,12 @@ import type { WireTls } from "#prod/wire/wire-tcp";
 import { WireTcp } from "#prod/wire/wire-tcp";
 import { OwnBroker } from "../../../core/broker/support/own-broker.ts";
 import { bytesOfJson } from "../../../core/broker/support/remoting-peer.ts";
-import { projectRoot } from "../../../support/sources.ts";
 
-export const messagingService = loadService(
-  path.join(projectRoot, "src/prod/proto/rocketmq.proto"),
-  "apache.rocketmq.v2.MessagingService",
-  { longs: Number, defaults: true, oneofs: true },
-);
+export const messagingService = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", {
+  longs: Number,
+  defaults: true,
+  oneofs: true,
+});
 
 /** A name server, a broker with the topics `t` and `other`, and a gRPC endpoint in this process, on free ports. */
 export class OwnCluster {
