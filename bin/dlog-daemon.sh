@@ -4,12 +4,19 @@ here=$(CDPATH= cd -- "$(dirname -- "$(readlink -f -- "$0")")/.." && pwd) || exit
 if [ -f "$here/scripts/build.mjs" ] && [ -d "$here/src" ]; then
   sh "$here/scripts/build-if-changed.sh" || exit 70
 fi
-if [ -f "$here/conf/dlogenv.sh" ]; then
+# An installed package keeps the user's files outside node_modules, as src/cli/command/home.ts does.
+case $here in
+  */node_modules/*) home=${QUORUMLOG_HOME:-$HOME/.quorumlog} ;;
+  *) home=${QUORUMLOG_HOME:-$here} ;;
+esac
+conf=$home/conf
+[ -f "$conf/dlogenv.sh" ] || conf=$here/conf
+if [ -f "$conf/dlogenv.sh" ]; then
   # Variables that are already set take precedence.
   environment=$(export -p)
-  DL_HOME=$here
+  DL_HOME=${conf%/conf}
   set -a
-  . "$here/conf/dlogenv.sh"
+  . "$conf/dlogenv.sh"
   set +a
   eval "$environment"
 fi

@@ -1,15 +1,28 @@
 #!/usr/bin/env node
 import * as path from "node:path";
 import type { DaemonService } from "./command/daemon.ts";
-import { daemonCommand } from "./command/daemon.ts";
+import { daemonTable } from "./command/daemon.ts";
+import { home } from "./command/home.ts";
 import { root } from "./command/invocation.ts";
+import { runMain } from "./command/main.ts";
 
 const services: readonly DaemonService[] = [
-  { name: "zookeeper", port: { variable: "SERVICE_PORT", fallback: "0" } },
-  { name: "bookie", port: { variable: "SERVICE_PORT", fallback: "0" } },
-  { name: "writeproxy", port: { variable: "WP_SERVICE_PORT", fallback: "4181" } },
+  {
+    name: "zookeeper",
+    about: "a metadata server: start zookeeper FILE",
+    port: { variable: "SERVICE_PORT", fallback: "0" },
+  },
+  {
+    name: "bookie",
+    about: "a bookie: start bookie --conf FILE [--readonly]; SERVICE_PORT distinguishes several",
+    port: { variable: "SERVICE_PORT", fallback: "0" },
+  },
+  {
+    name: "writeproxy",
+    about: "a write proxy, configured by the WP_ variables; WP_SERVICE_PORT distinguishes several",
+    port: { variable: "WP_SERVICE_PORT", fallback: "4181" },
+  },
 ];
 
 const program = path.join(root, "dist/cli/dlog.js");
-const setup = { services, program, home: root, environment: process.env };
-process.exitCode = await daemonCommand(process.argv.slice(2), setup);
+await runMain(daemonTable({ services, program, home: home(), environment: process.env }));

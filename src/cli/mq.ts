@@ -1,21 +1,43 @@
 #!/usr/bin/env node
-import { exitCodes } from "../prod/base/exit-codes.ts";
+import { runMain } from "./command/main.ts";
+import type { Command } from "./command/table.ts";
 
-type Command = (args: readonly string[]) => Promise<number>;
+/** The programs of RocketMQ's deployment guide. Each has a script in `bin`. */
+const commands: readonly Command[] = [
+  {
+    name: "mqnamesrv",
+    summary: "run a name server",
+    load: async () => (await import("./mq/name-server.ts")).nameServerCommand,
+    outlivesOutput: true,
+  },
+  {
+    name: "mqbroker",
+    summary: "run a broker",
+    load: async () => (await import("./mq/broker.ts")).brokerCommand,
+    outlivesOutput: true,
+  },
+  {
+    name: "mqproxy",
+    summary: "run a proxy for RocketMQ's gRPC clients",
+    load: async () => (await import("./mq/proxy.ts")).proxyCommand,
+    outlivesOutput: true,
+  },
+  {
+    name: "mqadmin",
+    summary: "inspect and manage brokers, topics and messages",
+    load: async () => (await import("./mq/admin.ts")).mqadminCommand,
+  },
+  {
+    name: "mqshutdown",
+    summary: "stop the brokers, name servers or proxies on this machine",
+    load: async () => (await import("./mq/shutdown.ts")).shutdownCommand,
+  },
+  {
+    name: "fast-try",
+    summary: "start or stop a local cluster in the background",
+    load: async () => (await import("./mq/fast-try.ts")).fastTryCommand,
+    outlivesOutput: true,
+  },
+];
 
-/** The programs of RocketMQ's deployment guide, loaded lazily. */
-const programs: { readonly [name: string]: () => Promise<Command> } = {
-  mqnamesrv: async () => (await import("./mq/name-server.ts")).nameServerCommand,
-  mqbroker: async () => (await import("./mq/broker.ts")).brokerCommand,
-  mqproxy: async () => (await import("./mq/proxy.ts")).proxyCommand,
-  mqadmin: async () => (await import("./mq/admin.ts")).mqadminCommand,
-  mqshutdown: async () => (await import("./mq/shutdown.ts")).shutdownCommand,
-  "fast-try": async () => (await import("./mq/fast-try.ts")).fastTryCommand,
-};
-
-const [name = "", ...args] = process.argv.slice(2);
-const load = Object.hasOwn(programs, name) ? programs[name] : undefined;
-if (load === undefined) {
-  process.stderr.write(`Usage: mq <${Object.keys(programs).join(" | ")}> [options]\n`);
-  process.exitCode = exitCodes.usage;
-} else process.exitCode = await (await load())(args);
+await runMain({ name: "mq", commands });

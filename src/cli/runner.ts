@@ -1,62 +1,55 @@
 #!/usr/bin/env node
-import { LogError } from "../core/base/errors.ts";
-import { StreamFault } from "../core/stream/fault.ts";
-import { exitCodeOf, exitCodes } from "../prod/base/exit-codes.ts";
-import { suggestion } from "../prod/base/suggest.ts";
-import { UsageError } from "./command/usage-error.ts";
+import { runMain } from "./command/main.ts";
+import { runAndReport } from "./command/report.ts";
+import { showUsage } from "./command/show-usage.ts";
+import type { Command, CommandTable, Run } from "./command/table.ts";
+import { dispatch } from "./command/table.ts";
 
-/** A program, loaded lazily. */
-interface Program {
-  readonly args: string;
-  readonly about: string;
-  readonly load: () => Promise<(args: readonly string[]) => Promise<number>>;
+function program(name: string, synopsis: string, about: string, load: () => Promise<Run>): Command {
+  const usage = `Usage: runner run ${name} ${synopsis}\n`;
+  return {
+    name,
+    section: "Programs",
+    summary: `${synopsis}: ${about}`,
+    load: async () => async (args) =>
+      args.includes("--help") || args.includes("-h")
+        ? showUsage(`${usage}\nIt ${about}.\n`, args)
+        : await runAndReport(`runner: ${name}`, usage, async () => await (await load())(args)),
+  };
 }
 
-const programs: { readonly [name: string]: Program } = {
-  MultiReader: {
-    args: "NAMESPACE STREAM,STREAM,...",
-    about: "shows the records of streams as they arrive, starting with the last one",
-    load: async () => (await import("./runner/multi-reader.ts")).multiReader,
-  },
-  RecordGenerator: {
-    args: "PROXIES STREAM RATE",
-    about: "writes RATE records per second until stopped; PROXIES is zk!HOST:PORT!PATH or inet!HOST:PORT",
-    load: async () => (await import("./runner/record-generator.ts")).recordGenerator,
-  },
+/** The tutorial programs of DistributedLog's cluster guide. */
+const programs: CommandTable = {
+  name: "runner run",
+  usage: "runner run <program> [arguments]",
+  commands: [
+    program(
+      "MultiReader",
+      "NAMESPACE STREAM,STREAM,...",
+      "shows the records of streams as they arrive, starting with the last one",
+      async () => (await import("./runner/multi-reader.ts")).multiReader,
+    ),
+    program(
+      "RecordGenerator",
+      "PROXIES STREAM RATE",
+      "writes RATE records per second until stopped; PROXIES is zk!HOST:PORT!PATH or inet!HOST:PORT",
+      async () => (await import("./runner/record-generator.ts")).recordGenerator,
+    ),
+  ],
 };
+
 /** The Java package prefix that the cluster guide uses. */
-const longName = /^com\.twitter\.distributedlog\.basic\./;
+const javaPackage = /^com\.twitter\.distributedlog\.basic\./;
 
-function help(): string {
-  const lines = Object.entries(programs).map(
-    ([name, { args, about }]) => `  ${name} ${args}\n      ${about}`,
+const run: Run = (args) =>
+  dispatch(
+    programs,
+    args.map((arg, at) => (at === 0 ? arg.replace(javaPackage, "") : arg)),
   );
-  return `Usage: runner run <program> [arguments]\n\nPrograms:\n${lines.join("\n")}\n`;
-}
 
-/** @returns the exit code. */
-async function main([action = "", name = "", ...args]: readonly string[]): Promise<number> {
-  if (["--help", "-h", "help"].includes(action)) {
-    process.stdout.write(help());
-    return exitCodes.ok;
-  }
-  const short = name.replace(longName, "");
-  const program = action === "run" && Object.hasOwn(programs, short) ? programs[short] : undefined;
-  if (program === undefined) {
-    const unknown = `runner: there is no program ${JSON.stringify(name)}.${suggestion(short, Object.keys(programs))}\n`;
-    process.stderr.write(action === "run" && name !== "" ? unknown : help());
-    return exitCodes.usage;
-  }
-  try {
-    return await (await program.load())(args);
-  } catch (error) {
-    if (!(error instanceof UsageError || error instanceof LogError || error instanceof StreamFault))
-      throw error;
-    process.stderr.write(`runner: ${short}: ${error.message}\n`);
-    if (error instanceof UsageError) process.stderr.write(`Usage: runner run ${short} ${program.args}\n`);
-    if (error instanceof UsageError) return exitCodes.usage;
-    return error instanceof LogError ? exitCodeOf(error) : exitCodes.failed;
-  }
-}
-
-process.exitCode = await main(process.argv.slice(2));
+await runMain({
+  name: "runner",
+  usage: "runner run <program> [arguments]",
+  commands: [{ name: "run", summary: "run a tutorial program", load: async () => run }],
+  closing: `Programs:\n${programs.commands.map(({ name, summary }) => `  ${name} ${summary}`).join("\n")}`,
+});

@@ -9,6 +9,8 @@ import { logFileVariable } from "../../prod/service/log-file.ts";
 import type { ServerMessage } from "../../prod/service/server-message.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { hasExited, PidFile, pidFileVariable } from "./pid-file.ts";
+import { showUsage } from "./show-usage.ts";
+import type { Command, CommandTable } from "./table.ts";
 
 /**
  * A service that runs as a daemon. It sends `started` (`ServerMessage`) to its parent process once it is
@@ -16,6 +18,8 @@ import { hasExited, PidFile, pidFileVariable } from "./pid-file.ts";
  */
 export interface DaemonService {
   readonly name: string;
+  /** Its arguments and variables, for the help. */
+  readonly about?: string;
   /** The variable that holds its port, which distinguishes instances on one machine, and the default port. */
   readonly port: { readonly variable: string; readonly fallback: string };
   /** The display name, when several instances start together; by default the name. */
@@ -48,9 +52,6 @@ class DaemonFault extends Error {
   override readonly name = "DaemonFault";
 }
 
-const usage = `Usage: dlog-daemon.sh start <service> [arguments]
-       dlog-daemon.sh stop <service> [-force]
-`;
 const startSecondsMax = 300;
 const stopSecondsMax = 30;
 const pollMs = 50;
@@ -59,19 +60,55 @@ const outputBytesMax = 8_192;
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** `dlog-daemon.sh`. @returns the exit code. */
-export async function daemonCommand(args: readonly string[], setup: DaemonSetup): Promise<number> {
-  const [action = "", name = "", ...rest] = args;
-  if ((action !== "start" && action !== "stop") || name === "") {
-    process.stderr.write(usage);
-    return exitCodes.usage;
-  }
+const synopses = {
+  start: "dlog-daemon.sh start <service> [arguments]",
+  stop: "dlog-daemon.sh stop <service> [-force]",
+};
+
+/** The commands of `dlog-daemon.sh`. */
+export function daemonTable(setup: DaemonSetup): CommandTable {
+  const width = Math.max(...setup.services.map(({ name }) => name.length));
+  const lines = setup.services.map(({ name, about = "" }) => `  ${name.padEnd(width)}  ${about}`.trimEnd());
+  const services = `Services:\n${lines.join("\n")}`;
+  const command = (action: Action, summary: string): Command => ({
+    name: action,
+    summary,
+    // Exiting between the fork and the report would leave the user unaware of a running daemon.
+    outlivesOutput: true,
+    load: async () => async (args) => {
+      const [name = "", ...rest] = args;
+      if (name === "" || name.startsWith("-") || rest.includes("--help"))
+        return showUsage(`Usage: ${synopses[action]}\n\n${services}\n`, args);
+      return await runDaemonAction(action, name, rest, setup);
+    },
+  });
+  return {
+    name: "dlog-daemon.sh",
+    usage: `${synopses.start}\n       ${synopses.stop}`,
+    commands: [
+      command("start", "start a service in the background, and wait until it serves"),
+      command("stop", "stop a service; -force kills it if it does not stop in time"),
+    ],
+    closing: `${services}\n\nPid files are in DLOG_PID_DIR and logs in DLOG_LOG_DIR: by default pids and logs in ${setup.home}.`,
+  };
+}
+
+type Action = keyof typeof synopses;
+
+/** Starts or stops one service. @returns the exit code. */
+export async function runDaemonAction(
+  action: Action,
+  name: string,
+  rest: readonly string[],
+  setup: DaemonSetup,
+): Promise<number> {
   try {
     const daemon = daemonOf(name, setup);
     print(`doing ${action} ${daemon.title} ...`);
     if (action === "start") return await start(daemon, rest, setup);
     const unknown = rest.find((one) => one !== "-force");
-    if (unknown !== undefined) throw new DaemonFault(`unexpected argument for stop: ${unknown}\n${usage}`);
+    if (unknown !== undefined)
+      throw new DaemonFault(`unexpected argument for stop: ${unknown}\nUsage: ${synopses.stop}`);
     await stop(daemon, rest.length > 0, secondsOf(setup, "DLOG_STOP_TIMEOUT", stopSecondsMax));
     return exitCodes.ok;
   } catch (error) {

@@ -3,30 +3,20 @@ import { MetadataFault } from "../../core/io/metadata.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { exitOnOutputError, OutputError, outputErrorOf } from "./output-fault.ts";
+import { exitOnOutputError, outputErrorOf } from "./output-fault.ts";
 import { UsageError } from "./usage-error.ts";
 
 /** Prints a message to standard error. Data goes to standard output. */
 export const printError = (text: string): void => void process.stderr.write(`${text}\n`);
 
 /**
- * Runs one shell command, and reports any error.
+ * Runs a command of one of Apache's tools, and reports any error.
  * @param usage is printed after a usage error.
- * @param run returns whether the command succeeded.
  * @returns the exit code.
  */
-export async function runAndReport(
-  name: string,
-  usage: string,
-  run: () => Promise<boolean>,
-): Promise<number> {
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    // The reader has closed the pipe.
-    if (error.code === "EPIPE") process.exit(exitCodes.ok);
-    exitOnOutputError(new OutputError("standard output", error));
-  });
+export async function runAndReport(name: string, usage: string, run: () => Promise<number>): Promise<number> {
   try {
-    return (await run()) ? exitCodes.ok : exitCodes.failed;
+    return await run();
   } catch (error) {
     const unwritten = outputErrorOf(error);
     if (unwritten !== undefined) exitOnOutputError(unwritten);

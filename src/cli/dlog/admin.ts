@@ -1,19 +1,18 @@
-import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import type { Binding, Bound } from "../../core/stream/binding.ts";
 import { bindingText, createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { called, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
+import { dashCommands } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
-import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { printError } from "../command/report.ts";
+import { dispatch } from "../command/table.ts";
 import { UsageError } from "../command/usage-error.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
-const printError = (text: string): void => void process.stderr.write(`${text}\n`);
 const zkTimeoutMs = 10_000;
 const servers = "host:port,...";
 
@@ -42,7 +41,8 @@ const bindOptions: readonly DashOption[] = [
     short: "i",
     long: "sanityCheckTxnID",
     value: "true|false",
-    about: "reject decreasing transaction ids; true by default",
+    about:
+      "stored for Apache's write proxies, true by default; ours always reject decreasing transaction ids",
   },
   {
     short: "r",
@@ -171,40 +171,17 @@ async function unbind(args: DashArguments): Promise<boolean> {
   });
 }
 
+const rest = "<distributedlog uri>";
 const commands = {
-  bind: { about: "bind a namespace to a bookie cluster", options: bindOptions, run: bind },
-  unbind: { about: "remove a namespace's binding", options: unbindOptions, run: unbind },
-} as const;
-
-function help(name?: keyof typeof commands): string {
-  if (name !== undefined)
-    return `Usage: dlog admin ${name} [options] <distributedlog uri>\n\n${describeDashOptions(commands[name].options)}\n`;
-  const lines = Object.entries(commands).map(([one, { about }]) => `  ${one.padEnd(8)} ${about}`);
-  return `Usage: dlog admin <command> [options]\n\n${lines.join("\n")}\n\nOptions: dlog admin help <command>\n`;
-}
+  bind: { about: "bind a namespace to a bookie cluster", rest, options: bindOptions, run: bind },
+  unbind: { about: "remove a namespace's binding", rest, options: unbindOptions, run: unbind },
+};
 
 /** `dlog admin COMMAND`: manages stream namespaces. @returns the exit code. */
-export async function adminCommand([name = "", ...args]: readonly string[]): Promise<number> {
-  const isCommand = (one: string | undefined): one is keyof typeof commands =>
-    one !== undefined && one in commands;
-  if (["help", "--help", "-h"].includes(name)) {
-    process.stdout.write(help(isCommand(args[0]) ? args[0] : undefined));
-    return exitCodes.ok;
-  }
-  if (!isCommand(name)) {
-    process.stderr.write(name === "" ? help() : `dlog admin: unknown command ${name}\n${help()}`);
-    return exitCodes.usage;
-  }
-  const command = commands[name];
-  try {
-    return (await command.run(readDashOptions(command.options, args))) ? exitCodes.ok : exitCodes.failed;
-  } catch (error) {
-    if (error instanceof UsageError) {
-      printError(`dlog admin ${name}: ${error.message}\n${help(name)}`);
-      return exitCodes.usage;
-    }
-    if (!(error instanceof Error)) throw error;
-    printError(`dlog admin ${name}: ${error.message}`);
-    return error instanceof LogError ? exitCodeOf(error) : exitCodes.failed;
-  }
+export function adminCommand(args: readonly string[]): Promise<number> {
+  const name = "dlog admin";
+  return dispatch(
+    { name, commands: dashCommands(name, commands, (command, read) => command.run(read)) },
+    args,
+  );
 }

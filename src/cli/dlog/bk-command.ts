@@ -1,6 +1,7 @@
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
-import type { DashArguments, DashOption } from "../command/options.ts";
+import type { DashCommand } from "../command/dash-command.ts";
+import type { DashArguments } from "../command/options.ts";
 import { UsageError } from "../command/usage-error.ts";
 
 /** The format of ledger ids, on the command line and in output. */
@@ -15,9 +16,7 @@ export interface BkShell {
 }
 
 /** One command of BookKeeper's shell. */
-export interface BkCommand {
-  readonly about: string;
-  readonly options: readonly DashOption[];
+export interface BkCommand extends DashCommand {
   /** @returns whether it succeeded. */
   readonly run: (shell: BkShell, args: DashArguments) => Promise<boolean>;
 }

@@ -6,17 +6,14 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { settled } from "../../prod/ledger/cluster-tools.ts";
 import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
+import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
 import { UsageError } from "../command/usage-error.ts";
 
 const zkTimeoutMs = 10_000;
 const connectMsMax = 10_000;
 
-export interface ToolCommand {
-  readonly about: string;
-  /** The positional arguments, if any. */
-  readonly rest?: string;
-  readonly options: readonly DashOption[];
+export interface ToolCommand extends DashCommand {
   /** @returns whether it succeeded. */
   readonly run: (args: DashArguments) => Promise<boolean>;
 }

@@ -4,7 +4,7 @@ import type { StoredMessage } from "../../core/broker/message.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import type { Comparison } from "../../prod/broker/compare-commit-logs.ts";
 import { compareCommitLogs } from "../../prod/broker/compare-commit-logs.ts";
-import { runCommander } from "./log-options.ts";
+import { runCommander } from "../command/commander.ts";
 
 const closing = `
 A and B are the store directories (storePathRootDir) of stopped brokers, or their commitlog folders.

@@ -5,9 +5,10 @@ import type { Backup } from "../../prod/copy/backup.ts";
 import { makeBackup } from "../../prod/copy/backup.ts";
 import { readClientEntries } from "../../prod/copy/open-to-read.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
+import { runCommander } from "../command/commander.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { errorJson } from "./log-fault.ts";
-import { indexOf, runCommander } from "./log-options.ts";
+import { indexOf } from "./log-options.ts";
 import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 
 const closing = `
@@ -28,9 +29,8 @@ interface Values {
   readonly json?: boolean;
 }
 
-/** `quorumlog dump`. @returns the exit code. */
-export async function dumpCommand(args: readonly string[]): Promise<number> {
-  const program = new Command("quorumlog dump")
+export function dumpProgram(): Command {
+  return new Command("quorumlog dump")
     .description("Read the log from a node's directory, or back it up.")
     .requiredOption("--data <directory>", "the node's data directory (storePathRootDir)")
     .option("--from <n>", "the first index (default: the first retained entry)", indexOf)
@@ -39,6 +39,11 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
       new Option("--out <directory>", "write a backup to this new directory instead").conflicts("from"),
     )
     .addHelpText("after", closing);
+}
+
+/** `quorumlog dump`. @returns the exit code. */
+export async function dumpCommand(args: readonly string[]): Promise<number> {
+  const program = dumpProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   const { data, from, out, json = false } = program.opts<Values>();

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { entryBodyBytesMax } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { whyUnreadable } from "../../prod/base/read-file.ts";
-import type { AppendSource } from "./log-options.ts";
+import type { AppendSource } from "../command/client-options.ts";
 
 /** The entry to append cannot be read. This is an input problem, not a log error. */
 export class InputError extends Error {

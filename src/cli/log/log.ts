@@ -4,17 +4,17 @@ import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { LogClient } from "../../prod/client/log-client.ts";
-import { settingsOf } from "../../prod/client/tls-options.ts";
 import type { CallOptions, NodeStatus } from "../../prod/index.ts";
 import { exitBySignal, onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
-import { readTls } from "../../prod/tls/tls-files.ts";
+import type { AppendSource } from "../command/client-options.ts";
+import { readClientTls } from "../command/client-tls.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { appendMany } from "./append-many.ts";
 import { InputError, inputOf, linesOf, readSource } from "./entry-source.ts";
 import { faultExitCode, faultText, inputFaultText } from "./log-fault.ts";
 import { printedEntries } from "./log-load.ts";
 import { members } from "./log-members.ts";
-import type { AppendSource, LogRequest, TlsRequest } from "./log-options.ts";
+import type { LogRequest } from "./log-options.ts";
 import { isStream, parseLog } from "./log-options.ts";
 import type { StatusReport, StatusRow } from "./log-output.ts";
 import {
@@ -79,7 +79,7 @@ async function execute(request: LogRequest, signal: AbortSignal, reading: Readin
   // A single append does without a session, which saves a round trip.
   const sessions = request.command !== "append" || request.lines;
   const options = { peers, group, timeoutMs, name: "quorumlog log", sessions };
-  if (tls !== undefined) checkTls(tls);
+  if (tls !== undefined) readClientTls(tls);
   const client = new LogClient(tls === undefined ? options : { ...options, tls: tls.files });
   try {
     switch (request.command) {
@@ -119,11 +119,6 @@ async function execute(request: LogRequest, signal: AbortSignal, reading: Readin
   } finally {
     await client.close();
   }
-}
-
-/** @throws LogError bad-configuration, naming the command-line flags. */
-function checkTls({ files, origins }: TlsRequest): void {
-  readTls(settingsOf(files, (name) => ({ key: `--tls-${name}`, origin: origins[name] })));
 }
 
 /** The input that the command is still reading. Nothing has been sent yet, so it can exit immediately. */

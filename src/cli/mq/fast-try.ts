@@ -4,21 +4,33 @@ import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
 import type { DaemonSetup } from "../command/daemon.ts";
-import { daemonCommand } from "../command/daemon.ts";
+import { runDaemonAction } from "../command/daemon.ts";
+import { confFile, home } from "../command/home.ts";
 import { root } from "../command/invocation.ts";
+import { showUsage } from "../command/show-usage.ts";
+import type { Command } from "../command/table.ts";
+import { dispatch } from "../command/table.ts";
 
-const files = ["n0", "n1", "n2"].map((id) => path.join(root, `conf/dledger/broker-${id}.conf`));
+const files = ["n0", "n1", "n2"].map((id) => confFile(`dledger/broker-${id}.conf`));
 const portVariable = "MQ_PORT";
 
-/**
- * `fast-try.sh start|stop`: a name server, a group of three brokers and the gRPC proxy, in the background.
- * @returns the exit code.
- */
-export async function fastTryCommand([action, ...more]: readonly string[]): Promise<number> {
-  if ((action !== "start" && action !== "stop") || more.length > 0) {
-    process.stderr.write("Usage: fast-try.sh start|stop\n");
-    return exitCodes.usage;
-  }
+/** `fast-try.sh start|stop`. @returns the exit code. */
+export function fastTryCommand(args: readonly string[]): Promise<number> {
+  const name = "fast-try.sh";
+  const command = (action: "start" | "stop", summary: string): Command => ({
+    name: action,
+    summary,
+    load: async () => async (rest) =>
+      rest.length > 0 ? showUsage(`Usage: ${name} ${action}\n`, rest) : await runAll(action),
+  });
+  const commands = [
+    command("start", "start a name server, a group of three brokers and the gRPC proxy in the background"),
+    command("stop", "stop them"),
+  ];
+  return dispatch({ name, usage: `${name} start|stop`, commands }, args);
+}
+
+async function runAll(action: "start" | "stop"): Promise<number> {
   const missing = files.find((file) => !fs.existsSync(file));
   if (missing !== undefined) {
     process.stderr.write(`${missing} does not exist\n`);
@@ -43,11 +55,11 @@ export async function fastTryCommand([action, ...more]: readonly string[]): Prom
         },
       ],
       program: path.join(root, "dist/cli/mq.js"),
-      home: root,
+      home: home(),
       // The proxy must use the name server that starts here, not one that the shell sets for its clients.
       environment: { ...process.env, NAMESRV_ADDR: undefined, [portVariable]: String(port) },
     };
-    return daemonCommand([action, name, ...args], setup);
+    return runDaemonAction(action, name, args, setup);
   };
   const otherServices = [
     { name: "mqnamesrv", port: 9_876 },

@@ -1,7 +1,12 @@
 import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
 import * as path from "node:path";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { root } from "../command/invocation.ts";
+import { runAndReport } from "../command/report.ts";
+import { showUsage } from "../command/show-usage.ts";
+import type { Command } from "../command/table.ts";
+import { dispatch } from "../command/table.ts";
 
 const programs: { readonly [name: string]: string } = {
   broker: "mqbroker",
@@ -12,23 +17,53 @@ const pollMs = 100;
 /** A service kills itself if it has not stopped within 10 s. */
 const exitMsMax = 15_000;
 
-/** The processes of this installation that run a program, as far as `ps` shows them to the caller. */
+/** The command line of each process that the caller can see. Slim Linux images have no `ps`. */
+function commandLines(): readonly (readonly [pid: number, line: string])[] {
+  if (process.platform !== "linux")
+    return execFileSync("ps", ["-eo", "pid,args"], { encoding: "utf8" })
+      .split("\n")
+      .map((line) => /^\s*(\d+)\s+(.*)$/.exec(line) ?? [])
+      .map(([, pid, line = ""]) => [Number(pid), line]);
+  return fs
+    .readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name))
+    .flatMap((pid) => {
+      try {
+        return [
+          [Number(pid), fs.readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ")] as const,
+        ];
+      } catch {
+        // It has exited, or is hidden from this user.
+        return [];
+      }
+    });
+}
+
+/** The processes of this installation that run a program. */
 function running(program: string): readonly number[] {
-  const called = `${path.join(root, "dist/cli/mq.js")} ${program}`;
-  return execFileSync("ps", ["-eo", "pid,args"], { encoding: "utf8" })
-    .split("\n")
-    .map((line) => /^\s*(\d+)\s+(.*)$/.exec(line) ?? [])
-    .filter(([, , args = ""]) => `${args} `.includes(`${called} `))
-    .map(([, pid]) => Number(pid));
+  const called = `${path.join(root, "dist/cli/mq.js")} ${program} `;
+  return commandLines()
+    .filter(([, line]) => `${line} `.includes(called))
+    .map(([pid]) => pid);
 }
 
 /** `mqshutdown broker | namesrv | proxy`. @returns the exit code. */
-export async function shutdownCommand([name = "", ...more]: readonly string[]): Promise<number> {
-  const program = Object.hasOwn(programs, name) ? programs[name] : undefined;
-  if (program === undefined || more.length > 0) {
-    process.stderr.write("Usage: mqshutdown broker | namesrv | proxy\n");
-    return exitCodes.usage;
-  }
+export function shutdownCommand(args: readonly string[]): Promise<number> {
+  const commands = Object.entries(programs).map(
+    ([name, program]): Command => ({
+      name,
+      summary: `stop every ${program} of this installation`,
+      load: async () => async (rest) => {
+        const usage = `Usage: mqshutdown ${name}\n`;
+        if (rest.length > 0) return showUsage(usage, rest);
+        return await runAndReport("mqshutdown", usage, () => shutDown(program));
+      },
+    }),
+  );
+  return dispatch({ name: "mqshutdown", usage: "mqshutdown broker | namesrv | proxy", commands }, args);
+}
+
+async function shutDown(program: string): Promise<number> {
   const pids = running(program);
   if (pids.length === 0) {
     process.stderr.write(`No ${program} running.\n`);

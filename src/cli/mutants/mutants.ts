@@ -10,7 +10,7 @@ import { reportOf } from "../../sim/mutant/result.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { MutantsOptions } from "./options.ts";
-import { mutantsUsage, parseMutantsArguments } from "./options.ts";
+import { parseMutantsArguments } from "./options.ts";
 import { MutantPool } from "./pool.ts";
 import { tableOf } from "./table.ts";
 
@@ -34,10 +34,7 @@ interface ReadMutant {
 export async function mutantsCommand(args: readonly string[]): Promise<number> {
   try {
     const options = parseMutantsArguments(args);
-    if (options.help) {
-      process.stdout.write(`${mutantsUsage}\n`);
-      return 0;
-    }
+    if (typeof options === "string") return options === "help" ? 0 : exitUsage;
     await checkRepository();
     const names = scenariosOf(options.scenarios);
     const read = selected(await readMutants(path.resolve(options.dir)), options.only);

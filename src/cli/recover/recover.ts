@@ -6,10 +6,11 @@ import type { RecoverableLog } from "../../prod/copy/new-group.ts";
 import { finishInterrupted, makeNewGroup, ownerOf, recoverableLogOf } from "../../prod/copy/new-group.ts";
 import type { ReadableLog } from "../../prod/copy/open-to-read.ts";
 import { openToRead } from "../../prod/copy/open-to-read.ts";
+import { runCommander } from "../command/commander.ts";
 import { confirm } from "../command/confirm.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { UsageError } from "../command/usage-error.ts";
-import { idOf, indexOf, runCommander } from "../log/log-options.ts";
+import { idOf, indexOf } from "../log/log-options.ts";
 import { write } from "../log/log-output.ts";
 import { candidatesTable, longerThan } from "./compare.ts";
 import type { Plan } from "./plan.ts";
@@ -34,9 +35,8 @@ interface Values {
   readonly yes?: boolean;
 }
 
-/** `quorumlog recover`. @returns the exit code. */
-export async function recoverCommand(args: readonly string[]): Promise<number> {
-  const program = new Command("quorumlog recover")
+export function recoverProgram(): Command {
+  return new Command("quorumlog recover")
     .description("Create a new group from one surviving node or from a backup.")
     .requiredOption(
       "--data <directory>",
@@ -48,6 +48,11 @@ export async function recoverCommand(args: readonly string[]): Promise<number> {
     .option("--until <n>", "the last index to keep", indexOf)
     .option("--yes", "do not ask for confirmation")
     .addHelpText("after", closing);
+}
+
+/** `quorumlog recover`. @returns the exit code. */
+export async function recoverCommand(args: readonly string[]): Promise<number> {
+  const program = recoverProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   const open: ReadableLog[] = [];

@@ -11,7 +11,7 @@ const exitUsage = 2;
 /** `quorumlog sim`. @returns the exit code. */
 export async function simCommand(args: readonly string[]): Promise<number> {
   let exitCode = 0;
-  const command = program().action(async (options: RawSimOptions) => {
+  const command = simProgram().action(async (options: RawSimOptions) => {
     exitCode = await simulate(options);
   });
   try {
@@ -26,7 +26,7 @@ export async function simCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-function program(): Command {
+export function simProgram(): Command {
   return new Command("quorumlog sim")
     .description(
       "Runs the log on simulated machines and injects faults. Every run is reproducible from its seed.",

@@ -8,8 +8,8 @@ import type { ClientCredential, Credential } from "../../prod/tls/credentials.ts
 import { clientNameFault, makeCredentials } from "../../prod/tls/credentials.ts";
 import type { Action } from "../../prod/tls/tls-identity.ts";
 import { actions } from "../../prod/tls/tls-identity.ts";
+import { runCommander } from "../command/commander.ts";
 import { errorJson } from "../log/log-fault.ts";
-import { runCommander } from "../log/log-options.ts";
 import { table } from "../log/log-output.ts";
 
 const daysMax = 3_650;
@@ -40,9 +40,8 @@ interface Values {
   readonly json?: boolean;
 }
 
-/** `quorumlog certs`. @returns the exit code. */
-export async function certsCommand(args: readonly string[]): Promise<number> {
-  const program = new Command("quorumlog certs")
+export function certsProgram(): Command {
+  return new Command("quorumlog certs")
     .description("Create the keys and certificates for a cluster and its clients.")
     .requiredOption("--out <directory>", "the output directory")
     .addOption(
@@ -57,6 +56,11 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
     .option("--renew", "replace existing certificates, using the same CA")
     .option("--json", "one JSON object on one line")
     .addHelpText("after", closing);
+}
+
+/** `quorumlog certs`. @returns the exit code. */
+export async function certsCommand(args: readonly string[]): Promise<number> {
+  const program = certsProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   const { out, peers, client, host, days, renew = false, json = false } = program.opts<Values>();

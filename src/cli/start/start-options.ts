@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { configKeys } from "../../prod/log/config-keys.ts";
-import { runCommander } from "../log/log-options.ts";
+import { runCommander } from "../command/commander.ts";
 
 export interface StartRequest {
   /** Whether a configuration file, a flag or a variable selects a single node. */
@@ -37,11 +37,7 @@ function basePortOf(text: string): number {
   throw new InvalidArgumentError(`Allowed: a whole number from 1 to ${basePortMax}.`);
 }
 
-/** @returns the request, or an exit code after help or a usage error. */
-export function parseStart(
-  args: readonly string[],
-  environment: { readonly [name: string]: string | undefined } = process.env,
-): StartRequest | number {
+export function startProgram(): Command {
   const program = new Command("quorumlog start")
     .description("Run three nodes on this machine, or one.")
     .option("--config <file>", "run one node from this properties file")
@@ -52,12 +48,26 @@ export function parseStart(
       defaultBasePort,
     )
     .addHelpText("after", closing);
+  return withNodeOptions(program);
+}
+
+/** Adds a flag for each configuration key of a node. */
+export function withNodeOptions(program: Command): Command {
   for (const { flag, doc, allowed, fallback } of configKeys) {
     const defaultText = fallback === undefined ? "" : `; default ${fallback}`;
     // A boolean flag may omit its value.
     const value = allowed === "true or false" ? "[value]" : "<value>";
     program.addOption(new Option(`--${flag} ${value}`, `${doc} (${allowed}${defaultText})`).preset("true"));
   }
+  return program;
+}
+
+/** @returns the request, or an exit code after help or a usage error. */
+export function parseStart(
+  args: readonly string[],
+  environment: { readonly [name: string]: string | undefined } = process.env,
+): StartRequest | number {
+  const program = startProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   if (program.args.length > 0) {

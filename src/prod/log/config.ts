@@ -68,6 +68,10 @@ const keysByName: ReadonlyMap<string, ConfigKey> = new Map(configKeys.map((row) 
 const keysByEnv: ReadonlyMap<string, ConfigKey> = new Map(configKeys.map((row) => [row.env, row]));
 /** Variables of the project's other programs. */
 const otherEnv: ReadonlySet<string> = new Set([
+  "QUORUMLOG_HOME",
+  "QUORUMLOG_NAMESPACE",
+  "QUORUMLOG_METADATA",
+  "QUORUMLOG_LEDGERS_ROOT",
   "QUORUMLOG_TIMEOUT",
   "QUORUMLOG_PEERS",
   "QUORUMLOG_CLIENT_CA",

@@ -22,11 +22,12 @@ const waits = manner === "waiting" ? "too few others run" : undefined;
 if (manner !== "silent") process.send({ type: "started", waits });`;
 
 const caller = (home: string): string => `
-import { daemonCommand } from ${JSON.stringify(path.join(projectRoot, "dist/cli/command/daemon.js"))};
+import { dispatch } from ${JSON.stringify(path.join(projectRoot, "dist/cli/command/table.js"))};
+import { daemonTable } from ${JSON.stringify(path.join(projectRoot, "dist/cli/command/daemon.js"))};
 const service = (name, variable) => ({ name, port: { variable, fallback: "0" } });
 const services = [service("bookie", "SERVICE_PORT"), service("writeproxy", "WP_SERVICE_PORT")];
 const [program, home] = ${JSON.stringify([path.join(home, "stand-in.cjs"), home])};
-process.exitCode = await daemonCommand(process.argv.slice(2), { services, program, home, environment: process.env });`;
+process.exitCode = await dispatch(daemonTable({ services, program, home, environment: process.env }), process.argv.slice(2));`;
 
 describe("dlog-daemon", function () {
   this.timeout(30_000);
