@@ -95,7 +95,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
     try {
       const outcome = this.execute(command, { index, term });
       if (outcome instanceof Promise)
-        throw new TypeError("execute may not be async: the next command follows at once");
+        throw new TypeError("execute must not be async: commands are applied synchronously");
       const encoded = encodeOutcome({ ok: outcome });
       end = "commit";
       return encoded;

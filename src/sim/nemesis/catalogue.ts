@@ -63,14 +63,19 @@ export const faultAliases: Readonly<Record<string, Disturbance>> = {
   corruptSuffix: "rotTail",
   corruptAfterShutdown: "closedRot",
   crashDuringTruncation: "cutTail",
-  lostTruncation: "lostCut",
+  loseTruncation: "lostCut",
   repairError: "mendingError",
-  lostRepair: "lostMending",
+  loseRepair: "lostMending",
   delayVoteRequests: "outrun",
   divergentSuffixes: "rivalTails",
   isolateTransferee: "muteHeir",
   sessionStorm: "crowd",
   idleClients: "lull",
+  gracefulRestart: "orderlyRestart",
+  staleTermResponses: "formerAnswers",
+  delayHeartbeatResponses: "heldAnswers",
+  crashDuringBootstrap: "foundingCrash",
+  duplicateProcess: "secondProcess",
 };
 
 /** The group sizes that a fault applies to, where that is not every size. */

@@ -124,6 +124,6 @@ describe("a program with JSON commands", () => {
         return Promise.resolve(1);
       }
     }
-    expect(() => new Log().given(new Late(), [{ list: true }])).to.throw(TypeError, "may not be async");
+    expect(() => new Log().given(new Late(), [{ list: true }])).to.throw(TypeError, "must not be async");
   });
 });

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { faultNames } from "#sim/nemesis/catalogue";
+import { faultAliases, faultNames } from "#sim/nemesis/catalogue";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import type { NemesisPlan } from "#sim/nemesis/plan";
 import { drawIntervals } from "#sim/nemesis/plan";
@@ -33,8 +33,9 @@ function rehearse(
 const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
-  it("has each disturbance under the name of its knob, in a file of that name @slow", async () => {
-    for (const name of faultNames) {
+  it("has a function and a file for each fault, named after its alias or its knob @slow", async () => {
+    for (const knob of faultNames) {
+      const name = Object.keys(faultAliases).find((alias) => faultAliases[alias] === knob) ?? knob;
       const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       const module: Record<string, unknown> = await import(`#sim/nemesis/${file}`);
       expect(module[name], name).to.be.a("function");

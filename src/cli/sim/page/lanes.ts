@@ -53,7 +53,7 @@ interface Lane {
 
 function appendLanes({ groups, standstills }: Run): Lane[] {
   return groups.map((group) => ({
-    name: groups.length > 1 ? `appends ${group}` : "appends",
+    name: groups.length > 1 ? `stalls ${group}` : "stalls",
     faults: [],
     bars: standstills
       .filter((one) => one.group === group)

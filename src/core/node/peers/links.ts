@@ -165,10 +165,7 @@ export class PeerLinks {
     this.accepted.add(link);
     const unidentified = [...this.accepted].filter(({ peer }) => peer === undefined);
     if (unidentified.length > unidentifiedLinksMax)
-      this.closeOldest(
-        unidentified,
-        `more than ${unidentifiedLinksMax} on which nobody has introduced himself`,
-      );
+      this.closeOldest(unidentified, `more than ${unidentifiedLinksMax} connections without a handshake`);
     return link;
   }
 
