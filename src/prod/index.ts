@@ -1,6 +1,6 @@
 /** The `quorumlog` entry point: the client APIs. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
-export { LogError } from "../core/base/errors.ts";
+export { LogError, QuorumlogError } from "../core/base/errors.ts";
 export type { AppendResult } from "../core/client/client.ts";
 export type { MemberStatus, NodeStatus } from "../core/commitlog/protocol.ts";
 export type { LedgerFaultCode } from "../core/ledger/fault.ts";
@@ -22,6 +22,7 @@ export type {
 export { LogClient } from "./client/log-client.ts";
 export { LedgerClient } from "./ledger/ledger-client.ts";
 export type {
+  AppendEntryOptions,
   CreateLedgerOptions,
   LedgerClientOptions,
   LedgerEntry,
@@ -30,10 +31,12 @@ export type {
 } from "./ledger/ledger-options.ts";
 export type { ReadHandle, ReadHandle as ReadLedger } from "./ledger/read-handle.ts";
 export type { WriteHandle, WriteHandle as WrittenLedger } from "./ledger/write-handle.ts";
+export { StreamClient } from "./stream/stream-client.ts";
+export { formatDlsn, parseDlsn } from "./stream/stream-input.ts";
 export type {
   AppendRecordOptions,
   ReadStreamOptions,
   StreamClientOptions,
+  StreamPosition,
   StreamRecord,
-} from "./stream/stream-client.ts";
-export { StreamClient } from "./stream/stream-client.ts";
+} from "./stream/stream-options.ts";

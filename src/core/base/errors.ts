@@ -104,11 +104,25 @@ export function faultCodeOf(number: number): FaultCode | undefined {
 /** V8's limit on captured stack frames. Other engines ignore it. */
 const stacks = Error as { stackTraceLimit?: number | undefined };
 
-/** An external fault, caused by a disk, a peer or a caller. Carries the cause and whether to retry. */
-export class LogError extends Error {
-  override readonly name = "LogError";
-  readonly code: FaultCode;
+/**
+ * The base of every operational error, as opposed to a bug: `LogError`, `LedgerFault` and `StreamFault`.
+ * Callers branch on `code` and `retry`, never on the message.
+ */
+export class QuorumlogError<Code extends string = string> extends Error {
+  override readonly name: string = "QuorumlogError";
+  readonly code: Code;
   readonly retry: Retry;
+
+  constructor(code: Code, message: string, retry: Retry, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+    this.retry = retry;
+  }
+}
+
+/** An external fault, caused by a disk, a peer or a caller. Carries the cause and whether to retry. */
+export class LogError extends QuorumlogError<FaultCode> {
+  override readonly name = "LogError";
   /** For `index-below-start`: the first index of the log. */
   readonly firstIndex?: number;
 
@@ -121,10 +135,8 @@ export class LogError extends Error {
     // Retryable errors are frequent under load, and their stack is of no use. Do not capture one.
     const { stackTraceLimit } = stacks;
     if (retry !== "never") stacks.stackTraceLimit = 0;
-    super(message, options?.cause === undefined ? undefined : { cause: options.cause });
+    super(code, message, retry, options?.cause);
     stacks.stackTraceLimit = stackTraceLimit;
-    this.code = code;
-    this.retry = retry;
     if (options?.firstIndex !== undefined) this.firstIndex = options.firstIndex;
   }
 }

@@ -1,4 +1,5 @@
 import type { Retry } from "../base/errors.ts";
+import { QuorumlogError } from "../base/errors.ts";
 
 /** The error codes of a ledger client. */
 export type LedgerFaultCode =
@@ -28,6 +29,10 @@ export type LedgerFaultCode =
   | "metadata-unavailable"
   /** The metadata is malformed, or in a format that this version does not support. */
   | "bad-metadata"
+  /** The call's `timeoutMs` has passed. */
+  | "timeout"
+  /** The call's signal was aborted. */
+  | "cancelled"
   | "client-closed";
 
 /** Whether the same call may be retried, provided that it had no effect. */
@@ -47,19 +52,17 @@ const retries: { readonly [code in LedgerFaultCode]: Retry } = {
   "pending-full": "later",
   "metadata-unavailable": "later",
   "bad-metadata": "never",
+  timeout: "later",
+  cancelled: "never",
   "client-closed": "never",
 };
 
 /** An operational error of a ledger client, as opposed to a bug. Callers branch on the code. */
-export class LedgerFault extends Error {
+export class LedgerFault extends QuorumlogError<LedgerFaultCode> {
   override readonly name = "LedgerFault";
-  readonly code: LedgerFaultCode;
-  readonly retry: Retry;
 
   constructor(code: LedgerFaultCode, message: string, cause?: unknown, retry: Retry = retries[code]) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-    this.retry = retry;
+    super(code, message, retry, cause);
   }
 
   /** A copy of this fault for a call that may have taken effect. */

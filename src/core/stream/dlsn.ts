@@ -54,3 +54,29 @@ export function decodeDlsn(text: string): Dlsn {
   const r = new ByteReader(packet, 1, bytes);
   return { segment: r.u64(), entryId: r.u64(), slot: r.u64() };
 }
+
+const numericForms = [
+  /^(\d{1,16}):(\d{1,16}):(\d{1,16})$/,
+  /^(?:DLSN\{logSegmentSequenceNo=)?(\d{1,16}), *(?:entryId=)?(\d{1,16}), *(?:slotId=)?(\d{1,16})\}?$/,
+];
+
+/**
+ * Parses `1:0:0`, `1,0,0`, and the results of `dlsnText` and `encodeDlsn`. Surrounding white space, such as
+ * the last newline of a file, is ignored.
+ * @returns undefined for any other text.
+ */
+export function dlsnOfText(given: string): Dlsn | undefined {
+  const text = given.trim();
+  for (const form of numericForms) {
+    const parts = form.exec(text)?.slice(1).map(Number);
+    if (parts === undefined) continue;
+    const [segment = 0, entryId = 0, slot = 0] = parts;
+    return parts.every(Number.isSafeInteger) ? { segment, entryId, slot } : undefined;
+  }
+  try {
+    return decodeDlsn(text);
+  } catch (error) {
+    if (error instanceof LogError) return undefined;
+    throw error;
+  }
+}

@@ -1,5 +1,5 @@
 import type { Retry } from "../base/errors.ts";
-import { LogError } from "../base/errors.ts";
+import { LogError, QuorumlogError } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 
@@ -23,6 +23,10 @@ export type StreamFaultCode =
   | "unavailable"
   /** The process that had the record failed or timed out. The record may or may not have been stored. */
   | "outcome-unknown"
+  /** The call's `timeoutMs` has passed. It had no effect. */
+  | "timeout"
+  /** The call's signal was aborted. It had no effect. */
+  | "cancelled"
   | "closed";
 
 const retries: { readonly [code in StreamFaultCode]: Retry } = {
@@ -37,6 +41,8 @@ const retries: { readonly [code in StreamFaultCode]: Retry } = {
   "not-authorised": "never",
   unavailable: "later",
   "outcome-unknown": "unknown",
+  timeout: "later",
+  cancelled: "never",
   closed: "never",
 };
 
@@ -45,15 +51,11 @@ export function isStreamFaultCode(text: string): text is StreamFaultCode {
 }
 
 /** An operational error of a stream, as opposed to a bug. Callers branch on the code. */
-export class StreamFault extends Error {
+export class StreamFault extends QuorumlogError<StreamFaultCode> {
   override readonly name = "StreamFault";
-  readonly code: StreamFaultCode;
-  readonly retry: Retry;
 
   constructor(code: StreamFaultCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-    this.retry = retries[code];
+    super(code, message, retries[code], cause);
   }
 }
 

@@ -102,13 +102,15 @@ export class ProxyClient {
   /**
    * @param done receives the record's DLSN, or a fault whose `retry` indicates whether the record may have
    * been stored anyway.
+   * @returns an id for `withdraw`; undefined if the record is refused.
    */
-  write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
-    const refuse = (fault: StreamFault): void => this.clock.soon(() => done(fault, undefined as never));
+  write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): number | undefined {
+    const refuse = (fault: StreamFault): undefined =>
+      void this.clock.soon(() => done(fault, undefined as never));
     if (this.isClosed) return refuse(new StreamFault("closed", "the client was closed"));
     const invalid = writeFault(stream, payload);
     if (invalid !== undefined) return refuse(invalid);
-    if (this.pendingBytes + payload.length > this.limits.pendingBytesMax)
+    if (!this.hasCapacity(payload.length))
       return refuse(
         new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for proxies`),
       );
@@ -119,6 +121,27 @@ export class ProxyClient {
     route.waiting.push({ id: this.ids, payload, txid, startedAt: this.clock.monotonic(), sentAt: 0, done });
     this.sweepSoon();
     this.pump(route);
+    return this.ids;
+  }
+
+  /** Whether `write` would accept a record of this size now, instead of reporting `pending-full`. */
+  hasCapacity(bytes: number): boolean {
+    return this.pendingBytes + bytes <= this.limits.pendingBytesMax;
+  }
+
+  /**
+   * Drops a record that no proxy has, without calling its callback.
+   * @returns false if it is in flight or already completed.
+   */
+  withdraw(stream: string, id: number): boolean {
+    const route = this.routes.get(stream);
+    // A rejected record stays: its presence holds back later records until the next attempt.
+    const at = route?.waiting.findIndex((write) => write.id === id) ?? -1;
+    const [write] = at < 0 ? [] : (route?.waiting.splice(at, 1) ?? []);
+    if (write === undefined) return false;
+    this.pending -= 1;
+    this.pendingBytes -= write.payload.length;
+    return true;
   }
 
   private routeOf(stream: string): Route {

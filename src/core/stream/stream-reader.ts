@@ -31,6 +31,11 @@ interface OpenSegment {
   readonly entries: EntryStream;
 }
 
+export interface StreamReaderOptions {
+  /** With false, the reader ends after the records that were acknowledged before its first `next`. */
+  readonly follow: boolean;
+}
+
 /** Delivers a stream's records in order and exactly once, across all segments, and waits for new ones. */
 export class StreamReader {
   readonly stream: string;
@@ -50,21 +55,42 @@ export class StreamReader {
   private isWatching = false;
   /** The ledger of an empty in-progress segment that has been deleted, or is about to be. */
   private emptyLedger: bigint | undefined;
+  private readonly follow: boolean;
+  /** Without `follow`: the last entry to read of the segment that was in progress at the start. */
+  private bound: { readonly ledgerId: bigint; readonly entryId: number } | undefined;
+  /** The ledger that is being examined to find that bound. */
+  private probe: LedgerReader | undefined;
+  private isFinished = false;
 
-  constructor(ports: StreamPorts, stream: string, from: ReadFrom) {
+  constructor(
+    ports: StreamPorts,
+    stream: string,
+    from: ReadFrom,
+    { follow }: StreamReaderOptions = { follow: true },
+  ) {
+    this.follow = follow;
     this.ports = ports;
     this.stream = stream;
     this.begin = from;
   }
 
+  /** Whether bookies store records within the reader's bound that their writer has not confirmed. */
+  get isAwaitingConfirmation(): boolean {
+    const reader = this.ledger?.reader ?? this.probe;
+    const { bound } = this;
+    if (bound === undefined || reader?.ledgerId !== bound.ledgerId) return false;
+    return !reader.isClosed && reader.lastAddConfirmed < bound.entryId;
+  }
+
   /**
-   * @returns the next records, at least one; undefined once the reader is closed.
+   * @returns the next records, at least one; undefined once the reader is closed or has reached its end.
    * @throws StreamFault no-such-stream, end-of-stream, damaged, unavailable.
    */
   *next(): Task<readonly ReadRecord[] | undefined> {
     try {
       while (!this.closed) {
         if (this.ready.length > 0) return this.ready.splice(0);
+        if (this.isFinished) break;
         try {
           yield* this.advance();
         } catch (error) {
@@ -83,8 +109,11 @@ export class StreamReader {
     const { ledger } = this;
     if (ledger === undefined) return;
     const { reader, entries, segment } = ledger;
+    // The reader was closed while this ledger was being opened.
+    if (this.closed || this.isFinished) return reader.close();
     const entry = yield* wait<Entry | undefined>((done) => entries.next(done));
     if (entry !== undefined) return this.decodeEntry(segment, entry.entryId, entry.payload);
+    if (segment.ledgerId === this.bound?.ledgerId) this.isFinished = true;
     if (!reader.isClosed) return;
     // The segment is finished.
     this.finishSegment(segment, reader.lastAddConfirmed < 0);
@@ -117,6 +146,10 @@ export class StreamReader {
   private decodeEntry(segment: Segment, entryId: number, payload: Uint8Array): void {
     for (const [slot, record] of decodeRecords(payload).entries()) {
       const dlsn = { segment: segment.sequence, entryId, slot };
+      if (record.endOfStream && !this.follow) {
+        this.isFinished = true;
+        return;
+      }
       if (record.endOfStream) throw new StreamFault("end-of-stream", `stream ${this.stream} has ended`);
       const isWanted =
         compareDlsn(dlsn, this.from) >= 0 && (this.txid === undefined || record.txid >= this.txid);
@@ -126,7 +159,8 @@ export class StreamReader {
 
   /** Opens the next segment, or waits if there is none yet. */
   private *nextLedger(): Task<OpenSegment | undefined> {
-    const all = yield* this.readSegments();
+    if (!this.follow && this.begin !== undefined) yield* this.findBound(this.begin);
+    const all = this.follow ? yield* this.readSegments() : this.segments;
     if (this.begin !== undefined) yield* this.seek(this.begin, all);
     this.begin = undefined;
     const segment = all.find(
@@ -136,6 +170,7 @@ export class StreamReader {
         (completed !== undefined || ledgerId !== this.emptyLedger),
     );
     if (segment === undefined) {
+      this.isFinished = !this.follow;
       if (this.isWatching && !this.closed)
         yield* wait<void>((done) => this.sleep(() => done(undefined, undefined)));
       return undefined;
@@ -146,8 +181,41 @@ export class StreamReader {
     this.current = segment;
     const reader = yield* openLedger(this.ports, segment.ledgerId, false);
     const from = this.from.segment === sequence ? this.from.entryId : 0;
-    const options = { from, to: Number.POSITIVE_INFINITY, follow: true };
+    const to = segment.ledgerId === this.bound?.ledgerId ? this.bound.entryId : Number.POSITIVE_INFINITY;
+    const options = { from, to, follow: true };
     return { segment, reader, entries: new EntryStream(reader, this.ports.ledgers.limits, options) };
+  }
+
+  /** Fixes the segments and the last entry that a reader without `follow` delivers. */
+  private *findBound(begin: ReadFrom): Task<void> {
+    const { store } = this.ports;
+    yield* store.sync();
+    const { all, segments } = yield* store.read(this.stream);
+    // A segment that is completed during the read is missing from the result. That happens to it only once.
+    const isWhole = (all.at(-1)?.sequence ?? 0) >= segments.last;
+    this.segments = isWhole ? all : (yield* store.read(this.stream)).all;
+    const last = this.segments.at(-1);
+    if (last === undefined || last.completed !== undefined) return;
+    const { ledgerId } = last;
+    try {
+      const probe = yield* openLedger(this.ports, ledgerId, false);
+      this.probe = probe;
+      const entry = yield* probe.readLastUnconfirmed();
+      // DistributedLog's writers confirm their records with a control record, which nothing confirms in turn.
+      const isControl = entry !== undefined && decodeRecords(entry.payload).every(({ control }) => control);
+      const entryId = entry === undefined ? probe.lastAddConfirmed : entry.entryId - Number(isControl);
+      this.bound = { ledgerId, entryId };
+      if (begin === "end") this.isFinished = true;
+      // The last record is found through the last add confirmed.
+      if (begin === "last" && !this.closed) yield* probe.awaitEntry(entryId);
+    } catch (error) {
+      if (!(error instanceof LedgerFault && error.code === "no-such-ledger")) throw error;
+      // The segment was empty, and a new writer has deleted it.
+      this.segments = this.segments.slice(0, -1);
+    } finally {
+      this.probe?.close();
+      this.probe = undefined;
+    }
   }
 
   /** Rereads the list only after a change, because there may be thousands of segments. */
@@ -211,6 +279,7 @@ export class StreamReader {
   close(): void {
     this.closed = true;
     this.ledger?.reader.close();
+    this.probe?.close();
     this.wake?.();
   }
 }

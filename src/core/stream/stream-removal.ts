@@ -16,8 +16,10 @@ const removalRoundsMax = 10;
 /**
  * Hides the records before a DLSN from readers. Only completed segments are marked; the one in progress keeps
  * all of its records. Disk space is freed when the stream's writer next starts a segment.
+ * @returns the position before which records are hidden: `before`, or the end of the completed segments if
+ * that is earlier.
  */
-export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<void> {
+export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<Dlsn> {
   const { all } = yield* store.read(stream);
   for (const segment of all) {
     const { sequence, completed, truncation, minActive } = segment;
@@ -28,6 +30,8 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
     else if (isFurther)
       yield* store.replace(stream, { ...segment, truncation: "partially", minActive: { entryId, slot } });
   }
+  const lastCompleted = all.findLast(({ completed }) => completed !== undefined)?.sequence ?? 0;
+  return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };
 }
 
 /**

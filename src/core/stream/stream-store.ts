@@ -1,5 +1,5 @@
 import type { Call, Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { runTask, wait } from "../base/task.ts";
 import type { Metadata, MetadataOperation, MetadataResult, Watch, Znode, ZnodeStat } from "../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "./fault.ts";
@@ -9,6 +9,8 @@ import { decodeSegment, encodeSegment, isCompletedName, isSegmentName, segmentNa
 import { checkNewName, partition } from "./stream-name.ts";
 
 const readAttemptsMax = 5;
+/** How many znodes `listNested` examines concurrently. */
+const listBatchMax = 128;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -40,6 +42,20 @@ function* retried<T>(call: Call<T>): Task<T> {
       if (!isMetadataFault(fault, "connection-lost") || attempt === readAttemptsMax) throw fault;
     }
   }
+}
+
+/** Runs one or more tasks concurrently. @throws the first error, once all have ended. */
+function* concurrently(tasks: readonly Task<void>[]): Task<void> {
+  yield* wait<void>((done) => {
+    let left = tasks.length;
+    let failure: Error | undefined;
+    for (const task of tasks)
+      runTask(task, (error) => {
+        failure ??= error;
+        left -= 1;
+        if (left === 0) done(failure, undefined);
+      });
+  });
 }
 
 /** The streams of one namespace, in DistributedLog's znode layout. */
@@ -101,7 +117,40 @@ export class StreamStore {
     return (yield* retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
   }
 
-  /** Names of the streams, sorted. @throws StreamFault no-such-stream when there is no such namespace. */
+  /** Makes later reads see every change that was committed before this call. */
+  *sync(): Task<void> {
+    yield* retried<void>((done) => this.metadata.sync(this.namespace, done));
+  }
+
+  /** The full names of all streams, sorted. @throws as `list`. */
+  *listNested(): Task<readonly string[]> {
+    const unvisited = [...(yield* this.list())];
+    const streams: string[] = [];
+    while (unvisited.length > 0)
+      yield* concurrently(
+        unvisited.splice(-listBatchMax).map((name) => this.visit(name, streams, unvisited)),
+      );
+    return streams.sort();
+  }
+
+  /** Adds a name to `streams` if it is a stream, and the names below it to `unvisited`. */
+  private *visit(name: string, streams: string[], unvisited: string[]): Task<void> {
+    const path = `${this.namespace}/${name}`;
+    try {
+      const children = yield* retried<readonly string[]>((done) => this.metadata.children(path, done));
+      if (children.includes(partition)) streams.push(name);
+      // A znode with data holds a binding: it is another namespace.
+      else if ((yield* retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
+      for (const child of children) if (child !== partition) unvisited.push(`${name}/${child}`);
+    } catch (fault) {
+      if (!isMetadataFault(fault, "no-node")) throw fault;
+    }
+  }
+
+  /**
+   * The names directly below the namespace, sorted, as DistributedLog lists them: `a` for the stream `a/b`.
+   * @throws StreamFault no-such-stream when there is no such namespace.
+   */
   *list(): Task<readonly string[]> {
     try {
       yield* wait<void>((done) => this.metadata.sync(this.namespace, done));

@@ -1,89 +1,91 @@
-import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import type { CancelHandle } from "../../core/client/client.ts";
-import type { Clock } from "../../core/io/clock.ts";
+import { QuorumlogError } from "../../core/base/errors.ts";
 
-/**
- * Limits on the appends that wait for space in the client's queue. Beyond them, `append` fails with
- * `pending-full`.
- */
+/** Limits on the appends that wait for space in a client's queue. */
 const waitersMax = 16_384;
 const waiterBytesMax = 256 * 1_024 * 1_024;
 
 export interface Waiter {
   readonly bytes: number;
-  /** @throws LogError `pending-full` while the queue is full. */
-  readonly begin: () => void;
-  readonly refuse: (error: LogError) => void;
+  /** Starts the append. @returns false while the client's own queue is full. @throws any other refusal. */
+  readonly tryBegin: () => boolean;
+  readonly refuse: (error: Error) => void;
 }
 
 /** Holds appends, in call order, while the client's own queue is full. */
 export class BackpressureQueue {
-  private readonly clock: Clock;
-  private readonly waiters: Waiter[] = [];
+  private readonly fullFault: (message: string) => Error;
+  private readonly waiters = new Set<Waiter>();
   private bytes = 0;
+  private drained: (() => void)[] = [];
 
-  constructor(clock: Clock) {
-    this.clock = clock;
+  /** @param fullFault creates the client's `pending-full` error. */
+  constructor(fullFault: (message: string) => Error) {
+    this.fullFault = fullFault;
+  }
+
+  get isEmpty(): boolean {
+    return this.waiters.size === 0;
   }
 
   /**
-   * Starts an append, or queues it until its deadline.
-   * @returns a handle to cancel it while it is queued; undefined if it has started.
-   * @throws LogError `pending-full` if too many are queued.
+   * Starts an append, or queues it.
+   * @returns whether it was queued.
+   * @throws `pending-full` if too many are queued, and whatever `tryBegin` throws.
    */
-  submit(waiter: Waiter, deadline: Micros): CancelHandle | undefined {
-    if (this.waiters.length === 0 && tryBegin(waiter)) return undefined;
-    if (this.waiters.length >= waitersMax || this.bytes + waiter.bytes > waiterBytesMax) {
-      const full = `${this.waiters.length} appends of ${this.bytes} bytes are already queued in this client`;
-      throw new LogError("pending-full", full);
-    }
-    const leave = (error: LogError): void => {
-      const at = this.waiters.indexOf(waiting);
-      if (at < 0) return;
-      this.waiters.splice(at, 1);
-      this.bytes -= waiter.bytes;
-      timer.cancel();
-      waiter.refuse(error);
-    };
-    const late = "the client's queue stayed full until the timeout; nothing was appended";
-    const timer = this.clock.at(deadline, () => leave(new LogError("timeout", late)));
-    const begin = (): void => {
-      waiter.begin();
-      timer.cancel();
-    };
-    const waiting: Waiter = { bytes: waiter.bytes, begin, refuse: leave };
-    this.waiters.push(waiting);
+  submit(waiter: Waiter): boolean {
+    if (this.isEmpty && waiter.tryBegin()) return false;
+    const { size } = this.waiters;
+    if (size >= waitersMax || this.bytes + waiter.bytes > waiterBytesMax)
+      throw this.fullFault(
+        `${size} appends of ${this.bytes} bytes are already queued in this client: await some of them first`,
+      );
+    this.waiters.add(waiter);
     this.bytes += waiter.bytes;
-    return {
-      cancel: () => leave(new LogError("cancelled", "cancelled while queued; nothing was appended")),
-    };
+    return true;
+  }
+
+  /** Removes an append without calling it. @returns false if it is no longer queued. */
+  withdraw(waiter: Waiter): boolean {
+    if (!this.waiters.delete(waiter)) return false;
+    this.bytes -= waiter.bytes;
+    if (this.isEmpty) for (const notify of this.drained.splice(0)) notify();
+    return true;
   }
 
   /** Starts as many queued appends as now fit. */
   admit(): void {
-    for (let first = this.waiters[0]; first !== undefined; first = this.waiters[0]) {
+    if (this.isEmpty) return;
+    for (const waiter of this.waiters) {
       try {
-        if (!tryBegin(first)) return;
-        this.waiters.shift();
-        this.bytes -= first.bytes;
+        if (!waiter.tryBegin()) return;
       } catch (error) {
-        first.refuse(error as LogError);
+        waiter.refuse(error as Error);
       }
+      this.withdraw(waiter);
     }
   }
 
-  refuseAll(error: LogError): void {
-    for (const waiter of [...this.waiters]) waiter.refuse(error);
+  /** Calls back once the queue is empty. */
+  whenEmpty(done: () => void): void {
+    if (this.isEmpty) done();
+    else this.drained.push(done);
+  }
+
+  refuseAll(error: Error): void {
+    for (const waiter of this.waiters) {
+      this.withdraw(waiter);
+      waiter.refuse(error);
+    }
   }
 }
 
-function tryBegin({ begin }: Waiter): boolean {
+/** Adapts a call that throws `pending-full` to `Waiter.tryBegin`. */
+export function unlessFull(begin: () => void): boolean {
   try {
     begin();
     return true;
   } catch (error) {
-    if (error instanceof LogError && error.code === "pending-full") return false;
+    if (error instanceof QuorumlogError && error.code === "pending-full") return false;
     throw error;
   }
 }

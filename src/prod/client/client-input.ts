@@ -44,7 +44,7 @@ export function checkedNode(text: string): NodeId {
 /** @throws LogError unknown-node, bad-configuration. */
 export function checkedMember(node: string, address: string): PeerAddress {
   const id = checkedNode(node);
-  const [member] = parsePeers(`${id}-${address}`) ?? [];
+  const [member] = parsePeers(`${id}-${checkedText("address", address)}`) ?? [];
   if (member !== undefined && !/[;\s]/.test(address)) return member;
   throw new LogError(
     "bad-configuration",
@@ -157,13 +157,23 @@ export function checkedText(what: string, value: string): string {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: a string`);
 }
 
-/** The options of all calls. */
+/** The options of all calls of a `LogClient`. */
 const callOptionNames = ["timeoutMs", "signal", "linearizable", "from", "follow"];
 
+/** Checks the option names of a `LogClient` call. @throws LogError bad-configuration. */
+export function checkedSignal(
+  options: { readonly signal?: AbortSignal },
+  otherNames: readonly string[] = [],
+): AbortSignal | undefined {
+  checkKeys(
+    checkedObject("options", options),
+    otherNames.length === 0 ? callOptionNames : [...callOptionNames, ...otherNames],
+  );
+  return checkedAbortSignal(options.signal);
+}
+
 /** @throws LogError bad-configuration for anything but a signal, which could never cancel the call. */
-export function checkedSignal(options: { readonly signal?: AbortSignal }): AbortSignal | undefined {
-  checkKeys(checkedObject("options", options), callOptionNames);
-  const { signal } = options;
+export function checkedAbortSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   // Concurrent calls share a signal and each add a listener. Node.js would warn of a leak at eleven.
   if (signal instanceof AbortSignal) setMaxListeners(0, signal);
   // A signal from another realm or from a polyfill fails `instanceof`.
@@ -192,7 +202,9 @@ function kindOf(value: unknown): string {
 }
 
 /** Formats any value for an error message. */
-function shown(value: unknown): string {
+export function shown(value: unknown): string {
+  // `String` throws for an object without a prototype.
+  if (typeof value === "object" && value !== null) return kindOf(value);
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 80 ? `${text.slice(0, 80)}...` : text;
 }

@@ -56,8 +56,10 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface TailOptions {
-  /** By default 0. */
+  /** The first index. By default that of the first retained entry. */
   readonly from?: number;
+  /** Start with the entry that follows this index. Not together with `from`. */
+  readonly after?: number | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */

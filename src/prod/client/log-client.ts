@@ -9,6 +9,7 @@ import { Client } from "../../core/client/client.ts";
 import type { ClientPeer } from "../../core/client/client-config.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import type { MemberStatus, NodeStatus } from "../../core/commitlog/protocol.ts";
+import type { Timer } from "../../core/io/clock.ts";
 import type { Address, Network } from "../../core/io/network.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import { defaultGroup, defaultPeers } from "../base/defaults.ts";
@@ -19,7 +20,8 @@ import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import type { EntrySource } from "./append-all.ts";
 import { appendAll, appendedOf } from "./append-all.ts";
-import { BackpressureQueue } from "./backpressure-queue.ts";
+import type { Waiter } from "./backpressure-queue.ts";
+import { BackpressureQueue, unlessFull } from "./backpressure-queue.ts";
 import {
   checkedCluster,
   checkedGroup,
@@ -67,7 +69,7 @@ export class LogClient {
   private readonly reachability: Reachability;
   private readonly timeoutMs: number;
   private readonly copies = new EntryCopies();
-  private readonly backpressure: BackpressureQueue;
+  private readonly backpressure = new BackpressureQueue((text) => new LogError("pending-full", text));
   private closed = false;
 
   /**
@@ -79,7 +81,6 @@ export class LogClient {
     this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? 10_000);
     this.turns = host?.turns ?? new Turns();
     this.clock = new SystemClock(this.turns);
-    this.backpressure = new BackpressureQueue(this.clock);
     const sessions = checkedSwitch(options.sessions ?? true, "sessions");
     const config = clientConfig({
       group: checkedGroup(options.group ?? defaultGroup),
@@ -161,12 +162,28 @@ export class LogClient {
       const deadline = this.clock.monotonic() + this.micros(options);
       const onResult: Done<AppendResult> = (error, result) =>
         done(error, error === undefined ? pick(result) : (undefined as T));
-      const begin = (): void =>
-        started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
-      const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
-      const refuse = (error: LogError): void => done(error, undefined as T);
-      const waiting = this.backpressure.submit({ bytes, begin, refuse }, deadline);
-      if (waiting !== undefined) started(waiting);
+      let timer: Timer | undefined;
+      const waiter: Waiter = {
+        bytes: bodies.reduce((sum, body) => sum + body.length, 0),
+        tryBegin: () =>
+          unlessFull(() => {
+            started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
+            timer?.cancel();
+          }),
+        refuse: (error) => {
+          timer?.cancel();
+          done(error, undefined as T);
+        },
+      };
+      if (!this.backpressure.submit(waiter)) return;
+      const leave = (code: "timeout" | "cancelled", why: string): void => {
+        if (this.backpressure.withdraw(waiter))
+          waiter.refuse(new LogError(code, `${why}; nothing was appended`));
+      };
+      timer = this.clock.at(deadline, () =>
+        leave("timeout", "the client's queue stayed full until the timeout"),
+      );
+      started({ cancel: () => leave("cancelled", "cancelled while queued") });
     });
   }
 
@@ -297,10 +314,15 @@ export class LogClient {
 
   private async *entriesUntil(
     end: AbortSignal,
-    options: TailOptions,
+    given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
-    const signal = checkedSignal(options);
+    const signal = checkedSignal(given, ["after"]);
+    const { after, ...others } = given;
+    if (after !== undefined && others.from !== undefined)
+      throw new LogError("bad-configuration", "pass either from or after, not both");
+    const options = after === undefined ? others : { ...others, from: checkedIndex(after) + 1 };
     const { from = 0 } = options;
+    if (typeof from !== "number") checkedIndex(from);
     const follow = checkedSwitch(options.follow ?? true, "follow");
     const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options);
     if (from > last || end.aborted) return;

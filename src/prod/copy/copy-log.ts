@@ -13,11 +13,11 @@ import { defaultStoreLimits } from "../../core/storage/options.ts";
 import type { Opened } from "../../core/storage/recovery/open-store.ts";
 import { openStore } from "../../core/storage/recovery/open-store.ts";
 import type { SnapshotFile } from "../../core/storage/snapshot-files.ts";
+import { promised, promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { FileDisk } from "../ports/disk.ts";
 import type { ReadableLog } from "./open-to-read.ts";
 import { faultOf, readEntries } from "./open-to-read.ts";
-import { promised, promisedTask } from "./promised.ts";
 
 /** The destination of a copy: a new directory, written record by record. */
 export interface CopyTarget {

@@ -7,6 +7,7 @@ import { DiskFault } from "../../core/io/disk.ts";
 import type { Member } from "../../core/raft/members.ts";
 import { trimmedFormatVersion } from "../../core/storage/format/format.ts";
 import { readIdentity } from "../../core/storage/format/identity.ts";
+import { promisedTask } from "../base/promised.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import { lockDirectory } from "../ports/lock.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
@@ -16,7 +17,6 @@ import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
 import type { ReadableLog } from "./open-to-read.ts";
 import { faultOf } from "./open-to-read.ts";
-import { promisedTask } from "./promised.ts";
 import { findNameless, placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** The part of a stopped node's log, or of a backup, that can seed a new group. */

@@ -12,11 +12,11 @@ import { metaName } from "../../core/storage/meta-file.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import type { Opened, Recovered } from "../../core/storage/recovery/open-store.ts";
 import { openStore } from "../../core/storage/recovery/open-store.ts";
+import { promised, promisedTask } from "../base/promised.ts";
 import type { LogEntry } from "../client/client-options.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
 import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
-import { promised, promisedTask } from "./promised.ts";
 
 const readBytesMax = 1_024 * 1_024;
 /** The active segment and the preallocated one. */

@@ -4,17 +4,22 @@ import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { Turns } from "../base/turn.ts";
+import { checkedLimits, tolerantCall } from "../client/call-options.ts";
+import type { CallLimits, RunningCall } from "../client/calls.ts";
+import { Calls } from "../client/calls.ts";
 import { checkedObject, checkedText, checkedTimeoutMs, checkKeys } from "../client/client-input.ts";
+import type { CallOptions } from "../client/client-options.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
+import type { ClientContext } from "./client-context.ts";
+import { faultFor } from "./client-context.ts";
 import { argument, checkedCreate, checkedLedgerId, checkedOpen } from "./ledger-input.ts";
 import type { CreateLedgerOptions, LedgerClientOptions, OpenLedgerOptions } from "./ledger-options.ts";
-import { clientOptionNames } from "./ledger-options.ts";
-import type { ClientContext } from "./read-handle.ts";
-import { faultFor, ReadHandle } from "./read-handle.ts";
+import { clientOptionNames, createOptionNames, openOptionNames } from "./ledger-options.ts";
+import { ReadHandle } from "./read-handle.ts";
 import { WriteHandle } from "./write-handle.ts";
 
 /** How long the first call waits for a metadata server. */
@@ -35,7 +40,7 @@ export class LedgerClient {
 
   /** @throws LedgerFault bad-arguments. */
   constructor(options: LedgerClientOptions = {}) {
-    const { zkServers, ledgersRoot, zkTimeoutMs } = argument(() => checkedClient(options));
+    const { zkServers, ledgersRoot, zkTimeoutMs, timeoutMs } = argument(() => checkedClient(options));
     this.servers = zkServers;
     const clock = new SystemClock(this.turns);
     const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs };
@@ -43,7 +48,18 @@ export class LedgerClient {
     const network = new WireTcp({ turns: this.turns });
     const ports = { clock, network, random: new HostRandom(), metadata: this.metadata };
     this.ledgers = new Ledgers(ports, { root: ledgersRoot });
-    this.context = { turns: this.turns, limits: this.ledgers.limits, isClosed: () => this.isClosed };
+    this.context = {
+      turns: this.turns,
+      calls: new Calls(
+        clock,
+        this.turns,
+        ({ code, message, cause, isUncertain }) =>
+          new LedgerFault(code, message, cause, isUncertain ? "unknown" : undefined),
+      ),
+      limits: this.ledgers.limits,
+      isClosed: () => this.isClosed,
+      callLimits: (given, rules) => argument(() => checkedLimits(given, rules, timeoutMs)),
+    };
   }
 
   /**
@@ -51,8 +67,16 @@ export class LedgerClient {
    * ledger-exists, ...
    */
   async create(options: CreateLedgerOptions = {}): Promise<WriteHandle> {
+    const limits = this.context.callLimits(options, { names: createOptionNames });
     const checked = checkedCreate(options);
-    const writer = await this.call<LedgerWriter>((done) => this.ledgers.create(checked, done));
+    const writer = await this.call<LedgerWriter>(limits, (done, call) => {
+      call.abandon = () => "an empty ledger may have been created";
+      this.ledgers.create(checked, (error, created) => {
+        // The caller will never get this writer, so do not leave its ledger open.
+        if (call.isOver && error === undefined) created.close(() => undefined);
+        done(error, created);
+      });
+    });
     return new WriteHandle(writer, this.context);
   }
 
@@ -62,15 +86,23 @@ export class LedgerClient {
    */
   async open(ledgerId: bigint | number, options: OpenLedgerOptions = {}): Promise<ReadHandle> {
     const id = checkedLedgerId(ledgerId);
+    const limits = this.context.callLimits(options, { names: openOptionNames });
     const checked = checkedOpen(options);
-    const reader = await this.call<LedgerReader>((done) => this.ledgers.open(id, checked, done));
+    const reader = await this.call<LedgerReader>(limits, (done, call) => {
+      if (checked.recover)
+        call.abandon = () => `ledger ${id} may have been fenced, and opening it again is safe`;
+      this.ledgers.open(id, checked, done);
+    });
     return new ReadHandle(reader, this.context);
   }
 
   /** @returns whether the ledger existed. Its bookies reclaim the disk space later. */
-  async delete(ledgerId: bigint | number): Promise<boolean> {
+  async delete(ledgerId: bigint | number, options?: CallOptions): Promise<boolean> {
     const id = checkedLedgerId(ledgerId);
-    return await this.call<boolean>((done) => this.ledgers.remove(id, done));
+    return await this.call<boolean>(this.context.callLimits(options, tolerantCall), (done, call) => {
+      call.abandon = () => `ledger ${id} may have been deleted`;
+      this.ledgers.remove(id, done);
+    });
   }
 
   /**
@@ -89,12 +121,12 @@ export class LedgerClient {
     return this.close();
   }
 
-  private async call<T>(make: (done: Done<T>) => void): Promise<T> {
-    if (!this.isClosed) await this.connected();
-    this.turns.enter();
-    return await new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.context, error))));
-    });
+  private call<T>(limits: CallLimits, start: (done: Done<T>, call: RunningCall) => void): Promise<T> {
+    return this.context.calls.runAfter<void, T>(
+      limits,
+      () => (this.isClosed ? Promise.resolve() : this.connected()),
+      (_, done, call) => start((error, value) => done(error && faultFor(this.context, error), value), call),
+    );
   }
 
   private connected(): Promise<void> {
@@ -106,7 +138,9 @@ export class LedgerClient {
   }
 }
 
-function checkedClient(options: LedgerClientOptions): Required<LedgerClientOptions> {
+type ClientSettings = Required<Omit<LedgerClientOptions, "timeoutMs">> & Pick<CallLimits, "timeoutMs">;
+
+function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);
   const zkServers = checkedText("zkServers", options.zkServers ?? "127.0.0.1:2181");
   const ledgersRoot = checkedText("ledgersRoot", options.ledgersRoot ?? "/ledgers");
@@ -117,5 +151,6 @@ function checkedClient(options: LedgerClientOptions): Required<LedgerClientOptio
     );
   if (!/^(\/[^/\s]+)+$/.test(ledgersRoot))
     throw new LedgerFault("bad-arguments", `ledgersRoot is ${JSON.stringify(ledgersRoot)}; allowed: a path`);
-  return { zkServers, ledgersRoot, zkTimeoutMs: checkedTimeoutMs(options.zkTimeoutMs ?? 10_000) };
+  const timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
+  return { zkServers, ledgersRoot, timeoutMs, zkTimeoutMs: checkedTimeoutMs(options.zkTimeoutMs ?? 10_000) };
 }

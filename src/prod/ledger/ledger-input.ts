@@ -1,11 +1,11 @@
 import { LogError } from "../../core/base/errors.ts";
+import type { EntryStreamOptions } from "../../core/ledger/client/entry-stream.ts";
 import type { CreateLedger, OpenLedger } from "../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import type { DigestType } from "../../core/ledger/protocol/digest.ts";
-import { checkedObject, checkedSwitch, checkKeys } from "../client/client-input.ts";
+import { checkedObject, checkedSwitch, shown } from "../client/client-input.ts";
 import type { CreateLedgerOptions, LedgerRange, OpenLedgerOptions } from "./ledger-options.ts";
-import { createOptionNames, openOptionNames, rangeNames } from "./ledger-options.ts";
 
 // Untyped programs also call the library, so arguments are validated and bad ones raise an error with a code.
 
@@ -20,7 +20,10 @@ export function argument<T>(check: () => T): T {
 }
 
 function refused(what: string, value: unknown, allowed: string): LedgerFault {
-  return new LedgerFault("bad-arguments", `${what} is ${String(value).slice(0, 100)}; allowed: ${allowed}`);
+  return new LedgerFault(
+    "bad-arguments",
+    `${what} is ${typeof value === "string" ? value.slice(0, 100) : shown(value)}; allowed: ${allowed}`,
+  );
 }
 
 export function checkedLedgerId(id: bigint | number): bigint {
@@ -34,12 +37,14 @@ export function checkedEntryId(id: number, what = "the entry id"): number {
   throw refused(what, id, "a whole number from 0");
 }
 
-export function checkedRange(range: LedgerRange): { readonly from: number; readonly to: number } {
-  argument(() => checkKeys(checkedObject("options", range), rangeNames));
-  const { from = 0, to = Number.POSITIVE_INFINITY } = range;
+export function checkedRange(range: LedgerRange, followsByDefault: boolean): EntryStreamOptions {
+  const { from = 0, after, to = Number.POSITIVE_INFINITY } = range;
+  if (after !== undefined && range.from !== undefined)
+    throw new LedgerFault("bad-arguments", "pass either from or after, not both");
   return {
-    from: checkedEntryId(from, "from"),
+    from: after === undefined ? checkedEntryId(from, "from") : checkedEntryId(after, "after") + 1,
     to: to === Number.POSITIVE_INFINITY ? to : checkedEntryId(to, "to"),
+    follow: argument(() => checkedSwitch(range.follow ?? followsByDefault, "follow")),
   };
 }
 
@@ -58,10 +63,14 @@ const digestTypes: { readonly [name: string]: DigestType } = {
 };
 
 export function checkedCreate(options: CreateLedgerOptions): CreateLedger {
-  argument(() => checkKeys(checkedObject("options", options), createOptionNames));
+  for (const name of ["ensembleSize", "writeQuorumSize", "ackQuorumSize"] as const)
+    if (typeof (options[name] ?? 0) !== "number") throw refused(name, options[name], "a whole number from 1");
   const { ensembleSize = 3, digestType = "CRC32C", ledgerId } = options;
   const writeQuorumSize = options.writeQuorumSize ?? ensembleSize;
-  const type = Object.hasOwn(digestTypes, digestType) ? digestTypes[digestType] : undefined;
+  const type =
+    typeof digestType === "string" && Object.hasOwn(digestTypes, digestType)
+      ? digestTypes[digestType]
+      : undefined;
   if (type === undefined) throw refused("digestType", digestType, Object.keys(digestTypes).join(", "));
   const custom = argument(() => checkedObject("customMetadata", options.customMetadata ?? {}));
   const named: readonly [unknown, string | Uint8Array][] =
@@ -82,7 +91,6 @@ export function checkedCreate(options: CreateLedgerOptions): CreateLedger {
 }
 
 export function checkedOpen(options: OpenLedgerOptions): OpenLedger {
-  argument(() => checkKeys(checkedObject("options", options), openOptionNames));
   return {
     password: bytesOf("password", options.password ?? ""),
     recover: argument(() => checkedSwitch(options.recover ?? true, "recover")),

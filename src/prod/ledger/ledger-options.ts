@@ -1,4 +1,5 @@
 // Public types. They must not depend on the types of Node.js.
+import type { CallOptions } from "../client/client-options.ts";
 
 export interface LedgerClientOptions {
   /**
@@ -10,15 +11,18 @@ export interface LedgerClientOptions {
   readonly ledgersRoot?: string;
   /** The metadata session timeout. By default 10,000. */
   readonly zkTimeoutMs?: number;
+  /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
+  readonly timeoutMs?: number;
 }
 
 export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
   "zkServers",
   "ledgersRoot",
   "zkTimeoutMs",
+  "timeoutMs",
 ];
 
-export interface CreateLedgerOptions {
+export interface CreateLedgerOptions extends CallOptions {
   /** The number of bookies that the entries are striped across. By default 3. */
   readonly ensembleSize?: number;
   /** The number of bookies that store each entry. By default the ensemble size. */
@@ -59,7 +63,7 @@ export const createOptionNames: readonly (keyof CreateLedgerOptions)[] = [
   "deferredSync",
 ];
 
-export interface OpenLedgerOptions {
+export interface OpenLedgerOptions extends CallOptions {
   readonly password?: string | Uint8Array;
   /**
    * By default true: an open ledger is fenced, and closed after its last entry. With false, the ledger is
@@ -75,11 +79,22 @@ export interface LedgerEntry {
   readonly data: Uint8Array;
 }
 
-export interface LedgerRange {
-  /** The first entry; by default 0. */
-  readonly from?: number;
-  /** The last entry; by default the ledger's last one. */
-  readonly to?: number;
+export interface AppendEntryOptions extends CallOptions {
+  /** Required if the ledger was created with `ownEntryIds`, and refused otherwise. */
+  readonly entryId?: number;
 }
 
-export const rangeNames: readonly (keyof LedgerRange)[] = ["from", "to"];
+export interface LedgerRange extends CallOptions {
+  /** The first entry; by default 0. */
+  readonly from?: number;
+  /** Start with the entry that follows this one. Not together with `from`. */
+  readonly after?: number | undefined;
+  /** The last entry; by default the ledger's last one. */
+  readonly to?: number;
+  /** Wait for new entries until the ledger is closed. By default true for `tail`, and false for `read`. */
+  readonly follow?: boolean;
+  /** Without `follow`, how long to wait for the next entry. By default the client's timeout. */
+  readonly timeoutMs?: number;
+}
+
+export const rangeNames: readonly (keyof LedgerRange)[] = ["from", "after", "to", "follow"];

@@ -1,29 +1,17 @@
 import type { Done } from "../../core/base/task.ts";
-import type { EntryStreamOptions } from "../../core/ledger/client/entry-stream.ts";
 import { EntryStream } from "../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../core/ledger/client/ledger-reader.ts";
-import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { Entry } from "../../core/ledger/protocol/entry.ts";
-import type { Turns } from "../base/turn.ts";
+import { tolerantCall } from "../client/call-options.ts";
+import type { CallLimits } from "../client/calls.ts";
+import type { CallOptions } from "../client/client-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
+import type { ClientContext } from "./client-context.ts";
+import { faultFor } from "./client-context.ts";
 import { checkedEntryId, checkedRange } from "./ledger-input.ts";
 import type { LedgerEntry, LedgerRange } from "./ledger-options.ts";
-
-/** What a ledger handle needs from its client. */
-export interface ClientContext {
-  readonly turns: Turns;
-  readonly limits: LedgerClientLimits;
-  readonly isClosed: () => boolean;
-}
-
-/** Closing a client makes its servers look unavailable to the calls in flight, but no retry can succeed. */
-export function faultFor(context: Pick<ClientContext, "isClosed">, error: Error): Error {
-  const isRetriable = error instanceof LedgerFault && error.retry === "later";
-  return isRetriable && context.isClosed()
-    ? new LedgerFault("client-closed", "the client was closed", error)
-    : error;
-}
+import { rangeNames } from "./ledger-options.ts";
 
 function entryOf({ entryId, payload }: Entry): LedgerEntry {
   // Copy, so that a small entry does not retain the network buffer.
@@ -68,62 +56,83 @@ export class ReadHandle {
   }
 
   /** @throws LedgerFault no-such-entry, damaged, bookies-unavailable. */
-  async get(entryId: number): Promise<LedgerEntry> {
+  async get(entryId: number, options?: CallOptions): Promise<LedgerEntry> {
     const wanted = checkedEntryId(entryId);
-    if (wanted > this.lastAddConfirmed) await this.update();
-    if (wanted > this.lastAddConfirmed)
-      throw new LedgerFault(
-        "no-such-entry",
-        `ledger ${this.ledgerId} ends at entry ${this.lastAddConfirmed}`,
-      );
-    return entryOf(await this.call<Entry>((done) => this.reader.read(wanted, done)));
+    const { reader } = this;
+    const entry = await this.call<Entry>(this.context.callLimits(options, tolerantCall), (done) => {
+      const read = (error: Error | undefined): void => {
+        if (error !== undefined) return done(error, undefined as never);
+        if (wanted <= reader.lastAddConfirmed) return reader.read(wanted, done);
+        const text = `ledger ${this.ledgerId} ends at entry ${reader.lastAddConfirmed}`;
+        done(new LedgerFault("no-such-entry", text), undefined as never);
+      };
+      if (wanted > reader.lastAddConfirmed && !reader.isClosed) reader.update(read);
+      else read(undefined);
+    });
+    return entryOf(entry);
   }
 
   /** Fetches the last add confirmed of an open ledger from its bookies. @returns `lastAddConfirmed`. */
-  async update(): Promise<number> {
-    if (!this.isClosed) await this.call<number>((done) => this.reader.update(done));
-    return this.lastAddConfirmed;
+  async update(options?: CallOptions): Promise<number> {
+    return await this.updateWithin(this.context.callLimits(options, tolerantCall));
+  }
+
+  private updateWithin(limits: CallLimits): Promise<number> {
+    return this.call<number>(limits, (done) =>
+      this.isClosed ? done(undefined, this.lastAddConfirmed) : this.reader.update(done),
+    );
   }
 
   /** Yields entries in order, up to the last add confirmed at the start of the loop. */
   read(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
-    return this.entries({ ...checkedRange(range), follow: false });
+    return this.entries(range, false);
   }
 
   /**
    * Yields entries in order, waiting for new ones until the ledger is closed. Leaving the loop ends the tail.
-   * @param options `from` is 0 by default.
+   * With `follow: false` it is the same as `read`.
    */
-  tail(options: { readonly from?: number } = {}): AsyncGenerator<LedgerEntry, void, undefined> {
-    const { from, to } = checkedRange(options);
-    return this.entries({ from, to, follow: true });
+  tail(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
+    return this.entries(range, true);
   }
 
-  private entries(options: EntryStreamOptions): AsyncGenerator<LedgerEntry, void, undefined> {
+  private entries(
+    range: LedgerRange,
+    followsByDefault: boolean,
+  ): AsyncGenerator<LedgerEntry, void, undefined> {
+    const { timeoutMs, signal } = this.context.callLimits(range, { names: rangeNames });
+    const options = checkedRange(range, followsByDefault);
     const stream = new EntryStream(this.reader, this.context.limits, options);
-    return withPromptClose(this.entriesOf(stream, options.follow), () => {
+    const end = (): void => {
       this.context.turns.enter();
       stream.end();
-    });
+    };
+    const limits = { timeoutMs: options.follow ? undefined : timeoutMs, signal };
+    return withPromptClose(this.entriesOf(stream, options.follow, limits, end), end);
   }
 
   private async *entriesOf(
     stream: EntryStream,
     follow: boolean,
+    limits: CallLimits,
+    end: () => void,
   ): AsyncGenerator<LedgerEntry, void, undefined> {
-    if (!follow) await this.update();
-    for (;;) {
-      const entry = await this.call<Entry | undefined>((done) => stream.next(done));
-      if (entry !== undefined) yield entryOf(entry);
-      else if (this.context.isClosed()) throw new LedgerFault("client-closed", "the client was closed");
-      else return;
+    try {
+      if (!follow) await this.updateWithin(limits);
+      for (;;) {
+        const entry = await this.call<Entry | undefined>(limits, (done) => stream.next(done));
+        if (entry !== undefined) yield entryOf(entry);
+        else if (this.context.isClosed()) throw new LedgerFault("client-closed", "the client was closed");
+        else return;
+      }
+    } finally {
+      end();
     }
   }
 
-  private call<T>(make: (done: Done<T>) => void): Promise<T> {
-    this.context.turns.enter();
-    return new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(faultFor(this.context, error))));
-    });
+  private call<T>(limits: CallLimits, start: (done: Done<T>) => void): Promise<T> {
+    return this.context.calls.run<T>(limits, (done) =>
+      start((error, value) => done(error && faultFor(this.context, error), value)),
+    );
   }
 }

@@ -1,28 +1,32 @@
-import type { Done } from "../../core/base/task.ts";
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
-import type { Turns } from "../base/turn.ts";
+import { LedgerFault } from "../../core/ledger/fault.ts";
+import type { Waiter } from "../client/backpressure-queue.ts";
+import { BackpressureQueue, unlessFull } from "../client/backpressure-queue.ts";
+import type { OptionRules } from "../client/call-options.ts";
+import { tolerantCall } from "../client/call-options.ts";
 import { EntryCopies } from "../client/client-input.ts";
-import { AppendQueue } from "./append-queue.ts";
+import type { CallOptions } from "../client/client-options.ts";
+import type { ClientContext } from "./client-context.ts";
 import { argument, checkedEntryId } from "./ledger-input.ts";
-import type { LedgerEntry, LedgerRange } from "./ledger-options.ts";
-import type { ClientContext } from "./read-handle.ts";
+import type { AppendEntryOptions, LedgerEntry, LedgerRange } from "./ledger-options.ts";
 import { ReadHandle } from "./read-handle.ts";
+
+/** A misspelt `entryId` cannot give a wrong result: a ledger that needs the id refuses the append. */
+const appendRules: OptionRules = { names: ["entryId"], decisive: [] };
 
 /** A ledger that this client created, and of which it is the only writer. */
 export class WriteHandle {
   readonly ledgerId: bigint;
   private readonly writer: LedgerWriter;
-  private readonly turns: Turns;
   private readonly context: ClientContext;
-  private readonly queue: AppendQueue;
+  private readonly queue = new BackpressureQueue((text) => new LedgerFault("pending-full", text));
   private readonly copies = new EntryCopies();
 
   constructor(writer: LedgerWriter, context: ClientContext) {
     this.ledgerId = writer.ledgerId;
     this.writer = writer;
-    this.turns = context.turns;
     this.context = context;
-    this.queue = new AppendQueue(writer);
+    writer.onCapacity = () => this.queue.admit();
   }
 
   /** The last add confirmed (LAC): the last entry that readers may see, or -1. */
@@ -42,49 +46,70 @@ export class WriteHandle {
 
   /**
    * Appends one entry. Text is stored as UTF-8. Appends may be pipelined, and complete in the order of their
-   * ids.
-   * @param options `entryId`, if the ledger was created with `ownEntryIds`.
+   * ids. While too many are in flight the call waits, up to its timeout.
    * @returns the entry's id, once an ack quorum of bookies has synced it and all earlier entries.
    * @throws LedgerFault; `ledger-fenced` if another client has recovered the ledger.
    */
-  append(data: Uint8Array | string, options: { readonly entryId?: number } = {}): Promise<number> {
-    return this.call((done) => {
+  append(data: Uint8Array | string, options?: AppendEntryOptions): Promise<number> {
+    try {
+      const limits = this.context.callLimits(options, appendRules);
       const copy = argument(() => this.copies.of(data));
-      const entryId = options.entryId === undefined ? undefined : checkedEntryId(options.entryId);
-      this.queue.append(copy, entryId, done);
-    });
+      const entryId = options?.entryId === undefined ? undefined : checkedEntryId(options.entryId);
+      return this.context.calls.run<number>(limits, (done, call) => {
+        const waiter: Waiter = {
+          bytes: copy.length,
+          tryBegin: () => unlessFull(() => this.writer.append(copy, done, entryId)),
+          refuse: (error) => done(error, -1),
+        };
+        call.abandon = () =>
+          this.queue.withdraw(waiter) ? undefined : "the entry may or may not be in the ledger";
+        this.queue.submit(waiter);
+      });
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /** With `deferredSync`: waits until all acknowledged entries are synced. @returns the last such entry. */
-  force(): Promise<number> {
-    return this.call((done) => this.writer.force(done));
+  async force(options?: CallOptions): Promise<number> {
+    const { calls, callLimits } = this.context;
+    return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+      call.abandon = () => "the entries may or may not have been synced: call force again";
+      this.writer.force(done);
+    });
   }
 
-  get(entryId: number): Promise<LedgerEntry> {
-    return new ReadHandle(this.writer.reader(), this.context).get(entryId);
+  get(entryId: number, options?: CallOptions): Promise<LedgerEntry> {
+    return this.reader().get(entryId, options);
   }
 
   /** Yields the entries that are confirmed at the start of the loop. */
   read(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
-    return new ReadHandle(this.writer.reader(), this.context).read(range);
+    return this.reader().read(range);
+  }
+
+  /** Yields entries in order, waiting for new ones until the ledger is closed. */
+  tail(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
+    return this.reader().tail(range);
+  }
+
+  private reader(): ReadHandle {
+    return new ReadHandle(this.writer.reader(), this.context);
   }
 
   /**
    * Waits for the appends in flight, and closes the ledger to further appends.
    * @returns its last entry, or -1 if it is empty.
    */
-  close(): Promise<number> {
-    return this.call((done) => this.queue.whenEmpty(() => this.writer.close(done)));
+  async close(options?: CallOptions): Promise<number> {
+    const { calls, callLimits } = this.context;
+    return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+      call.abandon = () => "the ledger may have been closed: call close again";
+      this.queue.whenEmpty(() => this.writer.close(done));
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
-  }
-
-  private call<T>(make: (done: Done<T>) => void): Promise<T> {
-    this.turns.enter();
-    return new Promise((resolve, reject) => {
-      make((error, value) => (error === undefined ? resolve(value) : reject(error)));
-    });
   }
 }

@@ -2,58 +2,61 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Done, Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
-import { deepCopy } from "../../core/program/deep-copy.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { StreamFault, streamFaultOf } from "../../core/stream/fault.ts";
 import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
-import { checkNewName, nameFault } from "../../core/stream/stream-name.ts";
+import { writeFault } from "../../core/stream/proxy-protocol.ts";
+import { checkNewName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
+import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
 import { StreamReader } from "../../core/stream/stream-reader.ts";
+import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
+import { promisedTask } from "../base/promised.ts";
+import type { Waiter } from "../client/backpressure-queue.ts";
+import { BackpressureQueue } from "../client/backpressure-queue.ts";
+import type { OptionRules } from "../client/call-options.ts";
+import { checkedLimits, plainCall, tolerantCall } from "../client/call-options.ts";
+import type { CallLimits } from "../client/calls.ts";
+import { Calls } from "../client/calls.ts";
 import {
   checkedObject,
-  checkedSignal,
+  checkedSwitch,
   checkedText,
   checkedTimeoutMs,
   checkedTls,
   checkKeys,
   EntryCopies,
 } from "../client/client-input.ts";
-import type { TlsOptions } from "../client/client-options.ts";
+import type { CallOptions } from "../client/client-options.ts";
+import { withPromptClose } from "../client/tail-iterator.ts";
 import { contextFor } from "../client/tls-options.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
-import { checkedFrom, checkedTxid } from "./stream-input.ts";
+import { argument, checkedPosition, checkedStart, checkedTxid, checkName } from "./stream-input.ts";
+import type {
+  AppendRecordOptions,
+  ReadStreamOptions,
+  StreamClientOptions,
+  StreamPosition,
+  StreamRecord,
+} from "./stream-options.ts";
 
-export interface StreamClientOptions {
-  /** `distributedlog://HOST:PORT/PATH`. */
-  readonly namespace: string;
-  /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */
-  readonly zkTimeoutMs?: number;
-  /** For write proxies that use TLS: paths of PEM files, or their bytes. */
-  readonly tls?: TlsOptions;
-}
+const appendRules: OptionRules = { names: ["txid"], decisive: ["txid"] };
+const tailRules: OptionRules = { names: ["from", "after", "follow"] };
+const readRules: OptionRules = { ...tailRules, decisive: [...tailRules.names, "to", "txid", "dlsn"] };
 
-/** A record as it is delivered to readers. */
-export interface StreamRecord {
-  readonly dlsn: Dlsn;
-  readonly txid: bigint;
-  readonly data: Uint8Array;
-}
+/**
+ * The default timeout of `follow: false`. If a writer died before it confirmed its last records, they become
+ * readable only when another writer takes the stream over, which may never happen.
+ */
+const unconfirmedMsMax = 30_000;
 
-export interface AppendRecordOptions {
-  /** Must not be lower than the previous record's. Default: the proxy's time in milliseconds. */
-  readonly txid?: bigint;
-}
-
-export interface ReadStreamOptions {
-  /**
-   * Where to start: the first record, the current last record, after it, a DLSN, or a transaction id.
-   * Default: "start".
-   */
-  readonly from?: "start" | "last" | "end" | Dlsn | { readonly txid: bigint };
-  /** Stops the read. */
-  readonly signal?: AbortSignal;
+/** The validated arguments of a tail. */
+interface Tail extends CallLimits {
+  readonly stream: string;
+  readonly start: ReadFrom;
+  readonly follow: boolean;
 }
 
 /**
@@ -63,19 +66,30 @@ export interface ReadStreamOptions {
 export class StreamClient {
   private readonly cluster: StreamCluster;
   private readonly proxies: ProxyClient;
+  private readonly calls: Calls;
+  private readonly timeoutMs: number | undefined;
+  private readonly backpressure = new BackpressureQueue((text) => new StreamFault("pending-full", text));
   private readonly readers = new Set<StreamReader>();
   private readonly copies = new EntryCopies();
   private members: ProxyMembers | undefined;
   private ports: Promise<StreamPorts> | undefined;
+  private isAdmitting = false;
   private isClosed = false;
 
-  /** @throws LogError bad-configuration, StreamFault bad-arguments. */
+  /** @throws LogError bad-configuration. */
   constructor(options: StreamClientOptions) {
-    checkKeys(checkedObject("options", options), ["namespace", "zkTimeoutMs", "tls"]);
+    checkKeys(checkedObject("options", options), ["namespace", "timeoutMs", "zkTimeoutMs", "tls"]);
     const namespace = checkedText("namespace", options.namespace);
+    this.timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
     this.cluster = new StreamCluster(namespace, checkedTimeoutMs(options.zkTimeoutMs ?? 10_000));
     const { clock, turns } = this.cluster;
     this.proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(checkedTls(options.tls))));
+    this.calls = new Calls(
+      clock,
+      turns,
+      ({ code, message, cause, isUncertain }) =>
+        new StreamFault(isUncertain ? "outcome-unknown" : code, message, cause),
+    );
   }
 
   /**
@@ -84,82 +98,230 @@ export class StreamClient {
    * @throws LogError bad-configuration for an invalid name; StreamFault, with `outcome-unknown` if the stream
    * may exist now.
    */
-  async create(stream: string): Promise<boolean> {
+  async create(stream: string, options?: CallOptions): Promise<boolean> {
     checkNewName(stream);
-    const { store } = await this.opened();
-    return await this.run(stream, store.create(stream)).catch((fault: Error) => {
-      const lost = ["connection-lost", "session-expired", "closed"] as const;
-      if (!lost.some((code) => isMetadataFault(fault.cause, code))) throw fault;
-      const text = `${fault.message}; the stream may or may not have been created, and calling create again is safe`;
-      throw new StreamFault("outcome-unknown", text, fault);
-    });
+    const effect = "the stream may or may not have been created, and calling create again is safe";
+    return await this.run(
+      stream,
+      this.limits(options, tolerantCall),
+      ({ store }) => store.create(stream),
+      effect,
+    );
   }
 
-  /** Names of the streams. */
-  async list(): Promise<readonly string[]> {
-    const { store } = await this.opened();
-    return await this.run("", store.list());
+  /** The names of the streams, sorted. A nested stream has its full name, such as `orders/eu`. */
+  async list(options?: CallOptions): Promise<readonly string[]> {
+    return await this.run("", this.limits(options, tolerantCall), ({ store }) => store.listNested());
+  }
+
+  /**
+   * Permanently hides the records before a position from readers. The segment in progress keeps all of its
+   * records.
+   * @returns the position before which records are now hidden: `before`, or the start of the segment in
+   * progress if that is earlier.
+   * @throws StreamFault no-such-stream, outcome-unknown, ...
+   */
+  async truncate(stream: string, before: StreamPosition, options?: CallOptions): Promise<Dlsn> {
+    checkName(stream);
+    const dlsn = checkedPosition("before", before);
+    function* truncate(ports: StreamPorts): Task<Dlsn> {
+      yield* ports.store.sync();
+      return yield* truncateStream(ports, stream, dlsn);
+    }
+    const effect = "the stream may or may not have been truncated, and calling truncate again is safe";
+    return await this.run(stream, this.limits(options, plainCall), truncate, effect);
+  }
+
+  /**
+   * Deletes a stream with all its records. Streams that are nested in it are kept.
+   * @returns whether it existed.
+   */
+  async delete(stream: string, options?: CallOptions): Promise<boolean> {
+    checkName(stream);
+    function* remove(ports: StreamPorts): Task<boolean> {
+      yield* ports.store.sync();
+      if (!(yield* ports.store.existsAt(ports.store.pathOf(stream)))) return false;
+      yield* deleteStream(ports, stream);
+      return true;
+    }
+    const effect = "the stream may have been deleted in part or in full, and calling delete again is safe";
+    return await this.run(stream, this.limits(options, plainCall), remove, effect);
   }
 
   /**
    * Appends a record. Appends are pipelined, and the records of one stream are stored in call order. The data
-   * is copied before the call returns.
+   * is copied before the call returns. While the client's queue is full the call waits, up to its timeout.
    * @returns its DLSN, once it is durable.
    * @throws StreamFault. If its `retry` is "unknown", the record may have been stored.
    */
-  append(stream: string, data: Uint8Array | string, options: AppendRecordOptions = {}): Promise<Dlsn> {
-    return promised((done) => {
-      const invalid = nameFault(stream);
-      if (invalid !== undefined) throw invalid;
+  append(stream: string, data: Uint8Array | string, options?: AppendRecordOptions): Promise<Dlsn> {
+    try {
+      checkName(stream);
       if (typeof data !== "string" && !(data instanceof Uint8Array))
         throw new StreamFault("bad-arguments", "data is neither text nor a Uint8Array");
+      const limits = this.limits(options, appendRules);
       const txid = options?.txid === undefined ? undefined : checkedTxid(options.txid);
       const payload = typeof data === "string" ? new TextEncoder().encode(data) : this.copies.of(data);
-      if (!this.isClosed)
-        this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
-          this.proxies.setProxies(all),
-        );
-      this.cluster.turns.enter();
-      this.proxies.write(stream, payload, txid, done);
-    });
-  }
-
-  /** Yields every record from a position on, and then each new one as soon as it is durable. */
-  read(stream: string, { from = "start", signal }: ReadStreamOptions = {}): AsyncGenerator<StreamRecord> {
-    // The generator starts later, when the caller may have changed its object.
-    return this.records(stream, deepCopy(from), signal);
-  }
-
-  private async *records(stream: string, from: unknown, given?: AbortSignal): AsyncGenerator<StreamRecord> {
-    const invalid = nameFault(stream);
-    if (invalid !== undefined) throw invalid;
-    const position = checkedFrom(from);
-    const signal = checkedSignal(given === undefined ? {} : { signal: given });
-    const ports = await this.opened();
-    const reader = new StreamReader(ports, stream, position);
-    const close = (): void => {
-      this.cluster.turns.enter();
-      this.readers.delete(reader);
-      reader.close();
-    };
-    this.readers.add(reader);
-    signal?.addEventListener("abort", close, { once: true });
-    try {
-      while (signal?.aborted !== true) {
-        const records = await this.run(stream, reader.next());
-        if (records === undefined) return;
-        for (const { dlsn, txid, payload } of records) yield { dlsn, txid, data: payload };
-      }
-    } finally {
-      signal?.removeEventListener("abort", close);
-      close();
+      return this.write(stream, payload, txid, limits);
+    } catch (error) {
+      return Promise.reject(error);
     }
   }
 
+  private write(
+    stream: string,
+    payload: Uint8Array,
+    txid: bigint | undefined,
+    limits: CallLimits,
+  ): Promise<Dlsn> {
+    return this.calls.run<Dlsn>(limits, (done, call) => {
+      const fault = this.isClosed ? closedFault() : writeFault(stream, payload);
+      if (fault !== undefined) throw fault;
+      this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
+        this.proxies.setProxies(all),
+      );
+      let id: number | undefined;
+      const written: Done<Dlsn> = (error, dlsn) => {
+        done(error, dlsn);
+        this.admitSoon();
+      };
+      const waiter: Waiter = {
+        bytes: payload.length,
+        tryBegin: () => {
+          if (!this.proxies.hasCapacity(payload.length)) return false;
+          id = this.proxies.write(stream, payload, txid, written);
+          return true;
+        },
+        refuse: (error) => done(error, undefined as never),
+      };
+      call.abandon = () => {
+        const isUnsent =
+          id === undefined ? this.backpressure.withdraw(waiter) : this.proxies.withdraw(stream, id);
+        this.admitSoon();
+        return isUnsent ? undefined : "the record may or may not be in the stream";
+      };
+      this.backpressure.submit(waiter);
+    });
+  }
+
+  /** Deferred, because the proxy client must not be reentered while it reports a result. */
+  private admitSoon(): void {
+    if (this.isAdmitting || this.backpressure.isEmpty) return;
+    this.isAdmitting = true;
+    this.cluster.clock.soon(() => {
+      this.isAdmitting = false;
+      this.backpressure.admit();
+    });
+  }
+
+  /**
+   * Yields the records from a position on, exactly once and in order, and then each new one as soon as it is
+   * durable. Leaving the loop ends the tail.
+   * @throws StreamFault; `cancelled` when the signal is aborted, and `closed` when the client is.
+   */
+  tail(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined> {
+    return this.records(() => this.checkedTail(stream, options, tailRules), []);
+  }
+
+  /** As `tail`, but the loop ends without an error when the signal is aborted or the client is closed. */
+  read(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined> {
+    const quietCodes = this.isClosed ? ["cancelled"] : ["cancelled", "closed"];
+    return this.records(() => this.checkedTail(stream, options, readRules), quietCodes);
+  }
+
+  private checkedTail(stream: string, given: ReadStreamOptions | undefined, rules: OptionRules): Tail {
+    checkName(stream);
+    const options = argument(() => checkedObject("options", given ?? {}));
+    const { signal, timeoutMs = unconfirmedMsMax } = this.limits(options, rules);
+    const follow = argument(() => checkedSwitch(options.follow ?? true, "follow"));
+    return {
+      stream,
+      start: checkedStart(options),
+      follow,
+      signal,
+      timeoutMs: follow ? undefined : timeoutMs,
+    };
+  }
+
+  /** @param quietCodes errors that end the loop instead of being thrown. */
+  private records(
+    check: () => Tail,
+    quietCodes: readonly string[],
+  ): AsyncGenerator<StreamRecord, void, undefined> {
+    // Check now, because the caller may change its options before the loop starts; but throw from the loop.
+    let tail: Tail | Error;
+    try {
+      tail = check();
+    } catch (error) {
+      tail = error as Error;
+    }
+    const left = new AbortController();
+    return withPromptClose(this.recordsUntil(left.signal, tail, quietCodes), () => left.abort());
+  }
+
+  private async *recordsUntil(
+    left: AbortSignal,
+    tail: Tail | Error,
+    quietCodes: readonly string[],
+  ): AsyncGenerator<StreamRecord, void, undefined> {
+    if (tail instanceof Error) throw tail;
+    const { stream, start, follow, signal } = tail;
+    let reader: StreamReader | undefined;
+    let endWait: Done<undefined> | undefined;
+    const close = (): void => {
+      this.cluster.turns.enter();
+      endWait?.(undefined, undefined);
+      if (reader !== undefined && this.readers.delete(reader)) reader.close();
+    };
+    const next = (done: Done<readonly ReadRecord[] | undefined>): void => {
+      endWait = done;
+      const read = (ports: StreamPorts): Promise<readonly ReadRecord[] | undefined> | undefined => {
+        if (left.aborted || this.isClosed || endWait === undefined) return undefined;
+        this.cluster.turns.enter();
+        reader ??= new StreamReader(ports, stream, start, { follow });
+        this.readers.add(reader);
+        return promisedTask(reader.next());
+      };
+      this.opened()
+        .then(read)
+        .then(
+          (records) => done(this.isClosed ? closedFault() : undefined, records),
+          (error: Error) => done(error, undefined),
+        );
+    };
+    left.addEventListener("abort", close);
+    try {
+      while (!left.aborted) {
+        const records = await this.calls.run(tail, next);
+        if (records === undefined) return;
+        for (const { dlsn, txid, payload } of records) {
+          // Drop the rest of the batch. The next read throws the reason.
+          if (signal?.aborted === true || this.isClosed) break;
+          yield { dlsn, txid, data: payload };
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof StreamFault)) throw error;
+      if (error.code === "timeout" && reader?.isAwaitingConfirmation === true)
+        throw unconfirmedFault(stream, error);
+      if (!quietCodes.includes(error.code)) throw error;
+    } finally {
+      close();
+      endWait = undefined;
+    }
+  }
+
+  private limits(options: CallOptions | undefined, rules: OptionRules): CallLimits {
+    return argument(() => checkedLimits(options, rules, this.timeoutMs));
+  }
+
   private async opened(): Promise<StreamPorts> {
-    if (this.isClosed) throw new StreamFault("closed", "the client was closed");
+    if (this.isClosed) throw closedFault();
     this.ports ??= this.cluster.open().catch((error: Error) => {
       this.ports = undefined;
+      if (this.isClosed) throw closedFault();
+      if (isMetadataFault(error, "connection-lost") || isMetadataFault(error, "session-expired"))
+        throw new StreamFault("unavailable", "no metadata server is reachable", error);
       if (!(error instanceof LogError)) throw error;
       const code = error.code === "bad-configuration" ? "bad-arguments" : "unavailable";
       throw new StreamFault(code, error.message, error);
@@ -167,11 +329,30 @@ export class StreamClient {
     return await this.ports;
   }
 
-  private run<T>(stream: string, task: Task<T>): Promise<T> {
-    this.cluster.turns.enter();
-    return promised<T>((done) => runTask(task, (error, value) => done(error, value as T))).catch((error) => {
-      throw streamFaultOf(stream, error);
-    });
+  /** @param effect for a task that changes something: what may have happened if it does not complete. */
+  private run<T>(
+    stream: string,
+    limits: CallLimits,
+    task: (ports: StreamPorts) => Task<T>,
+    effect?: string,
+  ): Promise<T> {
+    function* guarded(ports: StreamPorts): Task<T> {
+      try {
+        return yield* task(ports);
+      } catch (error) {
+        const fault = streamFaultOf(stream, error);
+        if (effect === undefined || (fault.code !== "unavailable" && fault.code !== "closed")) throw fault;
+        throw new StreamFault("outcome-unknown", `${fault.message}; ${effect}`, fault);
+      }
+    }
+    return this.calls.runAfter<StreamPorts, T>(
+      limits,
+      () => this.opened(),
+      (ports, done, call) => {
+        call.abandon = () => effect;
+        runTask(guarded(ports), (error, value) => done(error, value as T));
+      },
+    );
   }
 
   /** Cancels all calls and closes all connections. */
@@ -180,6 +361,7 @@ export class StreamClient {
     this.isClosed = true;
     this.cluster.turns.enter();
     this.members?.close();
+    this.backpressure.refuseAll(closedFault());
     this.proxies.close();
     for (const reader of this.readers) reader.close();
     await this.cluster.close();
@@ -190,8 +372,12 @@ export class StreamClient {
   }
 }
 
-function promised<T>(call: (done: Done<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    call((error, value) => (error === undefined ? resolve(value) : reject(error)));
-  });
+function closedFault(): StreamFault {
+  return new StreamFault("closed", "the client was closed");
+}
+
+function unconfirmedFault(stream: string, timeout: StreamFault): StreamFault {
+  const why = `the writer of stream ${stream} has not confirmed its last records`;
+  const advice = "If it has failed, the next append to the stream recovers them";
+  return new StreamFault("timeout", `${timeout.message}: ${why}. ${advice}`, timeout);
 }

@@ -4,8 +4,8 @@ import { findBinding } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
+import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
-import { settled } from "../ledger/cluster-tools.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
@@ -55,7 +55,7 @@ export class StreamCluster {
   /** @throws LogError unavailable, or bad-configuration when no bookies are bound to the namespace. */
   async open(): Promise<StreamPorts> {
     await this.waitUntilConnected();
-    const bound = await settled(findBinding(this.metadata, this.namespace));
+    const bound = await promisedTask(findBinding(this.metadata, this.namespace));
     if (bound === undefined)
       throw new LogError("bad-configuration", `no bookkeeper is bound to ${this.uri}: see dlog admin bind`);
     const { bkZkServers, bkLedgersPath: root } = bound.binding;

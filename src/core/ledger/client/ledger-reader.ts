@@ -43,6 +43,8 @@ export class LedgerReader {
    */
   private lacSource: BookieId | undefined;
   private isStopped = false;
+  /** The highest entry that a bookie has returned with its last add confirmed. It may be unconfirmed. */
+  private lastStored: Entry | undefined;
 
   /** @param confirmed the last add confirmed, if the caller knows it because it is the ledger's writer. */
   constructor(context: ClientContext, keys: LedgerKeys, opened: VersionedMetadata, confirmed = -1) {
@@ -175,6 +177,27 @@ export class LedgerReader {
     return this.confirmed;
   }
 
+  /**
+   * The last add confirmed lags behind the writer's acknowledgements. This reads an upper bound instead:
+   * every entry that was acknowledged before the call is confirmed already, or is at most the returned one,
+   * because the bookies that respond intersect every ack quorum.
+   * @returns the highest stored entry; undefined if no entry is beyond the last add confirmed.
+   */
+  *readLastUnconfirmed(): Task<Entry | undefined> {
+    const { store } = this.context;
+    try {
+      // Stale metadata could name an ensemble that the writer has left.
+      yield* wait<void>((done) => store.port.sync(store.pathOf(this.ledgerId), done));
+    } catch (error) {
+      throw ledgerFaultOf(this.ledgerId, error);
+    }
+    const confirmed = yield* this.readLastAddConfirmed();
+    const { lastStored } = this;
+    return !this.isClosed && lastStored !== undefined && lastStored.entryId > confirmed
+      ? lastStored
+      : undefined;
+  }
+
   /** @param done receives the last add confirmed. */
   update(done: Done<number>): void {
     runTask(this.readLastAddConfirmed(), (error, last) => done(error, last ?? this.confirmed));
@@ -198,6 +221,8 @@ export class LedgerReader {
                 entryId: lastEntry,
               });
               this.advanceLac(last.lastAddConfirmed);
+              if (last.entryId > Math.max(this.confirmed, this.lastStored?.entryId ?? -1))
+                this.lastStored = { ...last, payload: last.payload.slice() };
             }
           } catch {
             return done(false);

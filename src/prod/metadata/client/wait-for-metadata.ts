@@ -1,5 +1,6 @@
 import { LogError } from "../../../core/base/errors.ts";
 import type { Metadata } from "../../../core/io/metadata.ts";
+import { isMetadataFault } from "../../../core/io/metadata.ts";
 
 const noticeMs = 3_000;
 
@@ -19,7 +20,7 @@ export async function waitForMetadata(
   let cause: Error | undefined;
   const poll = async (): Promise<boolean> => {
     do cause = await new Promise<Error | undefined>((resolve) => metadata.exists("/", resolve));
-    while (cause !== undefined && performance.now() < until);
+    while (cause !== undefined && !isMetadataFault(cause, "closed") && performance.now() < until);
     return cause === undefined;
   };
   // A call waits for a connection for up to the session timeout, which may exceed our limit.

@@ -8,6 +8,7 @@ export function promised<T>(call: Call<T>): Promise<T> {
   });
 }
 
+/** Runs a core task as a promise. */
 export function promisedTask<T>(task: Task<T>): Promise<T> {
   return promised((done) => runTask(task, (error, value) => done(error, value as T)));
 }

@@ -1,0 +1,103 @@
+import type { Done } from "../../core/base/task.ts";
+import type { Clock, Timer } from "../../core/io/clock.ts";
+import type { Turns } from "../base/turn.ts";
+
+/** The validated `timeoutMs` and `signal` of one call. */
+export interface CallLimits {
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Why the caller stopped waiting for a call. */
+export interface Interruption {
+  readonly code: "timeout" | "cancelled";
+  readonly message: string;
+  readonly cause: unknown;
+  /** Whether the call may have taken effect, or still may. */
+  readonly isUncertain: boolean;
+}
+
+/** A running call, as its implementation sees it. */
+export interface RunningCall {
+  /** Whether the call has ended. Work that has not begun yet must then not begin. */
+  readonly isOver: boolean;
+  /**
+   * Called when the call is interrupted, to withdraw its work if that is still possible.
+   * @returns what may have happened, such as "the ledger may have been deleted"; undefined if nothing did.
+   */
+  abandon: (() => string | undefined) | undefined;
+}
+
+/** Turns callback-style operations into promises that obey a timeout and an abort signal. */
+export class Calls {
+  private readonly clock: Clock;
+  private readonly turns: Turns;
+  private readonly faultOf: (interruption: Interruption) => Error;
+
+  constructor(clock: Clock, turns: Turns, faultOf: (interruption: Interruption) => Error) {
+    this.clock = clock;
+    this.turns = turns;
+    this.faultOf = faultOf;
+  }
+
+  /** @throws the client's `cancelled` error if the signal is aborted. */
+  checkNotAborted(signal: AbortSignal | undefined): void {
+    if (signal?.aborted === true) throw this.faultOf({ ...cancellation(signal), isUncertain: false });
+  }
+
+  /** @param start is not called if the signal is already aborted. If it throws, the promise rejects. */
+  run<T>({ timeoutMs, signal }: CallLimits, start: (done: Done<T>, call: RunningCall) => void): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.checkNotAborted(signal);
+      this.turns.enter();
+      const call = { isOver: false, abandon: undefined as RunningCall["abandon"] };
+      let timer: Timer | undefined;
+      const done: Done<T> = (error, value) => {
+        call.isOver = true;
+        timer?.cancel();
+        signal?.removeEventListener("abort", abort);
+        if (error === undefined) resolve(value);
+        else reject(error);
+      };
+      const interrupt = ({ code, message, cause }: Omit<Interruption, "isUncertain">): void => {
+        const effect = call.abandon?.();
+        const text = effect === undefined ? message : `${message}; ${effect}`;
+        done(this.faultOf({ code, message: text, cause, isUncertain: effect !== undefined }), undefined as T);
+      };
+      const abort = (): void => {
+        this.turns.enter();
+        interrupt(cancellation(signal));
+      };
+      signal?.addEventListener("abort", abort, { once: true });
+      if (timeoutMs !== undefined)
+        timer = this.clock.at(this.clock.monotonic() + Math.ceil(timeoutMs * 1_000), () =>
+          interrupt({ code: "timeout", message: `timed out after ${timeoutMs} ms`, cause: undefined }),
+        );
+      try {
+        start(done, call);
+      } catch (error) {
+        done(error as Error, undefined as T);
+      }
+    });
+  }
+
+  /** As `run`, but `start` is called only once `ready` has resolved. The limits cover both. */
+  runAfter<R, T>(
+    limits: CallLimits,
+    ready: () => Promise<R>,
+    start: (value: R, done: Done<T>, call: RunningCall) => void,
+  ): Promise<T> {
+    return this.run<T>(limits, (done, call) => {
+      ready()
+        .then((value) => {
+          this.turns.enter();
+          if (!call.isOver) start(value, done, call);
+        })
+        .catch((error: Error) => done(error, undefined as T));
+    });
+  }
+}
+
+function cancellation(signal: AbortSignal | undefined): Omit<Interruption, "isUncertain"> {
+  return { code: "cancelled", message: "cancelled by the caller", cause: signal?.reason };
+}

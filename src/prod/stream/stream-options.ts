@@ -1,0 +1,45 @@
+// Public types. They must not depend on the types of Node.js.
+import type { Dlsn } from "../../core/stream/dlsn.ts";
+import type { CallOptions, TlsOptions } from "../client/client-options.ts";
+
+export interface StreamClientOptions {
+  /** `distributedlog://HOST:PORT/PATH`. */
+  readonly namespace: string;
+  /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
+  readonly timeoutMs?: number;
+  /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */
+  readonly zkTimeoutMs?: number;
+  /** For write proxies that use TLS: paths of PEM files, or their bytes. */
+  readonly tls?: TlsOptions;
+}
+
+/** A record's position: a DLSN, or its text from `formatDlsn`. */
+export type StreamPosition = Dlsn | (string & {});
+
+/** A record as it is delivered to readers. */
+export interface StreamRecord {
+  readonly dlsn: Dlsn;
+  readonly txid: bigint;
+  readonly data: Uint8Array;
+}
+
+export interface AppendRecordOptions extends CallOptions {
+  /** Must not be lower than the previous record's. Default: the proxy's time in milliseconds. */
+  readonly txid?: bigint;
+}
+
+export interface ReadStreamOptions extends CallOptions {
+  /**
+   * Where to start: the first record, the current last record, after it, at a position, or at a transaction
+   * id. Default: "start".
+   */
+  readonly from?: "start" | "last" | "end" | StreamPosition | { readonly txid: bigint } | undefined;
+  /** Start with the record that follows this position. Not together with `from`. */
+  readonly after?: StreamPosition | undefined;
+  /** With false, the loop ends after the records that were acknowledged when it began. Default: true. */
+  readonly follow?: boolean;
+  /**
+   * With `follow: false`, how long to wait for the next records. Default: the client's timeout, or 30,000.
+   */
+  readonly timeoutMs?: number;
+}
