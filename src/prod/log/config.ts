@@ -25,9 +25,10 @@ import { brokerKeys, configKeys } from "./config-keys.ts";
 /** The sources of settings, in increasing precedence: file, environment, flags. */
 export interface ConfigSources {
   readonly file?: string | undefined;
-  readonly environment: Environment;
+  /** By default no variables are read: pass `process.env` to use them. */
+  readonly environment?: Environment | undefined;
   /** Values by key name (`httpPort`), not by their command-line spelling. */
-  readonly flags: { readonly [key: string]: string | undefined };
+  readonly flags?: { readonly [key: string]: string | undefined } | undefined;
 }
 
 /** A key's effective value, and the file and line, variable or flag that set it. */
@@ -104,9 +105,9 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   const brokerSettings: Setting[] = [];
   const stray =
     sources.file === undefined ? [] : takeFile(sources.file, { given, brokerSettings }, problems, warnings);
-  const environment = variablesOf(sources.environment);
+  const environment = variablesOf(sources.environment ?? {});
   takeEnvironment(environment, given, warnings);
-  takeFlags(sources.flags, given, problems);
+  takeFlags(sources.flags ?? {}, given, problems);
   problems.push(...brokerKeyProblems(brokerSettings, given));
   if (environment["QUORUMLOG_PEERS"] !== undefined && !given.has("dLegerPeers"))
     warnings.push("ignoring QUORUMLOG_PEERS, which is for clients: set dLegerPeers or QUORUMLOG_VOTERS");
@@ -177,7 +178,11 @@ function takeEnvironment(environment: Environment, given: Map<string, Given>, wa
   }
 }
 
-function takeFlags(flags: ConfigSources["flags"], given: Map<string, Given>, problems: string[]): void {
+function takeFlags(
+  flags: NonNullable<ConfigSources["flags"]>,
+  given: Map<string, Given>,
+  problems: string[],
+): void {
   for (const [key, value] of Object.entries(flags)) {
     if (value === undefined) continue;
     const row = keysByName.get(key);
