@@ -1,6 +1,5 @@
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
 import { BookieServer } from "../../prod/ledger/bookie-server.ts";
-import { withOwnCluster } from "../../prod/ledger/former-metadata.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";
 
@@ -16,16 +15,8 @@ export async function bookieCommand(args: readonly string[]): Promise<number> {
   );
   if (conf === -1 || file === undefined || others.length > 0) return showUsage(usage, args);
   const readOnly = args.includes("--readonly") || args.includes("-r");
-  return await runService("dlog bookie", (logger) => {
+  return await runService("dlog bookie", () => {
     const settings = loadBookieSettings(file, readOnly);
-    let server: BookieServer | undefined;
-    return {
-      start: async (onWaiting) => {
-        server = new BookieServer(await withOwnCluster(settings), logger);
-        await server.start(onWaiting);
-      },
-      stop: async () => await server?.stop(),
-      describe: () => `bookie ${server?.id} serves${settings.readOnly ? ", read-only" : ""}`,
-    };
+    return { logLevel: settings.logLevel, create: (logger) => new BookieServer(settings, logger) };
   });
 }

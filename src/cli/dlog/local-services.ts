@@ -5,7 +5,7 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import type { ServerMessage } from "../../prod/service/server-message.ts";
-import { boundVariable } from "./service-log.ts";
+import { boundVariable } from "../../prod/service/server-message.ts";
 
 export interface LocalService {
   /** The display name: `bookie 127.0.0.1:3181`. */

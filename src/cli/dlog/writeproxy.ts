@@ -27,15 +27,11 @@ export async function writeproxyCommand(args: readonly string[]): Promise<number
     (isHelp ? process.stdout : process.stderr).write(usage);
     return isHelp ? exitCodes.ok : exitCodes.usage;
   }
-  return await runService("dlog writeproxy", (logger) => {
+  return await runService("dlog writeproxy", () => {
     const options = optionsOf(process.env);
     const file = process.env["WP_CONF_FILE"] || path.join(root, "conf/write_proxy.conf");
-    const server = new ProxyServer(loadProxySettings(file), options, logger);
-    return {
-      start: () => server.start(),
-      stop: () => server.stop(),
-      describe: () => `write proxy ${options.shard} serves ${options.namespace} on port ${options.port}`,
-    };
+    const settings = loadProxySettings(file);
+    return { logLevel: settings.logLevel, create: (logger) => new ProxyServer(settings, options, logger) };
   });
 }
 

@@ -9,15 +9,9 @@ const usage = "Usage: dlog zookeeper <configuration file>\nAn example: conf/zook
 export async function zookeeperCommand(args: readonly string[]): Promise<number> {
   const [file = ""] = args;
   if (args.length !== 1 || file.startsWith("-")) return showUsage(usage, args);
-  return await runService("dlog zookeeper", (logger) => {
+  return await runService("dlog zookeeper", () => {
     const config = loadZookeeperConfig(file);
-    for (const warning of config.warnings) logger.warn(warning);
-    const node = new MetadataNode(config, logger);
-    const addresses = config.listeners.map(({ address }) => address).join(" and ");
-    return {
-      start: () => node.start(),
-      stop: () => node.stop(),
-      describe: () => `serving ZooKeeper clients at ${addresses}`,
-    };
+    const { logLevel, warnings } = config;
+    return { logLevel, warnings, create: (logger) => new MetadataNode(config, logger) };
   });
 }

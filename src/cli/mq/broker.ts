@@ -8,17 +8,21 @@ export async function brokerCommand(args: readonly string[]): Promise<number> {
   const [flag, file, ...more] = args;
   if (flag !== "-c" || file === undefined || more.length > 0)
     return showUsage("Usage: mqbroker -c <configuration file>\n", args);
-  return await runService("mqbroker", (logger) => {
+  return await runService("mqbroker", () => {
     const settings = loadBrokerSettings(file);
-    for (const warning of settings.warnings) logger.warn(warning);
     let server: BrokerServer | undefined;
     return {
-      start: async () => {
-        server = await BrokerServer.open(settings, logger);
-        await server.start();
-      },
-      stop: async () => await server?.stop(),
-      describe: () => `broker ${settings.self} of ${settings.name} serves on port ${settings.port}`,
+      logLevel: settings.logLevel,
+      warnings: settings.warnings,
+      create: (logger) => ({
+        start: async () => {
+          server = await BrokerServer.open(settings, logger);
+          await server.start();
+        },
+        stop: async () => await server?.stop(),
+        abandon: () => server?.abandon(),
+        describe: () => `broker ${settings.self} of ${settings.name} serves on port ${settings.port}`,
+      }),
     };
   });
 }

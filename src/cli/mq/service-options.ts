@@ -1,4 +1,3 @@
-import type { Logger } from "pino";
 import type { PortSettings } from "../../prod/broker/port-config.ts";
 
 type Options = ReadonlyMap<string, string>;
@@ -21,12 +20,10 @@ export function optionsOf(
   return options;
 }
 
-/** Logs a configuration's warnings, and lets the command line override its port. */
+/** Lets the command line override a configuration's port. */
 export function effectiveSettings<Settings extends PortSettings>(
   options: Options,
   settings: Settings,
-  logger: Logger,
 ): Settings {
-  for (const warning of settings.warnings) logger.warn(warning);
   return { ...settings, port: Number(options.get("p") ?? settings.port) };
 }

@@ -1,7 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf } from "../../prod/base/exit-codes.ts";
-import { LogFile, logFileVariable } from "../../prod/service/log-file.ts";
-import type { ServerMessage } from "../../prod/service/server-message.ts";
+import { notifyParent } from "../../prod/service/server-message.ts";
 import { parseStart } from "./start-options.ts";
 
 /** `quorumlog start`: three nodes, or one. @returns the exit code once they have stopped. */
@@ -17,9 +16,8 @@ export async function startCommand(args: readonly string[]): Promise<number> {
     const { loadConfig } = await import("../../prod/log/config.ts");
     const config = loadConfig({ file: request.config, environment: process.env, flags: request.flags });
     // Load the server only now, so that a configuration error is reported immediately.
-    const { runServer } = await import("../../prod/log/server.ts");
-    const logFile = process.env[logFileVariable];
-    return await runServer(config, notifyParent, logFile === undefined ? undefined : new LogFile(logFile));
+    const { runNode } = await import("../../prod/log/run-node.ts");
+    return await runNode(config);
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     process.stderr.write(`quorumlog start: ${error.code}\n${error.message.replace(/^/gm, "  ")}\n`);
@@ -28,9 +26,4 @@ export async function startCommand(args: readonly string[]): Promise<number> {
   } finally {
     if (process.connected) process.disconnect();
   }
-}
-
-/** Sends a message to the `quorumlog start` process that started this node, if there is one. */
-function notifyParent(message: ServerMessage): void {
-  if (process.connected) process.send?.(message);
 }

@@ -56,6 +56,13 @@ export class NameService {
   /** The size of the registration that brought each group's topics. */
   private readonly tableBytes = new Map<string, number>();
 
+  /** How many brokers, groups and group leaders are registered. */
+  get counts(): { readonly brokers: number; readonly groups: number; readonly leaders: number } {
+    const all = [...this.brokers.values()];
+    const groups = new Set(all.map(({ name }) => name)).size;
+    return { brokers: all.length, groups, leaders: all.filter(({ id }) => id === 0).length };
+  }
+
   accept(connection: WireConnection): AcceptedEvents {
     return new RemotingConnection(connection, {
       rules: nameServerRules,

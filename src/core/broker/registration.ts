@@ -1,11 +1,12 @@
+import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Address } from "../io/network.ts";
 import type { OutboundWire, WireNetwork } from "../io/wire.ts";
-import { requests } from "./codes.ts";
+import { requests, responseCodes } from "./codes.ts";
 import type { Topic } from "./entries.ts";
-import { encodeCommand, remotingProtocol } from "./remoting.ts";
+import { decodeCommand, encodeCommand, remotingProtocol } from "./remoting.ts";
 
 export interface BrokerIdentity {
   readonly cluster: string;
@@ -24,11 +25,14 @@ const repeatTime: Micros = 3 * second;
  */
 const responseTimeout: Micros = 2 * second;
 const retryTime: Micros = second;
+const remarkCharsMax = 256;
 
 /** Periodically registers this broker with one name server. */
 export class Registration {
+  readonly service: Address;
+  /** Why the name server does not list this broker; undefined if it accepted the last registration. */
+  problem: string | undefined;
   private readonly ports: { readonly clock: Clock; readonly network: WireNetwork };
-  private readonly service: Address;
   private readonly identity: () => BrokerIdentity | undefined;
   private connection: OutboundWire | undefined;
   private isOpen = false;
@@ -52,14 +56,21 @@ export class Registration {
   private dial(): void {
     if (this.isStopped) return;
     const { clock, network } = this.ports;
+    const unreachable = `the name server ${this.service} does not respond`;
+    this.problem = unreachable;
     this.connection = network.connect(this.service, remotingProtocol, {
       opened: () => {
         this.isOpen = true;
         this.register();
       },
-      frame: () => this.responseTimer?.cancel(),
+      frame: (frame) => {
+        this.responseTimer?.cancel();
+        const why = refusalIn(frame);
+        this.problem = why && `the name server ${this.service} refuses this broker: ${why}`;
+      },
       drained: () => undefined,
       closed: () => {
+        this.problem = unreachable;
         this.isOpen = false;
         this.responseTimer?.cancel();
         this.timer?.cancel();
@@ -130,5 +141,16 @@ export class Registration {
     this.timer?.cancel();
     this.responseTimer?.cancel();
     this.connection?.close();
+  }
+}
+
+/** @returns undefined if the response reports success. */
+function refusalIn(frame: Uint8Array): string | undefined {
+  try {
+    const { code, remark } = decodeCommand(frame);
+    return code === responseCodes.success ? undefined : remark?.slice(0, remarkCharsMax) || `code ${code}`;
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    return "its response is malformed";
   }
 }

@@ -37,8 +37,9 @@ export class BrokerService {
   /** The group's state machine. */
   readonly state: BrokerState;
   readonly broker: Broker;
+  /** One per name server; empty until the broker is listening. */
+  registrations: readonly Registration[] = [];
   private readonly options: BrokerServiceOptions;
-  private registrations: readonly Registration[] = [];
   private listener: Listener | undefined;
 
   constructor(options: BrokerServiceOptions) {

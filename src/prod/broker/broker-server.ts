@@ -5,27 +5,24 @@ import { groupId, nodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import { delayMsMax } from "../../core/broker/delay.ts";
 import { BrokerService } from "../../core/broker/service.ts";
-import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
-import { Node } from "../../core/node/node.ts";
 import { joinAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
-import { SystemClock } from "../ports/clock.ts";
-import { FileDisk } from "../ports/disk.ts";
-import { HostRandom } from "../ports/random.ts";
-import { TraceLog } from "../service/logging.ts";
-import { TcpNetwork } from "../service/network.ts";
-import { nodesOf, PeerReachability } from "../service/peer-reachability.ts";
+import { version } from "../base/version.ts";
+import { ProcessMetrics } from "../metrics/process-metrics.ts";
+import { logDependency } from "../service/dependency-log.ts";
+import { Monitor } from "../service/monitor.ts";
 import { peersOnly } from "../service/peers-only.ts";
-import { startFault } from "../service/start-fault.ts";
-import { withStartupProgress } from "../service/startup-progress.ts";
-import { logContained } from "../wire/contained-log.ts";
+import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BrokerSettings } from "./broker-config.ts";
+import { defineBrokerMetrics } from "./broker-metrics.ts";
 import { LegacyCommitLog } from "./legacy-commit-log.ts";
 import { LegacyMismatchLog } from "./legacy-mismatch-log.ts";
 
+const name = "the broker";
 const connectionsMax = 10_000;
+const diskIntervalMs = 5_000;
 const hourMs = 3_600_000;
 /** Inside the store directory, next to RocketMQ's own files. */
 const directory = "quorumlog";
@@ -41,7 +38,6 @@ const placeholderStats = {
   pullThreadPoolQueueSize: "0",
   pullThreadPoolQueueHeadWaitTimeMills: "0",
   pageCacheLockTimeMills: "0",
-  commitLogDiskRatio: "0.0",
   timerReadBehind: "0",
   timerOffsetBehind: "0",
   timerCongestNum: "0",
@@ -52,15 +48,38 @@ const placeholderStats = {
 /** A broker in this process, with its Raft node. */
 export class BrokerServer {
   private readonly settings: BrokerSettings;
-  private readonly node: Node;
-  private readonly disk: FileDisk;
+  private readonly raft: RaftNode;
   private readonly logger: Logger;
   private readonly service: BrokerService;
   private readonly legacy: LegacyCommitLog | undefined;
   private readonly startedAt = Date.now();
+  /** The used share of the store's file system, from 0 to 1. */
+  private diskRatio = 0;
+  private diskTimer: NodeJS.Timeout | undefined;
+  private unwatch = (): void => undefined;
 
   /** First imports a legacy commit log, if there is one. @throws LogError if that log cannot be used. */
   static async open(settings: BrokerSettings, logger: Logger): Promise<BrokerServer> {
+    // Reading a large commit log takes long, and liveness probes must succeed meanwhile.
+    const tls = settings.tls?.material;
+    const monitor = new Monitor({
+      name,
+      httpHost: settings.httpHost,
+      httpPort: settings.httpPort,
+      tls,
+      logger,
+      metrics: () => new ProcessMetrics({ version, tls }),
+      notReady: () => ["the broker is reading its legacy commit log"],
+    });
+    try {
+      await monitor.start();
+      return await BrokerServer.withLegacyLog(settings, logger);
+    } finally {
+      monitor.close();
+    }
+  }
+
+  private static async withLegacyLog(settings: BrokerSettings, logger: Logger): Promise<BrokerServer> {
     const turns = new Turns();
     const own = path.join(settings.directory, directory);
     const legacy = await LegacyCommitLog.open({
@@ -86,7 +105,6 @@ export class BrokerServer {
     this.settings = settings;
     this.logger = logger;
     this.legacy = legacy;
-    const clock = new SystemClock(turns);
     // Nodes form a group only if they have the same legacy commit log.
     const group = groupId(
       legacy === undefined ? settings.name : `${settings.name}.${legacy.digest.slice(0, 12)}`,
@@ -94,23 +112,38 @@ export class BrokerServer {
     const self = nodeId(settings.self);
     const { peers, host, port, tls } = settings;
     const retentionMs = settings.retentionHours * hourMs;
+    this.raft = new RaftNode({
+      name,
+      self,
+      directory: path.join(settings.directory, directory),
+      directorySetting: { key: "storePathRootDir", value: settings.directory, origin: "configuration" },
+      httpHost: settings.httpHost,
+      httpPort: settings.httpPort,
+      tls: tls?.material,
+      security: (members) => peersOnly(tls, members),
+      connectionsMax: defaultLimits.connectionsMax,
+      turns,
+      logger,
+      listener: new LegacyMismatchLog(logger, legacy !== undefined),
+      notReady: () => this.notReady(),
+    });
+    const { clock, contained, metrics, monitor } = this.raft;
     this.service = new BrokerService({
       self,
       cluster: settings.cluster,
       name: settings.name,
       address: joinAddress(host, port),
       nameServices: settings.nameServers,
-      group: () => this.node.groups.get(group),
+      group: () => this.raft.node.groups.get(group),
       old: legacy,
       clock,
-      wires: new WireTcp({ turns, tls, contained: logContained(logger) }),
+      wires: new WireTcp({ turns, tls, contained, isStarved: monitor.isStarved }),
       delayMsMax: Math.min(delayMsMax, retentionMs),
       connectionsMax,
       warn: (text) => logger.warn(text),
       about: () => this.runtimeInfo(),
     });
     if (legacy !== undefined) this.service.state.forgotten = (place) => legacy.forget(place);
-    this.disk = new FileDisk(path.join(settings.directory, directory), turns);
     // A message delayed for the full retention period must survive long enough to be consumed.
     const keeping = { ageMax: (retentionMs + hourMs) * millisecond };
     const application = this.service.state;
@@ -125,27 +158,46 @@ export class BrokerServer {
         whyClientsCannotWrite,
       },
     ];
-    const others = (): readonly PeerAddress[] => nodesOf(this.node).filter(({ node }) => node !== self);
-    const tcp = new TcpNetwork({ turns, ...peersOnly(tls, () => nodesOf(this.node)) });
     const listen = peers.find(({ node }) => node === self)?.address ?? "";
-    this.node = new Node(
-      { self, processId: process.pid, listen, groups, readOnly: false, limits: defaultLimits },
-      {
-        clock,
-        disk: this.disk,
-        network: new PeerReachability(others, logger).watch(tcp),
-        random: new HostRandom(),
-        trace: new LegacyMismatchLog(new TraceLog(logger), logger, legacy !== undefined),
-        contained: logContained(logger),
-      },
-    );
+    this.raft.create({
+      self,
+      processId: process.pid,
+      listen,
+      groups,
+      readOnly: false,
+      limits: defaultLimits,
+    });
+    defineBrokerMetrics(metrics.registry, this.service);
+  }
+
+  /** Clients find a broker only through a name server, and one is enough. */
+  private notReady(): readonly string[] {
+    const { registrations } = this.service;
+    if (registrations.length === 0) return ["the client port is not open yet"];
+    const problems = registrations.flatMap(({ problem }) => problem ?? []);
+    return problems.length < registrations.length ? [] : problems;
+  }
+
+  /** Like `df`, this leaves out the blocks that are reserved for root. */
+  private async measureDisk(): Promise<void> {
+    // On failure, keep the last value. The node reports a lost directory itself.
+    const found = await fs.promises.statfs(this.settings.directory).catch(() => undefined);
+    if (found === undefined) return;
+    const used = found.blocks - found.bfree;
+    this.diskRatio = used / Math.max(1, used + found.bavail);
   }
 
   /** The data for `mqadmin clusterList` and `brokerStatus`. Fields that do not apply are 0. */
   private runtimeInfo(): { readonly [name: string]: string } {
     const { broker, state } = this.service;
+    const [status] = this.raft.statuses();
     return {
       ...placeholderStats,
+      commitLogDiskRatio: this.diskRatio.toFixed(4),
+      nodeState: status?.standing ?? "",
+      nodeStateReason: status?.reason ?? "",
+      raftRole: status?.role ?? "",
+      writeMode: status?.intake ?? "",
       bootTimestamp: String(this.startedAt),
       brokerVersionDesc: "V5_3_3",
       brokerVersion: "479",
@@ -161,19 +213,28 @@ export class BrokerServer {
 
   /** @throws LogError when the directory or a port cannot be used. */
   async start(): Promise<void> {
-    const place = { key: "storePathRootDir", value: this.settings.directory, origin: "configuration" };
-    const settled = (call: (done: (error: Error | undefined) => void) => void): Promise<void> =>
-      new Promise((resolve, reject) => {
-        call((error) => (error === undefined ? resolve() : reject(startFault(place, error))));
-      });
-    await settled((done) => this.disk.makeDirectory("", done));
-    await withStartupProgress(this.node, this.logger, () => settled((done) => this.node.start(done)));
-    await settled((done) => this.service.start(done));
+    try {
+      await this.raft.start();
+      await this.measureDisk();
+      await this.raft.step((done) => this.service.start(done));
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+    this.diskTimer = setInterval(() => void this.measureDisk(), diskIntervalMs).unref();
+    const problems = (): readonly string[] =>
+      this.service.registrations.flatMap(({ problem }) => problem ?? []);
+    this.unwatch = logDependency(() => problems().join("; ") || undefined, this.logger);
   }
 
   async stop(): Promise<void> {
-    this.service.stop();
-    await new Promise<void>((resolve) => this.node.stop(resolve));
+    clearInterval(this.diskTimer);
+    this.unwatch();
+    await this.raft.stop(() => this.service.stop());
     this.legacy?.stop();
+  }
+
+  abandon(): Promise<void> {
+    return this.raft.abandon();
   }
 }

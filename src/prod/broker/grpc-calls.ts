@@ -4,14 +4,12 @@ import type { Shape } from "../../core/broker/shapes.ts";
 import { InvalidRequest } from "../../core/broker/shapes.ts";
 import type { Permission } from "../../core/io/wire.ts";
 import { isFatal } from "../../core/wire/containment.ts";
-import type { ServerTls } from "../log/config.ts";
-import { clientRefusal } from "../tls/access-control.ts";
-import { identityOf } from "../tls/tls-identity.ts";
+import { LabelledCounts } from "../metrics/counters.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import type { Status } from "./grpc-status.ts";
 import { codes, faultOf, refusal } from "./grpc-status.ts";
 
-type Call = Pick<ServerUnaryCall<unknown, object>, "metadata" | "getAuthContext" | "getPath" | "getPeer">;
+type Call = Pick<ServerUnaryCall<unknown, object>, "metadata" | "getPath" | "getPeer">;
 export type Handler = (call: never, done: never) => void;
 
 export interface CallRule {
@@ -26,11 +24,16 @@ export const clientOf = ({ metadata }: Call): string => String(metadata.get("x-m
  * failure into a status.
  */
 export class GrpcCalls {
-  private readonly tls: ServerTls | undefined;
+  /** Calls by method. */
+  readonly received: LabelledCounts = new LabelledCounts();
+  /** Calls that failed with an exception, by status code. */
+  readonly errors: LabelledCounts = new LabelledCounts();
+  private readonly refusalOf: (peer: string, needs: Permission) => string | undefined;
   private readonly contained: Contained;
 
-  constructor(tls: ServerTls | undefined, contained: Contained) {
-    this.tls = tls;
+  /** @param refusalOf returns why the client at an address lacks a permission. */
+  constructor(refusalOf: GrpcCalls["refusalOf"], contained: Contained) {
+    this.refusalOf = refusalOf;
     this.contained = contained;
   }
 
@@ -102,17 +105,20 @@ export class GrpcCalls {
   }
 
   private admit(call: Call, { needs, shape }: CallRule, request: unknown): void {
-    if (this.tls !== undefined) {
-      // Present only for a certificate that the handshake has verified.
-      const subject = call.getAuthContext().sslPeerCertificate?.subject;
-      const why = clientRefusal(subject && identityOf(subject), this.tls.clientAuth, needs);
-      if (why !== undefined) throw new LogError("not-authorised", why);
-    }
+    this.received.add(call.getPath().replace(/^.*\//, ""));
+    const why = this.refusalOf(call.getPeer(), needs);
+    if (why !== undefined) throw new LogError("not-authorised", why);
     shape(request, "request");
   }
 
   private statusOf(error: unknown, call: Call): Status {
     if (isFatal(error)) throw error;
+    const status = this.classify(error, call);
+    this.errors.add(String(status.code));
+    return status;
+  }
+
+  private classify(error: unknown, call: Call): Status {
     if (error instanceof InvalidRequest) return refusal(codes.badRequest, error.message);
     if (error instanceof LogError) return faultOf(error);
     this.contained(error, `${call.getPath()}, client ${call.getPeer()}`);

@@ -1,14 +1,14 @@
 import type { IncomingHttpHeaders } from "node:http2";
-import type { Socket } from "node:net";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import { Server, ServerCredentials } from "@grpc/grpc-js";
-import { LogError } from "../../core/base/errors.ts";
+import { Server } from "@grpc/grpc-js";
 import { bodyBytesMax } from "../../core/broker/limits.ts";
-import { joinAddress } from "../base/address.ts";
-import { hostsOf, limitUnsentBytes } from "../grpc/grpc-acceptor.ts";
+import type { Permission } from "../../core/io/wire.ts";
+import { hostsOf } from "../grpc/grpc-acceptor.ts";
+import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { loadService } from "../grpc/service-definition.ts";
 import type { ServerTls } from "../log/config.ts";
+import { clientRefusal } from "../tls/access-control.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { BrokerRoutes } from "./broker-routes.ts";
@@ -51,18 +51,28 @@ const acceptMessageTypes = [messageTypes.normal, messageTypes.ordered, messageTy
 
 /** The proxy for RocketMQ's gRPC clients. It stores no data, and survives broker failures. */
 export class GrpcProxy {
+  readonly calls: GrpcCalls;
   private readonly server = new Server(options);
   private readonly routes: BrokerRoutes;
   private readonly messages: GrpcMessages;
   private readonly sends: GrpcSends;
-  private readonly calls: GrpcCalls;
   private readonly tls: ServerTls | undefined;
-  private readonly sockets = new Set<Socket>();
+  private readonly listener: GrpcListener;
   private renewalTimer: NodeJS.Timeout | undefined;
 
   /** @param tls used both for its clients and for its connections to brokers and name servers. */
-  constructor(nameServers: readonly string[], tls?: ServerTls, contained: Contained = logContained()) {
-    this.calls = new GrpcCalls(tls, contained);
+  constructor(
+    nameServers: readonly string[],
+    tls?: ServerTls,
+    contained: Contained = logContained(),
+    isStarved?: () => boolean,
+  ) {
+    const policy = { minVersion: "TLSv1.2", certificate: tls?.clientAuth ? "require" : "ignore" } as const;
+    this.listener = new GrpcListener(this.server, {
+      tls: tls && { material: tls.material, policy },
+      isStarved,
+    });
+    this.calls = new GrpcCalls((peer, needs) => this.refusal(peer, needs), contained);
     this.tls = tls;
     this.routes = new BrokerRoutes(nameServers, tls);
     this.messages = new GrpcMessages(this.routes);
@@ -74,17 +84,15 @@ export class GrpcProxy {
     const options = { longs: Number, defaults: true, oneofs: true };
     const service = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", options);
     this.server.addService(service, this.handlers() as UntypedServiceImplementation);
-    const bound = await this.listen(host, port);
-    limitUnsentBytes(this.server);
-    this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
-    for (const one of hostsOf(this.server)) {
+    for (const one of hostsOf(this.server))
       one.prependListener("stream", (_, headers) => dropDistantDeadline(headers));
-      one.on("connection", (socket: Socket) => {
-        this.sockets.add(socket);
-        socket.once("close", () => this.sockets.delete(socket));
-      });
-    }
+    const bound = await this.listener.listen(host, port);
+    this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
     return bound;
+  }
+
+  get connections(): number {
+    return this.listener.connections;
   }
 
   /** A method that is not listed here is not served. `read` covers everything that a consumer does. */
@@ -120,15 +128,10 @@ export class GrpcProxy {
     };
   }
 
-  private listen(host: string, port: number): Promise<number> {
-    return new Promise((resolve, reject) => {
-      this.server.bindAsync(joinAddress(host, port), credentialsOf(this.tls), (error, bound) => {
-        if (error === null) return resolve(bound);
-        reject(
-          new LogError("unavailable", `cannot listen on port ${port}: ${error.message}`, { cause: error }),
-        );
-      });
-    });
+  private refusal(peer: string, needs: Permission): string | undefined {
+    const presented = this.listener.presentedBy(peer);
+    if (presented === undefined) return undefined;
+    return presented.fault ?? clientRefusal(presented.identity, this.tls?.clientAuth === true, needs);
   }
 
   /** Routes every client back to this proxy, at the address that the client used. */
@@ -159,18 +162,12 @@ export class GrpcProxy {
 
   async stop(): Promise<void> {
     clearInterval(this.renewalTimer);
+    this.listener.close();
     this.server.forceShutdown();
     // Long-polling clients would otherwise keep their connections, and this process, alive.
-    for (const socket of this.sockets) socket.destroy();
+    this.listener.disconnectAll();
     await this.routes.close();
   }
-}
-
-function credentialsOf(tls: ServerTls | undefined): ServerCredentials {
-  if (tls === undefined) return ServerCredentials.createInsecure();
-  const { ca, cert = "", key = "" } = tls.material;
-  const own = { cert_chain: Buffer.from(cert), private_key: Buffer.from(key) };
-  return ServerCredentials.createSsl(Buffer.from(ca), [own], tls.clientAuth);
 }
 
 /**

@@ -5,19 +5,16 @@ import { LogRateLimiter, peerLogIntervalMs } from "../service/logging.ts";
 /** Logs an explanation when nodes cannot form a group because their legacy commit logs differ. */
 export class LegacyMismatchLog implements Trace {
   readonly detailed = false;
-  private readonly log: Trace;
   private readonly logger: Logger;
   private readonly hasLegacy: boolean;
   private readonly rateLimiter = new LogRateLimiter();
 
-  constructor(log: Trace, logger: Logger, hasLegacy: boolean) {
-    this.log = log;
+  constructor(logger: Logger, hasLegacy: boolean) {
     this.logger = logger;
     this.hasLegacy = hasLegacy;
   }
 
   emit(event: TraceEvent): void {
-    this.log.emit(event);
     if (event.kind !== "peer" || event.change !== "refused" || !event.reason.startsWith("no group ")) return;
     const { peer } = event;
     if (this.rateLimiter.admit(peer, peerLogIntervalMs) === undefined) return;

@@ -1,19 +1,29 @@
 import type { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import type { Status } from "../../core/ledger/protocol/status.ts";
+import { version } from "../base/version.ts";
 import { LabelledCounts } from "../metrics/counters.ts";
 import { DiskCounts } from "../metrics/disk-counts.ts";
-import { MetricRegistry } from "../metrics/metric-registry.ts";
+import { ProcessMetrics } from "../metrics/process-metrics.ts";
 
-/** A bookie's metrics, in Prometheus and JSON formats. */
-export class BookieMetrics {
+/** A bookie's metrics. */
+export class BookieMetrics extends ProcessMetrics {
   readonly disk: DiskCounts = new DiskCounts();
-  private readonly registry = new MetricRegistry();
   private readonly refusals = new Map<string, LabelledCounts>();
 
-  constructor(node: () => BookieNode) {
+  /** @param node undefined until a metadata server has responded. */
+  constructor(node: () => BookieNode | undefined, directory: string) {
+    super({ version, directory, tls: undefined });
     const { registry, disk } = this;
-    const gauge = (name: string, help: string, value: (node: BookieNode) => number | undefined): void =>
-      registry.gauge(name, help, [], (add) => add(value(node()) ?? 0));
+    const gauge = (
+      name: string,
+      help: string,
+      value: (node: BookieNode) => number | undefined,
+      unknown = 0,
+    ): void =>
+      registry.gauge(name, help, [], (add) => {
+        const current = node();
+        add((current && value(current)) ?? unknown);
+      });
     gauge(
       "quorumlog_bookie_ledgers",
       "Ledgers with entries on this bookie",
@@ -38,7 +48,8 @@ export class BookieMetrics {
     gauge(
       "quorumlog_bookie_lacking_ledgers",
       "Under-replicated ledgers in the cluster; NaN while that is unknown",
-      (one) => one.underReplicatedLedgers ?? Number.NaN,
+      (one) => one.underReplicatedLedgers,
+      Number.NaN,
     );
     gauge(
       "quorumlog_bookie_metadata_mismatch",
@@ -63,6 +74,8 @@ export class BookieMetrics {
       registry.counter(name, help, [], (add) => add(value()));
     counter("quorumlog_disk_written_bytes_total", "Bytes written to files", () => disk.bytesWritten);
     counter("quorumlog_disk_read_bytes_total", "Bytes read from files", () => disk.bytesRead);
+    const waiting = "How long syncs have been in flight without any completing";
+    registry.gauge("quorumlog_disk_sync_waiting_seconds", waiting, [], (add) => add(disk.waitingSeconds));
     registry.histogram("quorumlog_disk_sync_seconds", "Duration of a sync", (add) => add(disk.syncSeconds));
     registry.counter(
       "quorumlog_bookie_refusals_total",
@@ -79,20 +92,5 @@ export class BookieMetrics {
     const counts = this.refusals.get(operation) ?? new LabelledCounts();
     this.refusals.set(operation, counts);
     counts.add(status);
-  }
-
-  text(): Promise<string> {
-    return this.registry.metrics();
-  }
-
-  /** The metrics by name, in a human-readable form. */
-  async json(): Promise<object> {
-    const metrics = await this.registry.getMetricsAsJSON();
-    return Object.fromEntries(
-      metrics.map(({ name, values }) => [
-        name,
-        (values as { value: number; labels: object }[]).map(({ value, labels }) => ({ ...labels, value })),
-      ]),
-    );
   }
 }

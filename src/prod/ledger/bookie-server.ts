@@ -11,68 +11,74 @@ import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
-import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
-import { HttpServer } from "../service/http.ts";
+import { Monitor } from "../service/monitor.ts";
+import { isOutage, parentNoticeMs, StartupWait } from "../service/startup-wait.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
+import { withOwnCluster } from "./former-metadata.ts";
 import { logAutoRecovery, rejoinWaitingText } from "./recovery-log.ts";
 import { logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
-/** How long startup waits for the metadata servers. */
-const metadataMsMax = 30_000;
 /** The interval between checks for lost bookies. */
 const repairInterval = 5 * second;
-/** A startup that waits this long for other bookies reports the reason to its caller. */
-const rejoinNoticeMs = 10_000;
 /** The minimum interval between checks of free disk space. */
 const capacityMs = 1_000;
 
 /** A bookie in this process, with its health and metrics endpoints. */
 export class BookieServer {
-  private readonly settings: BookieSettings;
+  private settings: BookieSettings;
   private readonly logger: Logger;
-  private readonly clock: SystemClock;
-  private readonly metadata: ZookeeperMetadata;
-  private readonly node: BookieNode;
-  private readonly http: HttpServer;
-  private waiting: string | undefined;
+  private readonly turns = new Turns();
+  private readonly clock = new SystemClock(this.turns);
+  private readonly metrics: BookieMetrics;
+  private readonly monitor: Monitor;
+  private readonly wait: StartupWait;
+  private metadata: ZookeeperMetadata | undefined;
+  private node: BookieNode | undefined;
+  /** Why a bookie with an empty disk cannot rejoin yet. */
+  private rejoinWait: string | undefined;
   private unwatch = (): void => undefined;
   private capacity = { total: 0, free: 0 };
   private startedAt = 0;
   private capacityAt = Number.NEGATIVE_INFINITY;
 
-  private onWaiting: (reason: string) => void = () => undefined;
-
   constructor(settings: BookieSettings, logger: Logger) {
-    const logged = logAutoRecovery(logger);
-    const logRefusal = logRefusals(logger);
     this.settings = settings;
     this.logger = logger;
-    const turns = new Turns();
-    this.clock = new SystemClock(turns);
-    this.metadata = new ZookeeperMetadata(
-      { servers: settings.zkServers, sessionTimeoutMs: settings.zkTimeoutMs },
-      this.clock,
-      turns,
-    );
-    const metrics = new BookieMetrics(() => this.node);
-    this.node = new BookieNode(
+    this.metrics = new BookieMetrics(() => this.node, settings.ledgerDirectory);
+    this.wait = new StartupWait(logger);
+    this.monitor = new Monitor({
+      name: "the bookie",
+      httpHost: settings.host,
+      httpPort: settings.httpPort,
+      tls: undefined,
+      logger,
+      metrics: () => this.metrics,
+      notReady: () => this.notReady(),
+    });
+  }
+
+  private createNode(metadata: ZookeeperMetadata): BookieNode {
+    const { settings, logger, turns, metrics } = this;
+    const logged = logAutoRecovery(logger);
+    const logRefusal = logRefusals(logger);
+    return new BookieNode(
       configOf(settings),
       {
         clock: this.clock,
         // The journal and the entry logs may be on different disks.
         disk: new FileDisk("/", turns, metrics.disk),
-        wire: new WireTcp({ turns, contained: logContained(logger) }),
+        wire: new WireTcp({ turns, contained: logContained(logger), isStarved: this.monitor.isStarved }),
         random: new HostRandom(),
-        metadata: this.metadata,
+        metadata,
         capacity: () => this.diskCapacity(),
       },
       {
@@ -100,11 +106,6 @@ export class BookieServer {
         },
       },
     );
-    this.http = new HttpServer({
-      notReady: () => this.notReady(),
-      metrics: () => metrics.text(),
-      metricsByName: () => metrics.json(),
-    });
   }
 
   get id(): string {
@@ -112,12 +113,15 @@ export class BookieServer {
   }
 
   private notReady(): readonly string[] {
-    return this.node.bookie === undefined ? [this.waiting ?? "the bookie is starting"] : this.node.notReady;
+    if (this.wait.reason !== undefined) return [this.wait.reason];
+    return this.node?.bookie === undefined
+      ? [this.rejoinWait ?? "the bookie is starting"]
+      : this.node.notReady;
   }
 
   private noteRejoinWait(reason: string): void {
-    this.waiting = reason;
-    if (performance.now() - this.startedAt > rejoinNoticeMs) this.onWaiting(reason);
+    this.rejoinWait = reason;
+    if (performance.now() - this.startedAt > parentNoticeMs) this.wait.onLongWait(reason);
   }
 
   private diskCapacity(): { readonly total: number; readonly free: number } {
@@ -132,35 +136,69 @@ export class BookieServer {
   }
 
   /**
-   * @param onWaiting is called repeatedly with the reason while startup depends on other bookies.
+   * Waits for the metadata servers, and with an empty disk for the other bookies, for as long as it takes.
+   * @param onWaiting receives the reason, possibly more than once, if that takes long.
    * @throws LogError
    */
   async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
-    const { settings } = this;
-    this.onWaiting = onWaiting;
+    const { wait, logger } = this;
+    wait.onLongWait = onWaiting;
     this.startedAt = performance.now();
-    for (const warning of settings.warnings) this.logger.warn(warning);
-    const { blocks, bavail, bsize } = await statFileSystem(settings.ledgerDirectory);
+    const { warnings, ledgerDirectory, zkServers } = this.settings;
+    for (const warning of warnings) logger.warn(warning);
+    const { blocks, bavail, bsize } = await statFileSystem(ledgerDirectory);
     this.capacity = { total: blocks * bsize, free: bavail * bsize };
     try {
-      const servers = `${settings.zkServers} (zkServers)`;
-      await waitForMetadata(this.metadata, servers, metadataMsMax, (line) => this.logger.warn(line));
-      if (settings.httpPort !== 0) await this.http.listen({ host: settings.host, port: settings.httpPort });
-      await new Promise<void>((resolve, reject) => {
-        this.node.start((error) => (error === undefined ? resolve() : reject(faultOf(error, settings))));
-      });
-      this.unwatch = logMetadataOutage(this.metadata, settings.zkServers, this.logger);
+      await this.monitor.start();
+      const settings = await wait.until(`waiting for a metadata server at ${zkServers}`, () =>
+        withOwnCluster(this.settings),
+      );
+      this.settings = settings;
+      for (const warning of settings.warnings.slice(warnings.length)) logger.warn(warning);
+      const session = { servers: settings.zkServers, sessionTimeoutMs: settings.zkTimeoutMs };
+      const metadata = new ZookeeperMetadata(session, this.clock, this.turns);
+      this.metadata = metadata;
+      do await wait.forMetadata(metadata, `${settings.zkServers} (zkServers)`);
+      while (!(await this.startNode(metadata)));
+      this.unwatch = logMetadataOutage(metadata, settings.zkServers, logger);
     } catch (error) {
       await this.stop();
       throw error;
     }
   }
 
+  /** @returns false if the metadata servers were lost meanwhile, so that startup must begin again. */
+  private async startNode(metadata: ZookeeperMetadata): Promise<boolean> {
+    const node = this.createNode(metadata);
+    this.node = node;
+    const error = await new Promise<Error | undefined>((resolve) => node.start(resolve));
+    if (error === undefined) return true;
+    const fault = faultOf(error, this.settings);
+    if (!isOutage(error)) throw fault;
+    this.logger.warn(`${fault.message}; starting again`);
+    await this.stopNode();
+    return false;
+  }
+
+  private async stopNode(): Promise<void> {
+    const { node } = this;
+    this.node = undefined;
+    this.rejoinWait = undefined;
+    if (node !== undefined) await new Promise<void>((resolve) => node.stop(resolve));
+  }
+
+  describe(): string {
+    return `bookie ${this.id} serves${this.settings.readOnly ? ", read-only" : ""}`;
+  }
+
   async stop(): Promise<void> {
+    const { metadata } = this;
+    this.monitor.stopping();
+    this.wait.cancel();
     this.unwatch();
-    this.http.close();
-    await new Promise<void>((resolve) => this.node.stop(resolve));
-    await new Promise<void>((resolve) => this.metadata.close(() => resolve()));
+    await this.stopNode();
+    if (metadata !== undefined) await new Promise<void>((resolve) => metadata.close(() => resolve()));
+    this.monitor.close();
   }
 }
 

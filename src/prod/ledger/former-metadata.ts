@@ -9,9 +9,6 @@ export type ClusterAt = (
   place: MetadataLocation,
 ) => Promise<{ readonly id: string | undefined } | "no-answer">;
 
-/** Each attempt waits 10 s, so the total matches the normal startup timeout for metadata servers. */
-const attemptsMax = 3;
-
 const queryServers =
   (zkTimeoutMs: number): ClusterAt =>
   async ({ zkServers, ledgersRoot }) => {
@@ -40,10 +37,7 @@ export async function withOwnCluster(
   const named = `${settings.zkServers}${settings.ledgersRoot} (metadataServiceUri)`;
   const lines = `replace metadataServiceUri with the lines zkServers=${zkServers} and zkLedgersRootPath=${ledgersRoot}`;
   const advice = `Earlier releases ignored that key. If this bookie ran under one, ${lines}.`;
-  let current = await clusterAt(settings);
-  // Metadata servers and bookies often start together.
-  for (let tries = 1; current === "no-answer" && tries < attemptsMax; tries++)
-    current = await clusterAt(settings);
+  const current = await clusterAt(settings);
   // Do not fall back on the former location: it may hold an outdated copy of the same cluster.
   if (current === "no-answer") throw new LogError("unavailable", `${named} does not respond. ${advice}`);
   if (current.id === instanceId) return settings;

@@ -10,22 +10,13 @@ import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
-import { Node } from "../../core/node/node.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
-import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
-import { SystemClock } from "../ports/clock.ts";
-import { FileDisk } from "../ports/disk.ts";
-import { HostRandom } from "../ports/random.ts";
-import { TraceLog } from "../service/logging.ts";
-import { TcpNetwork } from "../service/network.ts";
-import { nodesOf, PeerReachability } from "../service/peer-reachability.ts";
 import { peersOnly } from "../service/peers-only.ts";
-import { startFault } from "../service/start-fault.ts";
-import { withStartupProgress } from "../service/startup-progress.ts";
-import { logContained } from "../wire/contained-log.ts";
+import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { ownDirectory, refuseUnaccountedData } from "./data-directory.ts";
+import { defineMetadataMetrics } from "./metadata-metrics.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 const group = groupId("metadata");
@@ -35,39 +26,45 @@ const standaloneAddress = "127.0.0.1:0";
 /** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
   private readonly config: ZookeeperConfig;
-  private readonly node: Node;
+  private readonly raft: RaftNode;
   private readonly service: MetadataService;
-  private readonly disk: FileDisk;
-  private readonly logger: Logger;
+  private isListening = false;
 
   constructor(config: ZookeeperConfig, logger: Logger) {
     this.config = config;
-    this.logger = logger;
-    const turns = new Turns();
-    const clock = new SystemClock(turns);
-    this.disk = new FileDisk(path.join(config.dataLogDir, ownDirectory), turns);
     const self: NodeId = nodeId(`zk${config.serverId}`);
     const peers: readonly PeerAddress[] =
       config.servers.length === 0 ? [{ node: self, address: standaloneAddress }] : config.servers;
     const own = peers.find(({ node }) => node === self)?.address ?? standaloneAddress;
-    const others = (): readonly PeerAddress[] => nodesOf(this.node).filter(({ node }) => node !== self);
-    const tcp =
-      peers.length > 1
-        ? new PeerReachability(others, logger).watch(
-            new TcpNetwork({ turns, ...peersOnly(config.tls, () => nodesOf(this.node)) }),
-          )
-        : undefined;
-    const network = new InProcessNetwork(own, clock, tcp);
-    const random = new HostRandom();
+    this.raft = new RaftNode({
+      name: "the metadata server",
+      self,
+      directory: path.join(config.dataLogDir, ownDirectory),
+      directorySetting: { key: "dataDir", value: config.dataLogDir, origin: "configuration" },
+      httpHost: config.httpHost,
+      httpPort: config.httpPort,
+      tls: config.tls?.material,
+      security: (members) => peersOnly(config.tls, members),
+      connectionsMax: defaultLimits.connectionsMax,
+      logger,
+      notReady: () => (this.isListening ? [] : ["the client port is not open yet"]),
+    });
+    const { turns, clock, random, tcp, contained, metrics, monitor } = this.raft;
+    const network = new InProcessNetwork(own, clock, peers.length > 1 ? tcp : undefined);
     this.service = new MetadataService({
       self,
       group,
       peers,
-      own: () => this.node.groups.get(group),
+      own: () => this.raft.node.groups.get(group),
       ports: { clock, network, random },
       listeners: config.listeners.map(({ address, secure }) => ({
         address,
-        wires: new WireTcp({ turns, tls: secure ? config.tls : undefined, contained: logContained(logger) }),
+        wires: new WireTcp({
+          turns,
+          tls: secure ? config.tls : undefined,
+          contained,
+          isStarved: monitor.isStarved,
+        }),
       })),
       onRejected: (host, why) => logger.debug({ host }, `rejected a client: ${why}`),
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),
@@ -89,39 +86,33 @@ export class MetadataNode {
       readOnly: false,
       limits: defaultLimits,
     };
-    const { disk } = this;
-    const trace = new TraceLog(logger);
-    this.node = new Node(nodeConfig, {
-      clock,
-      disk,
-      network,
-      random,
-      trace,
-      contained: logContained(logger),
-    });
+    this.raft.create(nodeConfig, network);
+    defineMetadataMetrics(metrics.registry, this.service);
   }
 
   /** @throws LogError when the directory or a port cannot be used. */
   async start(): Promise<void> {
     refuseUnaccountedData(this.config);
-    const place = { key: "dataDir", value: this.config.dataLogDir, origin: "configuration" };
-    const settled = (call: (done: (error: Error | undefined) => void) => void): Promise<void> =>
-      new Promise((resolve, reject) => {
-        call((error) => (error === undefined ? resolve() : reject(startFault(place, error))));
-      });
     try {
-      await settled((done) => this.disk.makeDirectory("", done));
-      await withStartupProgress(this.node, this.logger, () => settled((done) => this.node.start(done)));
-      await settled((done) => this.service.start(done));
+      await this.raft.start();
+      await this.raft.step((done) => this.service.start(done));
+      this.isListening = true;
     } catch (error) {
       await this.stop();
       throw error;
     }
   }
 
-  async stop(): Promise<void> {
-    await new Promise<void>((resolve) => this.service.stop(resolve));
-    await new Promise<void>((resolve) => this.node.stop(resolve));
+  describe(): string {
+    return `serving ZooKeeper clients at ${this.config.listeners.map(({ address }) => address).join(" and ")}`;
+  }
+
+  stop(): Promise<void> {
+    return this.raft.stop(() => new Promise((resolve) => this.service.stop(resolve)));
+  }
+
+  abandon(): Promise<void> {
+    return this.raft.abandon();
   }
 }
 

@@ -1,12 +1,9 @@
 import type { Trace, TraceEvent } from "../../core/io/trace.ts";
-import type { TlsMaterial } from "../tls/tls-files.ts";
-import { expiryOf } from "../tls/tls-files.ts";
 import { LabelledCounts } from "./counters.ts";
 import { DiskCounts } from "./disk-counts.ts";
 import { countRare, GroupCounts } from "./group-counts.ts";
-import { LoopDelay } from "./loop-delay.ts";
-import { MetricRegistry } from "./metric-registry.ts";
-import { defineProcess } from "./process-metrics.ts";
+import type { ProcessSources } from "./process-metrics.ts";
+import { ProcessMetrics } from "./process-metrics.ts";
 
 /** A group's current state, for gauges. Indexes are -1 while there is no entry. */
 export interface GroupGauges {
@@ -88,32 +85,27 @@ const labelledCounters: readonly (readonly [...Row<GroupCounts, LabelledCounts>,
   ["quorumlog_damaged_records_total", "damage", "Records found corrupt, or repaired from a peer", "change"],
 ];
 
-export interface MetricsSources {
-  readonly version: string;
+export interface MetricsSources extends ProcessSources {
   readonly groups: () => readonly GroupGauges[];
   /** The number of open client connections. */
   readonly connections: () => number;
   readonly peers: () => Iterable<{ readonly peer: string; readonly connected: boolean }>;
-  readonly directory: string;
-  /** Set if the node has a certificate. */
-  readonly tls: TlsMaterial | undefined;
 }
 
 /**
  * The node's metrics. Counters are plain fields updated from trace events, gauges are collected at scrape
  * time, and the library only renders them. `docs/METRICS.md` describes each one.
  */
-export class Metrics implements Trace {
+export class Metrics extends ProcessMetrics implements Trace {
   readonly detailed = true;
-  readonly registry: MetricRegistry = new MetricRegistry();
   readonly disk: DiskCounts = new DiskCounts();
   /** Connections that the port rejected during the handshake, by reason. */
   readonly turnedAway: LabelledCounts = new LabelledCounts();
   private readonly groups = new Map<string, GroupCounts>();
   private readonly gauges: () => readonly GroupGauges[];
-  private readonly loop = new LoopDelay();
 
-  constructor({ version, groups, connections, peers, directory, tls }: MetricsSources) {
+  constructor({ groups, connections, peers, ...process }: MetricsSources) {
+    super(process);
     this.gauges = groups;
     this.defineGroupGauges();
     this.registry.gauge("quorumlog_client_connections", "Open client connections", [], (add) =>
@@ -129,16 +121,6 @@ export class Metrics implements Trace {
     );
     this.defineCounters();
     this.defineFiles();
-    defineProcess(this.registry, { version, directory, loop: this.loop });
-    const help = "Earliest expiry in the node's certificate chain, since the Unix epoch";
-    const expiry = tls && expiryOf(tls);
-    this.registry.gauge("quorumlog_certificate_expiry_timestamp_seconds", help, [], (add) => {
-      if (expiry !== undefined) add(expiry / 1_000);
-    });
-  }
-
-  close(): void {
-    this.loop.close();
   }
 
   emit(event: TraceEvent): void {

@@ -41,7 +41,7 @@ interface HttpResponse {
 
 const text = "text/plain; charset=utf-8";
 
-/** A node's read-only health and metrics endpoints. */
+/** A server's read-only health and metrics endpoints. */
 export class HttpServer {
   private readonly server: Server;
   private readonly pages: Pages;

@@ -1,15 +1,17 @@
 import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
+import { version } from "../base/version.ts";
 import { LabelledCounts } from "../metrics/counters.ts";
-import { MetricRegistry } from "../metrics/metric-registry.ts";
+import { ProcessMetrics } from "../metrics/process-metrics.ts";
+import type { TlsMaterial } from "../tls/tls-files.ts";
 
 /** A write proxy's Prometheus metrics. */
-export class ProxyMetrics {
-  private readonly registry = new MetricRegistry();
+export class ProxyMetrics extends ProcessMetrics {
   private readonly refusals = new LabelledCounts();
   private records = 0;
   private bytes = 0;
 
-  constructor(streams: () => number) {
+  constructor(streams: () => number, tls: TlsMaterial | undefined) {
+    super({ version, tls });
     const { registry } = this;
     registry.gauge("quorumlog_proxy_streams", "Streams that this proxy writes", [], (add) => add(streams()));
     registry.counter("quorumlog_proxy_records_total", "Records that were acknowledged", [], (add) =>
@@ -35,9 +37,5 @@ export class ProxyMetrics {
       this.records += 1;
       this.bytes += bytes;
     }
-  }
-
-  text(): Promise<string> {
-    return this.registry.metrics();
   }
 }

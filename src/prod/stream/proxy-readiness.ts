@@ -41,11 +41,18 @@ export class ProxyReadiness {
 
   get notReady(): readonly string[] {
     const { clock, metadata, ledgerMetadata } = this.on;
-    const { writable, ackQuorumSize } = this;
+    const { writable, bookieShortage } = this;
     if (clock.monotonic() >= Math.min(metadata.leaseUntil(), ledgerMetadata.leaseUntil()))
       return ["no metadata server responds"];
     if (writable === undefined) return ["the list of bookies cannot be read"];
-    return writable < ackQuorumSize ? [`a record needs ${ackQuorumSize} bookies; writable: ${writable}`] : [];
+    return bookieShortage === undefined ? [] : [bookieShortage];
+  }
+
+  /** Set while too few bookies are writable. */
+  get bookieShortage(): string | undefined {
+    const { writable, ackQuorumSize } = this;
+    if (writable === undefined || writable >= ackQuorumSize) return undefined;
+    return `a record needs ${ackQuorumSize} bookies; writable: ${writable}`;
   }
 
   stop(): void {

@@ -9,18 +9,23 @@ import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
 import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
 import { isRejected } from "../../core/stream/proxy-protocol.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
-import { isLoopback, joinAddress } from "../base/address.ts";
+import { joinAddress } from "../base/address.ts";
+import { widenWindows } from "../grpc/grpc-acceptor.ts";
+import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
-import { HttpServer } from "../service/http.ts";
+import { logDependency } from "../service/dependency-log.ts";
 import { LogRateLimiter } from "../service/logging.ts";
+import { Monitor } from "../service/monitor.ts";
+import { StartupWait } from "../service/startup-wait.ts";
+import { AccessControl } from "../tls/access-control.ts";
+import { authoriseByRole } from "../tls/tls-identity.ts";
 import { logContained } from "../wire/contained-log.ts";
 import type { WriteCall } from "./proxy-calls.ts";
 import { refuseWrites, serveWrites } from "./proxy-calls.ts";
 import type { ProxySettings } from "./proxy-config.ts";
 import { streamsService } from "./proxy-messages.ts";
 import { ProxyMetrics } from "./proxy-metrics.ts";
-import { ProxyPort } from "./proxy-port.ts";
 import { ProxyReadiness } from "./proxy-readiness.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 
@@ -38,6 +43,8 @@ const shutdownMsMax = 1_000;
 const announceAgainMs = 1_000;
 /** The same write failure is logged at most this often. */
 const sameFaultMs = 60_000;
+const whyNotPlaintext =
+  "this write proxy uses TLS, but the connection is plaintext: pass the option tls to StreamClient, or set QUORUMLOG_CLIENT_CA";
 
 /** A write proxy in this process, with its health and metrics endpoints. */
 export class ProxyServer {
@@ -46,15 +53,17 @@ export class ProxyServer {
   private readonly logger: Logger;
   private readonly cluster: StreamCluster;
   private readonly metrics: ProxyMetrics;
-  private readonly http: HttpServer;
+  private readonly monitor: Monitor;
+  private readonly wait: StartupWait;
+  private readonly accessControl: AccessControl;
   private readonly grpc = new Server(serverOptions);
-  private readonly port: ProxyPort;
+  private readonly port: GrpcListener;
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;
   private member: string | undefined;
   private readonly rateLimiter = new LogRateLimiter();
   private isStopping = false;
-  private unwatch = (): void => undefined;
+  private watchers: readonly (() => void)[] = [];
 
   constructor(settings: ProxySettings, proxyOptions: ProxyOptions, logger: Logger) {
     this.settings = settings;
@@ -68,20 +77,31 @@ export class ProxyServer {
         `bookie ${bookie} is failing: streams continue on the other bookies while there are enough`,
       );
     };
-    this.metrics = new ProxyMetrics(() => this.proxy?.streams ?? 0);
-    const pages = {
-      notReady: () => this.notReady(),
-      metrics: () => this.metrics.text(),
-    };
     const { host, tls } = settings;
-    this.http = new HttpServer(pages, isLoopback(host) ? undefined : tls?.material);
-    this.port = new ProxyPort(this.grpc, tls, (why, from) =>
-      logger.debug({ from }, `a TLS handshake failed: ${why}`),
-    );
+    this.metrics = new ProxyMetrics(() => this.proxy?.streams ?? 0, tls?.material);
+    this.wait = new StartupWait(logger);
+    this.monitor = new Monitor({
+      name: "the proxy",
+      httpHost: host,
+      httpPort: proxyOptions.statsPort,
+      tls: tls?.material,
+      logger,
+      metrics: () => this.metrics,
+      notReady: () => this.notReady(),
+    });
+    const clientAuth = tls?.clientAuth === true;
+    this.accessControl = new AccessControl({ acceptsPeers: false, clientAuth, authorise: authoriseByRole });
+    this.port = new GrpcListener(this.grpc, {
+      tls,
+      whyNotPlaintext,
+      failed: (why, from) => logger.debug({ from }, `a TLS handshake failed: ${why}`),
+      isStarved: this.monitor.isStarved,
+    });
+    widenWindows(this.grpc);
   }
 
   private notReady(): readonly string[] {
-    if (this.isStopping) return ["the proxy is stopping"];
+    if (this.wait.reason !== undefined) return [this.wait.reason];
     if (this.member === undefined || this.readiness === undefined)
       return ["the proxy has not announced itself"];
     return this.readiness.notReady;
@@ -99,23 +119,30 @@ export class ProxyServer {
     return new Promise((resolve) => readiness.start(resolve));
   }
 
-  /** @throws LogError */
-  async start(): Promise<void> {
-    const { settings, proxyOptions, cluster } = this;
+  /**
+   * Waits for the metadata servers for as long as it takes.
+   * @param onWaiting receives the reason if that takes long.
+   * @throws LogError
+   */
+  async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
+    const { settings, proxyOptions, cluster, wait } = this;
+    wait.onLongWait = onWaiting;
     const { host, streams: config } = settings;
     for (const warning of settings.warnings) this.logger.warn(warning);
     try {
-      const ports = await cluster.open();
+      await this.monitor.start();
+      await wait.forMetadata(cluster.metadata, cluster.servers);
+      const ports = await wait.until("waiting for the metadata servers of the bookies", () => cluster.open());
       const { metadata, namespace, turns } = cluster;
       const self = joinAddress(host, proxyOptions.port);
       const contained = logContained(this.logger);
       const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
       const proxy = new WriteProxy({ ports, metadata, namespace, config, self, report });
       this.proxy = proxy;
-      if (proxyOptions.statsPort !== 0) await this.http.listen({ host, port: proxyOptions.statsPort });
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
-          const why = this.port.refusal(call.getPeer());
+          const presented = this.port.presentedBy(call.getPeer());
+          const why = presented && this.accessControl.refusal(presented, "append");
           const options = { turns, report, count: this.count.bind(this) };
           if (why === undefined) serveWrites(call, proxy, options);
           else
@@ -125,10 +152,13 @@ export class ProxyServer {
             });
         },
       });
-      await this.port.listen({ host, port: proxyOptions.port });
+      await this.port.listen(host, proxyOptions.port);
       await this.watchDependencies();
-      await this.announce();
-      this.unwatch = logMetadataOutage(metadata, cluster.servers, this.logger);
+      await wait.until("waiting for a metadata server to announce the proxy", () => this.announce());
+      this.watchers = [
+        logMetadataOutage(metadata, cluster.servers, this.logger),
+        logDependency(() => this.readiness?.bookieShortage, this.logger),
+      ];
       metadata.onSession((state) => {
         if (state !== "expired") return;
         this.logger.warn("the metadata session has expired: other proxies take over the streams");
@@ -139,6 +169,11 @@ export class ProxyServer {
       await this.stop();
       throw error;
     }
+  }
+
+  describe(): string {
+    const { shard, namespace, port } = this.proxyOptions;
+    return `write proxy ${shard} serves ${namespace} on port ${port}`;
   }
 
   private count(outcome: ProxyOutcome, bytes: number): void {
@@ -179,7 +214,9 @@ export class ProxyServer {
   /** Redirects clients, finishes pending writes, completes its segments, and shuts down. */
   async stop(): Promise<void> {
     this.isStopping = true;
-    this.unwatch();
+    this.monitor.stopping();
+    this.wait.cancel();
+    for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
     const { metadata, turns } = this.cluster;
     const { member, proxy } = this;
@@ -198,7 +235,7 @@ export class ProxyServer {
         done();
       });
     });
-    this.http.close();
+    this.monitor.close();
     await this.cluster.close();
   }
 }

@@ -60,7 +60,7 @@ export class StreamCluster {
       throw new LogError("bad-configuration", `no bookkeeper is bound to ${this.uri}: see dlog admin bind`);
     const { bkZkServers, bkLedgersPath: root } = bound.binding;
     if (bkZkServers !== this.servers) {
-      this.ledgerMetadata = this.session(bkZkServers);
+      this.ledgerMetadata ??= this.session(bkZkServers);
       await waitForMetadata(this.ledgerMetadata, bkZkServers, connectMsMax);
     }
     const { clock, turns } = this;

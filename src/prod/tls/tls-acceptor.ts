@@ -8,15 +8,29 @@ import { identityOf } from "./tls-identity.ts";
 
 const handshakeMsMax = 5_000;
 
+/** How a port differs from the default, which suits quorumlog's own clients. */
+export interface TlsPolicy {
+  /** Apache's clients may run on a JVM without TLS 1.3. Default: `TLSv1.3`. */
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3";
+  /** Whether to negotiate HTTP/2. Default: true. */
+  readonly http2?: boolean;
+  /**
+   * `require` disconnects a client without a valid certificate, where the protocol cannot carry an
+   * explanation. `ignore` does not ask for one. Default: `request`, which leaves the decision to the port.
+   */
+  readonly certificate?: "require" | "request" | "ignore";
+}
+
 export interface TlsAcceptorEvents {
   secured(socket: net.Socket): void;
-  /** The handshake failed: the remote end rejected this node's certificate, or uses another TLS version. */
+  /** The handshake failed: the remote end rejected our certificate, uses another TLS version, or lacks a required certificate. */
   failed(why: string, from: string): void;
 }
 
 /**
- * The server side of TLS handshakes. A client with an invalid certificate, or none, completes the handshake
- * and gets an explanation on its first call, because a TLS alert tells the user nothing.
+ * The server side of TLS handshakes, for the protocol ports of every service. By default a client with an
+ * invalid certificate, or none, completes the handshake and gets an explanation on its first call, because a
+ * TLS alert tells the user nothing.
  */
 export class TlsAcceptor {
   private readonly server: Server;
@@ -24,23 +38,29 @@ export class TlsAcceptor {
   /** Connections with a handshake in progress, by remote address. */
   private readonly handshaking = new Map<string, net.Socket>();
 
-  constructor({ ca, cert, key }: TlsMaterial, events: TlsAcceptorEvents) {
+  constructor({ ca, cert, key }: TlsMaterial, events: TlsAcceptorEvents, policy: TlsPolicy = {}) {
+    const { minVersion = "TLSv1.3", http2 = true, certificate = "request" } = policy;
     this.server = createServer(
       {
         ca,
         cert,
         key,
-        minVersion: "TLSv1.3",
+        minVersion,
         // A session ticket would admit a client based on a certificate that was verified long ago.
         secureOptions: constants.SSL_OP_NO_TICKET,
-        requestCert: true,
+        requestCert: certificate !== "ignore",
         rejectUnauthorized: false,
-        ALPNProtocols: ["h2"],
+        ...(http2 && { ALPNProtocols: ["h2"] }),
         handshakeTimeout: handshakeMsMax,
       },
       (socket) => {
         this.handshaking.delete(addressOf(socket));
-        this.remember(socket, presentedBy(socket));
+        const presented = presentedBy(socket);
+        if (certificate === "require" && presented.identity === undefined) {
+          events.failed(presented.fault ?? "no certificate was presented", socket.remoteAddress ?? "");
+          return void socket.destroy();
+        }
+        this.remember(socket, presented);
         events.secured(socket);
       },
     );
@@ -95,7 +115,8 @@ export function addressOf(socket: net.Socket): string {
 }
 
 function presentedBy(socket: TLSSocket): Presented {
-  const certificate = socket.getPeerCertificate();
+  // Null if the socket is already destroyed.
+  const certificate = socket.getPeerCertificate() ?? {};
   const { subject } = certificate as Partial<typeof certificate>;
   if (subject === undefined) return {};
   if (socket.authorized) return { identity: identityOf(subject) };

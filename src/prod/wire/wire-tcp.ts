@@ -17,8 +17,8 @@ import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
 import { clientRefusal } from "../tls/access-control.ts";
+import { addressOf, TlsAcceptor } from "../tls/tls-acceptor.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
-import { identityOf } from "../tls/tls-identity.ts";
 import type { Contained } from "./contained-log.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { listenError } from "./listen-error.ts";
@@ -27,7 +27,6 @@ import { WireAcceptor } from "./wire-acceptor.ts";
 
 /** An outbound connection fails with `timeout` if it is not established within this time. */
 const connectMsMax = 5_000;
-const handshakeMsMax = 5_000;
 
 export interface WireTls {
   readonly material: TlsMaterial;
@@ -41,6 +40,8 @@ export interface WireTcpOptions {
   readonly tls?: WireTls | undefined;
   /** Receives exceptions that a client's request caused. Default: standard error. */
   readonly contained?: Contained | undefined;
+  /** Whether the process is out of file descriptors. New connections are then rejected immediately. */
+  readonly isStarved?: () => boolean;
 }
 
 /** Third-party protocols over TCP, or over TLS if configured. */
@@ -59,7 +60,12 @@ export class WireTcp implements WireNetwork {
     const { turns, tls: secured } = this.options;
     const { address } = options;
     const acceptor = new WireAcceptor(options, accept, turns, this.options.contained);
-    const server = secured === undefined ? plainServer(acceptor) : tlsServer(acceptor, secured, options);
+    const handshakes = secured && tlsAcceptorOf(acceptor, secured, options);
+    const server = net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      if (this.options.isStarved?.() === true) socket.destroy();
+      else if (handshakes === undefined) acceptor.adopt(socket);
+      else handshakes.accept(socket);
+    });
     const failed = (error: Error): void => {
       turns.enter();
       done(listenError(address, error), address);
@@ -78,6 +84,7 @@ export class WireTcp implements WireNetwork {
     return {
       close: () => {
         server.close();
+        handshakes?.close();
         acceptor.close();
       },
     };
@@ -116,46 +123,29 @@ function listenAt(server: net.Server, address: Address, done: () => void): void 
   }
 }
 
-function plainServer(acceptor: WireAcceptor): net.Server {
-  return net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => acceptor.adopt(socket));
-}
-
-function tlsServer(
+/** Third-party protocols cannot explain a rejected certificate, so such a client is disconnected. */
+function tlsAcceptorOf(
   acceptor: WireAcceptor,
   { material, clientAuth }: WireTls,
   options: WireListenOptions,
-): tls.Server {
-  const { ca, cert, key } = material;
-  const server = tls.createServer(
-    {
-      ca,
-      cert,
-      key,
-      minVersion: "TLSv1.2",
-      // Even if clients need no certificate: nodes and administrators present theirs to get their roles.
-      requestCert: true,
-      // We reject invalid certificates below, where we can report the reason.
-      rejectUnauthorized: false,
-      handshakeTimeout: handshakeMsMax,
-      noDelay: true,
-      allowHalfOpen: true,
-    },
-    (socket) => {
-      // A resumed session counts as authorized even if it never had a certificate.
-      const subject = socket.authorized ? socket.getPeerCertificate().subject : undefined;
-      const identity = subject && identityOf(subject);
-      const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
-      const why = clientAuth && !socket.authorized ? String(socket.authorizationError) : refusal("read");
-      if (why === undefined) return acceptor.adopt(socket, refusal);
-      options.turnedAway?.(socket.remoteAddress ?? "", `its certificate was rejected: ${why}`);
-      socket.destroy();
-    },
-  );
-  server.on("tlsClientError", (error, socket) => {
-    options.turnedAway?.(socket.remoteAddress ?? "", error.message);
+): TlsAcceptor {
+  const failed = (why: string, from: string): void => options.turnedAway?.(from, why);
+  const secured = (socket: net.Socket): void => {
+    const { identity } = handshakes.of(addressOf(socket));
+    const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
+    const why = refusal("read");
+    if (why === undefined) return acceptor.adopt(socket, refusal);
+    failed(`its certificate was rejected: ${why}`, socket.remoteAddress ?? "");
     socket.destroy();
-  });
-  return server;
+  };
+  // Request a certificate even if clients need none: nodes and administrators present theirs to get their roles.
+  const certificate = clientAuth ? "require" : "request";
+  const handshakes = new TlsAcceptor(
+    material,
+    { secured, failed },
+    { minVersion: "TLSv1.2", http2: false, certificate },
+  );
+  return handshakes;
 }
 
 function dialTls({ material: { ca, cert, key } }: WireTls, host: string): tls.ConnectionOptions {

@@ -108,7 +108,7 @@ describe("foreign protocols over TCP", () => {
     const { cert, key } = strangers.material(strangers.client("append"));
     const stranger = secured({ ...client.material, cert, key });
     expect(await ask(address, stranger)).to.match(/^(closed|reset): /);
-    expect(away[away.length - 1]).to.contain("its certificate was rejected: ");
+    expect(away[away.length - 1]).to.contain("certificate was rejected: its CA is not in this node's tlsCa");
   });
 
   it("still answers a client that has ended its side of TLS", async () => {

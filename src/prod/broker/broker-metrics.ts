@@ -1,0 +1,22 @@
+import type { BrokerService } from "../../core/broker/service.ts";
+import type { MetricRegistry } from "../metrics/metric-registry.ts";
+
+/** A broker's own metrics. */
+export function defineBrokerMetrics(registry: MetricRegistry, service: BrokerService): void {
+  const gauge = (name: string, help: string, read: () => number): void =>
+    registry.gauge(name, help, [], (add) => add(read()));
+  const { broker, state } = service;
+  gauge("quorumlog_broker_active", "1 while the broker serves clients as leader", () =>
+    Number(broker.isLeaderReady),
+  );
+  gauge("quorumlog_broker_topics", "Topics of the group", () => state.topics.size);
+  gauge("quorumlog_broker_delayed_messages", "Messages that are not due yet", () => state.delayed.size);
+  registry.counter("quorumlog_broker_messages_total", "Messages that producers sent", [], (add) =>
+    add(broker.messages),
+  );
+  const registered = "1 while the name server has accepted the broker's registration";
+  registry.gauge("quorumlog_broker_registered", registered, ["name_server"], (add) => {
+    for (const { service: address, problem } of service.registrations)
+      add(Number(problem === undefined), { name_server: address });
+  });
+}

@@ -1,0 +1,124 @@
+import type { Logger } from "pino";
+import { LogError } from "../../core/base/errors.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
+import { looseJson } from "../../core/broker/loose-json.ts";
+import { version } from "../base/version.ts";
+import { ProcessMetrics } from "../metrics/process-metrics.ts";
+import { logDependency } from "../service/dependency-log.ts";
+import { Monitor } from "../service/monitor.ts";
+import { logContained } from "../wire/contained-log.ts";
+import { GrpcProxy } from "./grpc-proxy.ts";
+import type { GrpcProxySettings } from "./port-config.ts";
+import { RemotingClient } from "./remoting-client.ts";
+
+const probeIntervalMs = 1_000;
+
+interface ClusterInfo {
+  readonly brokerAddrTable: { readonly [group: string]: { readonly brokerAddrs: object } };
+}
+
+/** A gRPC proxy in this process, with its health and metrics endpoints. */
+export class GrpcProxyServer {
+  private readonly settings: GrpcProxySettings;
+  private readonly logger: Logger;
+  private readonly monitor: Monitor;
+  private readonly proxy: GrpcProxy;
+  private readonly client: RemotingClient;
+  /** Why the proxy cannot route requests, as of the last probe. */
+  private problem: string | undefined = "the proxy is starting";
+  private timer: NodeJS.Timeout | undefined;
+  private unwatch = (): void => undefined;
+  private isStopped = false;
+
+  constructor(settings: GrpcProxySettings, logger: Logger) {
+    const { httpHost, httpPort, nameServers, tls } = settings;
+    this.settings = settings;
+    this.logger = logger;
+    this.monitor = new Monitor({
+      name: "the proxy",
+      httpHost,
+      httpPort,
+      tls: tls?.material,
+      logger,
+      metrics: () => this.metrics(),
+      notReady: () => (this.problem === undefined ? [] : [this.problem]),
+    });
+    this.proxy = new GrpcProxy(nameServers, tls, logContained(logger), this.monitor.isStarved);
+    this.client = new RemotingClient(tls);
+  }
+
+  /** Does not wait for a name server. @throws LogError unavailable if a port is in use. */
+  async start(): Promise<void> {
+    try {
+      await this.monitor.start();
+      await this.proxy.start(this.settings.host, this.settings.port);
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+    void this.probe();
+    this.unwatch = logDependency(() => this.problem, this.logger);
+  }
+
+  describe(): string {
+    return `serving RocketMQ's gRPC clients on port ${this.settings.port}`;
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.monitor.stopping();
+    clearTimeout(this.timer);
+    this.unwatch();
+    await Promise.all([this.proxy.stop(), this.client.close()]);
+    this.monitor.close();
+  }
+
+  private async probe(): Promise<void> {
+    this.problem = await this.routingProblem();
+    if (!this.isStopped) this.timer = setTimeout(() => void this.probe(), probeIntervalMs);
+  }
+
+  /** As for routes, the first name server that responds decides. */
+  private async routingProblem(): Promise<string | undefined> {
+    const { nameServers } = this.settings;
+    let refusal: string | undefined;
+    for (const address of nameServers) {
+      if (this.isStopped) break;
+      try {
+        const { code, body, remark } = await this.client.send(address, requests.getClusterInfo);
+        if (code === responseCodes.success)
+          return hasLeader(body) ? undefined : `no broker leader is registered at the name server ${address}`;
+        refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
+      } catch (error) {
+        if (!(error instanceof LogError)) throw error;
+      }
+    }
+    return refusal ?? `no name server responds at ${nameServers.join(" or ")}`;
+  }
+
+  private metrics(): ProcessMetrics {
+    const metrics = new ProcessMetrics({ version, tls: this.settings.tls?.material });
+    const { registry } = metrics;
+    const { calls } = this.proxy;
+    registry.gauge("quorumlog_grpc_proxy_connections", "Open client connections", [], (add) =>
+      add(this.proxy.connections),
+    );
+    registry.counter("quorumlog_grpc_proxy_calls_total", "Calls received", ["method"], (add) => {
+      for (const [method, count] of calls.received.entries()) add(count, { method });
+    });
+    registry.counter("quorumlog_grpc_proxy_errors_total", "Calls that ended in an error", ["code"], (add) => {
+      for (const [code, count] of calls.errors.entries()) add(count, { code });
+    });
+    return metrics;
+  }
+}
+
+/** A leader registers with id 0. A malformed response names no leader. */
+function hasLeader(clusterInfo: Uint8Array): boolean {
+  try {
+    const { brokerAddrTable } = looseJson<ClusterInfo>(new TextDecoder().decode(clusterInfo));
+    return Object.values(brokerAddrTable).some(({ brokerAddrs }) => "0" in brokerAddrs);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,80 @@
+import type { Logger } from "pino";
+import { NameService } from "../../core/broker/name-service.ts";
+import { remotingProtocol } from "../../core/broker/remoting.ts";
+import type { Listener } from "../../core/io/network.ts";
+import { joinAddress } from "../base/address.ts";
+import { Turns } from "../base/turn.ts";
+import { version } from "../base/version.ts";
+import type { ProcessMetrics } from "../metrics/process-metrics.ts";
+import { Monitor } from "../service/monitor.ts";
+import { logContained } from "../wire/contained-log.ts";
+import { WireTcp } from "../wire/wire-tcp.ts";
+import type { PortSettings } from "./port-config.ts";
+
+const connectionsMax = 10_000;
+
+/** A name server in this process. It depends on nothing, so it is ready once it listens. */
+export class NameServer {
+  private readonly settings: PortSettings;
+  private readonly service = new NameService();
+  private readonly monitor: Monitor;
+  private readonly wires: WireTcp;
+  private listener: Listener | undefined;
+  private isListening = false;
+
+  constructor(settings: PortSettings, logger: Logger) {
+    const { httpHost, httpPort, tls } = settings;
+    this.settings = settings;
+    this.monitor = new Monitor({
+      name: "the name server",
+      httpHost,
+      httpPort,
+      tls: tls?.material,
+      logger,
+      metrics: () => this.metrics(),
+      notReady: () => (this.isListening ? [] : ["the name server is starting"]),
+    });
+    const { isStarved } = this.monitor;
+    this.wires = new WireTcp({ turns: new Turns(), tls, contained: logContained(logger), isStarved });
+  }
+
+  /** @throws LogError unavailable if a port is in use. */
+  async start(): Promise<void> {
+    const address = joinAddress(this.settings.host, this.settings.port);
+    try {
+      await this.monitor.start();
+      await new Promise<void>((resolve, reject) => {
+        this.listener = this.wires.listen(
+          { address, protocol: remotingProtocol, connectionsMax },
+          (connection) => this.service.accept(connection),
+          (error) => (error === undefined ? resolve() : reject(error)),
+        );
+      });
+      this.isListening = true;
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+  }
+
+  describe(): string {
+    return `name server is serving on port ${this.settings.port}`;
+  }
+
+  async stop(): Promise<void> {
+    this.listener?.close();
+    this.monitor.close();
+  }
+
+  /** Loads the metrics library only now, because most name servers have no HTTP port. */
+  private async metrics(): Promise<ProcessMetrics> {
+    const { ProcessMetrics } = await import("../metrics/process-metrics.ts");
+    const metrics = new ProcessMetrics({ version, tls: this.settings.tls?.material });
+    const gauge = (name: string, help: string, field: keyof NameService["counts"]): void =>
+      metrics.registry.gauge(name, help, [], (add) => add(this.service.counts[field]));
+    gauge("quorumlog_name_server_brokers", "Registered brokers", "brokers");
+    gauge("quorumlog_name_server_groups", "Broker groups with a registered broker", "groups");
+    gauge("quorumlog_name_server_leaders", "Broker groups with a registered leader", "leaders");
+    return metrics;
+  }
+}

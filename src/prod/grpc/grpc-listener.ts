@@ -1,0 +1,98 @@
+import type * as net from "node:net";
+import type { Server } from "@grpc/grpc-js";
+import { ServerCredentials } from "@grpc/grpc-js";
+import { joinAddress } from "../base/address.ts";
+import type { Presented } from "../tls/access-control.ts";
+import type { TlsPolicy } from "../tls/tls-acceptor.ts";
+import { TlsAcceptor } from "../tls/tls-acceptor.ts";
+import type { TlsMaterial } from "../tls/tls-files.ts";
+import { listenError } from "../wire/listen-error.ts";
+import { PortGuard } from "../wire/port-guard.ts";
+import { limitUnsentBytes } from "./grpc-acceptor.ts";
+
+const drainMsMax = 300;
+
+export interface GrpcListenerOptions {
+  /** Without it, connections are plaintext. */
+  readonly tls: { readonly material: TlsMaterial; readonly policy?: TlsPolicy } | undefined;
+  /** The refusal that the calls of a plaintext client get at a TLS port. Without it, the client is disconnected. */
+  readonly whyNotPlaintext?: string;
+  /** Called when a TLS handshake fails. */
+  readonly failed?: (why: string, from: string) => void;
+  readonly isStarved?: (() => boolean) | undefined;
+}
+
+/** The client port of a proxy: gRPC, over TLS if certificates are configured. */
+export class GrpcListener {
+  private readonly guard: PortGuard;
+  private readonly acceptor: TlsAcceptor | undefined;
+  private readonly sockets = new Set<net.Socket>();
+  private readonly drain: () => void;
+
+  constructor(grpc: Server, { tls, whyNotPlaintext, failed, isStarved }: GrpcListenerOptions) {
+    // TLS is terminated here, so gRPC sees plaintext.
+    const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
+    limitUnsentBytes(grpc);
+    this.drain = () => injector.drain(drainMsMax);
+    const events = {
+      secured: (socket: net.Socket) => this.guard.detectProtocol(socket, true),
+      failed: (why: string, from: string) => failed?.(why, from),
+    };
+    const acceptor = tls && new TlsAcceptor(tls.material, events, tls.policy);
+    this.acceptor = acceptor;
+    this.guard = new PortGuard({
+      handshake: acceptor && ((socket) => acceptor.accept(socket)),
+      http2: (socket, secured) => {
+        if (acceptor !== undefined && !secured) {
+          if (whyNotPlaintext === undefined) return void socket.destroy();
+          acceptor.remember(socket, { fault: whyNotPlaintext });
+        }
+        this.sockets.add(socket);
+        socket.once("close", () => this.sockets.delete(socket));
+        injector.injectConnection(socket);
+      },
+      // A client of the log, at the wrong port.
+      greeted: (socket) => socket.destroy(),
+      refused: () => undefined,
+      isStarved: () => isStarved?.() === true,
+    });
+  }
+
+  get connections(): number {
+    return this.sockets.size;
+  }
+
+  /** @returns the port in use. @throws LogError unavailable */
+  listen(host: string, port: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const fail = (error: Error): void => reject(listenError(joinAddress(host, port), error));
+      try {
+        this.guard.listen({ host, port }, (error) =>
+          error === undefined ? resolve(this.guard.port) : fail(error),
+        );
+      } catch (error) {
+        // The port number is out of range.
+        fail(error as Error);
+      }
+    });
+  }
+
+  /**
+   * @param peer the remote address, as gRPC reports it.
+   * @returns undefined if TLS is not configured.
+   */
+  presentedBy(peer: string): Presented | undefined {
+    return this.acceptor?.of(peer);
+  }
+
+  /** Stops listening, and asks the clients to disconnect. */
+  close(): void {
+    this.guard.close();
+    this.acceptor?.close();
+    this.drain();
+  }
+
+  disconnectAll(): void {
+    for (const socket of this.sockets) socket.destroy();
+  }
+}

@@ -1,0 +1,182 @@
+import { assert } from "../../core/base/assert.ts";
+import type { NodeId } from "../../core/base/brand.ts";
+import type { Network } from "../../core/io/network.ts";
+import type { Trace } from "../../core/io/trace.ts";
+import type { NodeConfig, PeerAddress } from "../../core/node/config.ts";
+import { Node } from "../../core/node/node.ts";
+import type { GroupStatus } from "../../core/node/status.ts";
+import { Turns } from "../base/turn.ts";
+import { version } from "../base/version.ts";
+import type { GrpcService } from "../grpc/grpc-port.ts";
+import { Metrics } from "../metrics/metrics.ts";
+import { SystemClock } from "../ports/clock.ts";
+import type { DirectorySetting } from "../ports/directory.ts";
+import { FileDisk } from "../ports/disk.ts";
+import { HostRandom } from "../ports/random.ts";
+import type { Contained } from "../wire/contained-log.ts";
+import { logContained } from "../wire/contained-log.ts";
+import { fanOut, TraceLog } from "./logging.ts";
+import type { MonitorOptions } from "./monitor.ts";
+import { Monitor, noDescriptors } from "./monitor.ts";
+import type { NetworkOptions } from "./network.ts";
+import { TcpNetwork } from "./network.ts";
+import { nodesOf, PeerReachability } from "./peer-reachability.ts";
+import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
+import { rejectionEvents } from "./server-network.ts";
+import { startFault } from "./start-fault.ts";
+import { withStartupProgress } from "./startup-progress.ts";
+import { threadsIdle } from "./stop-signals.ts";
+
+export interface RaftNodeOptions extends Omit<MonitorOptions, "metrics" | "notReady"> {
+  readonly self: NodeId;
+  /** The root of the node's files. */
+  readonly directory: string;
+  /** The setting that selects the directory, for error messages. */
+  readonly directorySetting: DirectorySetting;
+  /** The limit on clients of the peer port, for error messages. */
+  readonly connectionsMax: number;
+  /** The TLS settings of the peer port. */
+  security(peers: () => readonly PeerAddress[]): Pick<NetworkOptions, "dial" | "listen">;
+  readonly turns?: Turns;
+  readonly logService?: GrpcService;
+  /** Receives trace events, in addition to the log and the metrics. */
+  readonly listener?: Trace | undefined;
+  /** Why the service on top of the log is not ready. */
+  notReady?(): readonly string[];
+}
+
+/**
+ * A Raft node on this machine, with its ports, log output, metrics and readiness. Log nodes, metadata servers
+ * and brokers build their state machine on the ports, and then call `create`.
+ */
+export class RaftNode {
+  readonly turns: Turns;
+  readonly clock: SystemClock;
+  readonly random: HostRandom = new HostRandom();
+  readonly tcp: Network;
+  readonly contained: Contained;
+  readonly metrics: Metrics;
+  readonly monitor: Monitor;
+  private readonly options: RaftNodeOptions;
+  private readonly disk: FileDisk;
+  private readonly trace: Trace;
+  private readonly reachability: PeerReachability;
+  private readonly refusals = new PeerRefusals();
+  private created: Node | undefined;
+  private joins = false;
+
+  constructor(options: RaftNodeOptions) {
+    const { self, directory, logger, tls, logService, listener, turns = new Turns() } = options;
+    this.options = options;
+    this.turns = turns;
+    this.clock = new SystemClock(turns);
+    this.contained = logContained(logger);
+    const peers = (): readonly PeerAddress[] => nodesOf(this.node);
+    this.reachability = new PeerReachability(() => peers().filter(({ node }) => node !== self), logger);
+    this.metrics = new Metrics({
+      version,
+      groups: () => this.statuses(),
+      connections: () => this.node.clientConnections,
+      peers: () => this.reachability.peers(),
+      directory,
+      tls,
+    });
+    this.monitor = new Monitor({ ...options, metrics: () => this.metrics, notReady: () => this.notReady() });
+    this.disk = new FileDisk(directory, turns, this.metrics.disk, (file) =>
+      logger.warn({ file }, "no file descriptor is left, and the log is waiting for one: see ulimit -n"),
+    );
+    // Metrics need an event for every append, which is wasted work if they are not served.
+    const counted = options.httpPort === 0 ? [] : [this.metrics];
+    this.trace = fanOut([...counted, new TraceLog(logger), this.refusals, ...(listener ? [listener] : [])]);
+    const tcp = new TcpNetwork({
+      ...options.security(peers),
+      ...rejectionEvents(logger, this.metrics.turnedAway, options.connectionsMax),
+      ...(logService && { logService }),
+      turns,
+      isStarved: this.monitor.isStarved,
+      distrusted: (address, service, why) => {
+        if (service !== "client") this.reportHandshakeFailure(address, why);
+      },
+    });
+    this.tcp = this.reachability.watch(tcp);
+  }
+
+  /** @param network `tcp`, or a network that wraps it. */
+  create(config: NodeConfig, network: Network = this.tcp): Node {
+    const { clock, disk, random, trace, contained } = this;
+    this.joins = config.groups.some(({ join }) => join === true);
+    this.created = new Node(config, { clock, disk, network, random, trace, contained });
+    return this.created;
+  }
+
+  get node(): Node {
+    assert(this.created !== undefined, "the node is created before it is used");
+    return this.created;
+  }
+
+  statuses(): GroupStatus[] {
+    return [...this.node.groups.values()].map((group) => group.status());
+  }
+
+  /**
+   * Opens the HTTP port, the log and the peer port.
+   * @param slow is called before each progress line, once the node has locked its directory.
+   * @throws LogError if the directory or a port cannot be used, or the disk fails.
+   */
+  async start(slow?: () => void): Promise<void> {
+    try {
+      await this.step((done) => this.disk.makeDirectory("", done));
+      await this.monitor.start();
+      const started = (): Promise<void> => this.step((done) => this.node.start(done));
+      await withStartupProgress(this.node, this.options.logger, started, { slow });
+    } catch (error) {
+      this.monitor.close();
+      throw error;
+    }
+  }
+
+  /** Runs one step of the startup. @throws LogError */
+  step(call: (done: (error?: Error) => void) => void): Promise<void> {
+    const { directorySetting } = this.options;
+    return new Promise((resolve, reject) => {
+      call((error) => (error === undefined ? resolve() : reject(startFault(directorySetting, error))));
+    });
+  }
+
+  /**
+   * Transfers leadership, and closes the log and the ports.
+   * @param stopService stops what runs on top of the log.
+   */
+  async stop(stopService: () => Promise<void> | void): Promise<void> {
+    this.monitor.stopping();
+    await stopService();
+    this.disk.stopWaitingForDescriptors();
+    await new Promise<void>((resolve) => this.node.stop(resolve));
+    this.monitor.close();
+  }
+
+  /** Abandons a startup because the process is about to exit. Nothing has been acknowledged yet. */
+  async abandon(): Promise<void> {
+    this.disk.abandon();
+    await threadsIdle();
+  }
+
+  private notReady(): readonly string[] {
+    const unreachable = [...this.reachability.peers()].flatMap(({ peer, connected }) =>
+      connected ? [] : [peer],
+    );
+    const reasons = this.statuses().flatMap((status) => groupNotReady(status, unreachable, this.joins));
+    if (this.disk.isStarved) reasons.unshift(noDescriptors);
+    // Peer refusals only explain why a node is not ready. They do not make a participating node unready.
+    if (reasons.length > 0) reasons.push(...this.refusals.reasons());
+    return [...reasons, ...(this.options.notReady?.() ?? [])];
+  }
+
+  /** Emits the failure as a refusal, so that it appears in the log, the metrics and `/readyz`. */
+  private reportHandshakeFailure(address: string, reason: string): void {
+    const peer = nodesOf(this.node).find((one) => one.address === address)?.node;
+    if (peer === undefined) return;
+    for (const { group } of this.node.groups.values())
+      this.trace.emit({ kind: "peer", node: this.options.self, group, peer, change: "refused", reason });
+  }
+}
