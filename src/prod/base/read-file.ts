@@ -25,6 +25,23 @@ export function readSmallFile(file: string, bytesMax: number): Buffer {
   }
 }
 
+/**
+ * The names in a directory; none if it does not exist.
+ * @param unreadable the result for a directory that cannot be listed. By default it counts as empty, and the
+ * error is reported when a server opens it.
+ */
+export function namesIn(
+  directory: string,
+  unreadable: (error: NodeJS.ErrnoException) => readonly string[] = () => [],
+): readonly string[] {
+  try {
+    return fs.readdirSync(directory);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    return code === "ENOENT" || code === "ENOTDIR" ? [] : unreadable(error as NodeJS.ErrnoException);
+  }
+}
+
 function tooLarge(has: string, bytesMax: number): Error {
   return new Error(`it has ${has} bytes, and the limit is ${bytesMax}`);
 }

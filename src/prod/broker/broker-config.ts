@@ -1,15 +1,26 @@
 import type { PeerAddress } from "../../core/node/config.ts";
 import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
-import { ApacheConfig } from "../config/apache-config.ts";
-import { anyDirectory, hostName, oneDirectory, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
-import { readServerTls, tlsRules } from "../config/apache-tls.ts";
+import { readApacheConfig } from "../config/apache-config.ts";
 import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
 import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
+import type { ConfigReader } from "../config/reader.ts";
+import type { Rule, ValuesOf } from "../config/rules.ts";
+import {
+  apachePath,
+  hostName,
+  oneDirectory,
+  oneOf,
+  peerList,
+  textThat,
+  trueOrFalse,
+  wholeNumber,
+} from "../config/rules.ts";
 import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
-import type { ServerTls } from "../log/config.ts";
+import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
+import type { ServerTls } from "../tls/tls-files.ts";
 import { nameServersOf, nameServersRule } from "./port-config.ts";
 import { storeDirectory } from "./store-directory.ts";
 
@@ -37,95 +48,78 @@ export interface BrokerSettings extends ServiceSettings {
  * The rule for a broker group's name. It must remain a valid Raft group name with a legacy commit log's
  * digest appended.
  */
-const groupName = (fallback: string) => ({
-  fallback,
-  allowed: "at most 48 letters, digits, _ and -, starting with a letter or digit",
-  fits: (value: string) => /^[A-Za-z0-9][\w-]{0,47}$/.test(value),
-});
+const groupName = (fallback: string): Rule<string> =>
+  textThat(
+    /^[A-Za-z0-9][\w-]{0,47}$/,
+    "at most 48 letters, digits, _ and -, starting with a letter or digit",
+    fallback,
+  );
 
-/** RocketMQ's keys that we support or that its deployment guide uses, plus quorumlog's own. */
+/** RocketMQ's keys that we support, plus quorumlog's own. */
 const rules = {
-  brokerClusterName: {
-    fallback: "DefaultCluster",
-    allowed: "letters, digits, _ and -",
-    fits: (value: string) => /^[\w-]{1,127}$/.test(value),
-  },
+  brokerClusterName: textThat(/^[\w-]{1,127}$/, "letters, digits, _ and -", "DefaultCluster"),
   brokerName: groupName("RaftNode00"),
   brokerIP1: hostName("127.0.0.1"),
   bindAddress: hostName("0.0.0.0"),
   listenPort: wholeNumber(1, 65_535, 10_911),
   namesrvAddr: nameServersRule,
-  storePathRootDir: { ...anyDirectory, fits: (value: string) => !/\t/.test(value) },
+  storePathRootDir: apachePath("a directory", (text) => !/\t/.test(text)),
   storePathCommitLog: oneDirectory,
   storePathDLedgerCommitLog: oneDirectory,
   brokerId: wholeNumber(-1, 1_000_000, 0),
-  brokerRole: {
-    fallback: "ASYNC_MASTER",
-    allowed: "ASYNC_MASTER, SYNC_MASTER or SLAVE",
-    normalise: (value: string) => value.toUpperCase(),
-    fits: (value: string) => /^(A?SYNC_MASTER|SLAVE)$/.test(value),
-  },
+  brokerRole: oneOf(["ASYNC_MASTER", "SYNC_MASTER", "SLAVE"], "ASYNC_MASTER"),
   totalReplicas: wholeNumber(1, 255, 1),
   inSyncReplicas: wholeNumber(1, 255, 1),
   minInSyncReplicas: wholeNumber(1, 255, 1),
-  dLegerSelfId: {
-    fallback: "n0",
-    allowed: "n and a number",
-    fits: (value: string) => /^n\d{1,4}$/.test(value),
-  },
-  dLegerPeers: {
-    fallback: "n0-127.0.0.1:40911",
-    allowed: "n0-host:port;n1-host:port;...",
-    fits: (value: string) => parsePeers(value) !== undefined,
-  },
-  enableDLegerCommitLog: { ...trueOrFalse, fallback: "true" },
+  dLegerSelfId: textThat(/^n\d{1,4}$/, "n and a number, such as n0", "n0"),
+  dLegerPeers: peerList("n0-127.0.0.1:40911"),
+  enableDLegerCommitLog: trueOrFalse(true),
   dLegerGroup: groupName(""),
-  sendMessageThreadPoolNums: wholeNumber(1, 10_000, 16),
   fileReservedTime: wholeNumber(1, 87_600, 72),
   ...tlsRules,
   ...logRules,
   ...httpRules,
 };
 
-type Config = ApacheConfig<keyof typeof rules>;
+type Config = ConfigReader<ValuesOf<typeof rules>>;
 
 /** The keys that a broker honours. */
 export const brokerSettingKeys: readonly string[] = Object.keys(rules);
 
 /** @throws LogError bad-configuration, with one line per problem. */
 export function loadBrokerSettings(file: string, machine: Machine = thisMachine()): BrokerSettings {
-  const config: Config = new ApacheConfig(file, rules, rocketmqBrokerKeys, machine.environment);
-  const peers = parsePeers(config.value("dLegerPeers")) ?? [];
-  const self = config.value("dLegerSelfId");
-  const name = config.value("brokerName");
-  const host = config.value("brokerIP1");
+  const config = readApacheConfig(file, rules, rocketmqBrokerKeys, machine.environment);
+  const peers = parsePeers(config.get("dLegerPeers")) ?? [];
+  const self = config.get("dLegerSelfId");
+  const name = config.get("brokerName");
+  const host = config.get("brokerIP1");
   const own = peers.filter(({ node }) => node === self);
-  if (own.length === 0) config.problems.push(`dLegerSelfId is ${self}; allowed: one of dLegerPeers`);
-  if (![host, "0.0.0.0"].includes(config.value("bindAddress")))
+  if (own.length === 0) config.problem(`dLegerSelfId is ${self}; allowed: one of dLegerPeers`);
+  if (![host, "0.0.0.0"].includes(config.get("bindAddress")))
     config.refuse("bindAddress", `A broker listens on brokerIP1, here ${host}. Set that key instead.`);
   checkReplication(config, peers.length);
-  const group = config.value("dLegerGroup");
+  const group = config.get("dLegerGroup");
   if (group !== "" && group !== name)
-    config.warnings.push(
+    config.warn(
       `dLegerGroup is ${group} and is ignored: the group is named after the broker, as RocketMQ recommends`,
     );
-  const places = [
+  const listeners = [
     { key: "brokerIP1", host },
     ...own.map(({ address }) => ({ key: "dLegerPeers", host: splitAddress(address).host })),
   ];
-  const tls = readServerTls(config, { file, node: self, dials: true, places });
+  const tls = readServerTls(config, servingOn(listeners, self, true));
   const settings = {
     ...serviceSettingsOf(config),
-    cluster: config.value("brokerClusterName"),
+    cluster: config.get("brokerClusterName"),
     name,
-    port: Number(config.value("listenPort")),
+    port: config.get("listenPort"),
     host,
     nameServers: nameServersOf(config, machine.environment),
     ...storeDirectory(config, { name, self }, machine),
     self,
     peers,
     tls,
-    retentionHours: Number(config.value("fileReservedTime")),
+    retentionHours: config.get("fileReservedTime"),
     warnings: config.warnings,
   };
   config.check();
@@ -134,22 +128,20 @@ export function loadBrokerSettings(file: string, machine: Machine = thisMachine(
 
 /** Keys of master/slave replication are accepted where the Raft group gives at least what they ask for. */
 function checkReplication(config: Config, members: number): void {
-  const isEnabled = config.flag("enableDLegerCommitLog");
+  const isEnabled = config.get("enableDLegerCommitLog");
   if (!isEnabled && members > 1)
     config.refuse("enableDLegerCommitLog", "The members of dLegerPeers always replicate. Set it to true.");
   else if (!isEnabled)
-    config.warnings.push(
-      "enableDLegerCommitLog is false and is ignored: this broker always uses a replicated log",
-    );
+    config.warn("enableDLegerCommitLog is false and is ignored: this broker always uses a replicated log");
   // With several members, the election assigns the role and id, as in RocketMQ.
   const singleMemberReason = `This broker would run as the only member of its group. ${raftOnly}`;
-  if (config.value("brokerRole") !== "ASYNC_MASTER" && members === 1)
+  if (config.get("brokerRole") !== "ASYNC_MASTER" && members === 1)
     config.refuse("brokerRole", singleMemberReason);
-  if (config.number("brokerId") > 0 && members === 1) config.refuse("brokerId", singleMemberReason);
+  if (config.get("brokerId") > 0 && members === 1) config.refuse("brokerId", singleMemberReason);
   const majority = Math.floor(members / 2) + 1;
   const given = { totalReplicas: members, inSyncReplicas: majority, minInSyncReplicas: majority };
   for (const key of ["totalReplicas", "inSyncReplicas", "minInSyncReplicas"] as const)
-    if (config.number(key) > given[key])
+    if (config.get(key) > given[key])
       config.refuse(
         key,
         `A message is acknowledged once ${majority} of ${members} members have it. ${raftOnly}`,

@@ -1,5 +1,5 @@
 import type { FileHandle } from "node:fs/promises";
-import { open, readdir, stat } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import type { RecordsEnd } from "../../core/broker/legacy-records.ts";
@@ -9,6 +9,7 @@ import {
   legacyMessageBytesMax,
   legacyRecords,
 } from "../../core/broker/legacy-records.ts";
+import { namesIn } from "../base/read-file.ts";
 
 /** A file of RocketMQ's commit log. Its name is the log offset at which it begins. */
 export interface CommitLogFile {
@@ -35,15 +36,14 @@ const gapError = (end: number, next: number): LogError =>
 
 /** The data directory of a broker in DLedger mode; undefined if there is none. */
 export async function dledgerDirectory(root: string): Promise<string | undefined> {
-  const [found] = (await namesIn(root)).filter((name) => /^dledger-/.test(name)).sort();
+  const [found] = namesIn(root, unreadable)
+    .filter((name) => /^dledger-/.test(name))
+    .sort();
   return found === undefined ? undefined : path.join(root, found, "data");
 }
 
-async function namesIn(directory: string): Promise<readonly string[]> {
-  return await readdir(directory).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT" || error.code === "ENOTDIR") return [];
-    throw new LogError("disk-error", `${directory}: ${error.message}`, { cause: error });
-  });
+function unreadable(error: NodeJS.ErrnoException): never {
+  throw new LogError("disk-error", `${error.path}: ${error.message}`, { cause: error });
 }
 
 /**
@@ -56,7 +56,9 @@ export async function commitLogFiles(root: string, commitLog: string): Promise<r
   const files: CommitLogFile[] = [];
   const dledger = await dledgerDirectory(root);
   for (const directory of [commitLog, ...(dledger === undefined ? [] : [dledger])])
-    for (const name of (await namesIn(directory)).filter((one) => /^\d{20}$/.test(one)).sort()) {
+    for (const name of namesIn(directory, unreadable)
+      .filter((one) => /^\d{20}$/.test(one))
+      .sort()) {
       const file = path.join(directory, name);
       const { size: bytes } = await stat(file);
       const before = files.at(-1);

@@ -1,12 +1,13 @@
-import { ApacheConfig } from "../config/apache-config.ts";
-import type { Rule } from "../config/apache-rules.ts";
-import { hostName, serverList, wholeNumber } from "../config/apache-rules.ts";
-import { readServerTls, tlsRules } from "../config/apache-tls.ts";
+import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
+import type { ReaderOf } from "../config/reader.ts";
+import type { Rule, ValuesOf } from "../config/rules.ts";
+import { hostName, serverList, wholeNumber } from "../config/rules.ts";
 import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
-import type { ServerTls } from "../log/config.ts";
+import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
+import type { ServerTls } from "../tls/tls-files.ts";
 
 /** Where a name server or a gRPC proxy listens. */
 export interface PortSettings extends ServiceSettings {
@@ -20,7 +21,7 @@ export interface GrpcProxySettings extends PortSettings {
   readonly nameServers: readonly string[];
 }
 
-export const nameServersRule: Rule = serverList("127.0.0.1:9876", 9_876, ";");
+export const nameServersRule: Rule<string> = serverList("127.0.0.1:9876", 9_876, ";");
 
 const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules, ...logRules, ...httpRules };
 const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
@@ -35,22 +36,22 @@ const grpcProxyRules = {
 export const nameServerKeys: readonly string[] = Object.keys(nameServerRules);
 export const grpcProxyKeys: readonly string[] = Object.keys(grpcProxyRules);
 
-type Reader<Key extends string> = Pick<ApacheConfig<Key>, "file" | "has" | "value" | "problems" | "warnings">;
-
 /** As in RocketMQ, the variable `NAMESRV_ADDR` applies if the file has no `namesrvAddr`. */
-export function nameServersOf(config: Reader<"namesrvAddr">, environment: Environment): readonly string[] {
+export function nameServersOf(
+  config: ReaderOf<{ namesrvAddr: string }>,
+  environment: Environment,
+): readonly string[] {
   const variable = environment["NAMESRV_ADDR"]?.trim() ?? "";
-  if (config.has("namesrvAddr") || variable === "") return config.value("namesrvAddr").split(";");
-  const list = nameServersRule.normalise?.(variable) ?? variable;
-  if (!nameServersRule.fits(list))
-    config.problems.push(`NAMESRV_ADDR is ${JSON.stringify(variable)}; allowed: ${nameServersRule.allowed}`);
-  return list.split(";");
+  if (config.has("namesrvAddr") || variable === "") return config.get("namesrvAddr").split(";");
+  const list = nameServersRule.parse(variable);
+  if (list === undefined)
+    config.problem(`NAMESRV_ADDR is ${JSON.stringify(variable)}; allowed: ${nameServersRule.allowed}`);
+  return list?.split(";") ?? [];
 }
 
-function listening(config: Reader<keyof typeof portRules>): Omit<PortSettings, "port"> {
-  const host = config.value("bindAddress");
-  const places = [{ key: "bindAddress", host }];
-  const tls = readServerTls(config, { file: config.file, dials: true, places });
+function listening(config: ReaderOf<ValuesOf<typeof portRules>>): Omit<PortSettings, "port"> {
+  const host = config.get("bindAddress");
+  const tls = readServerTls(config, servingOn([{ key: "bindAddress", host }], undefined, true));
   return { ...serviceSettingsOf(config), host, tls, warnings: config.warnings };
 }
 
@@ -59,8 +60,8 @@ export function loadNameServerSettings(
   file: string | undefined,
   environment: Environment = process.env,
 ): PortSettings {
-  const config = new ApacheConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
-  const settings = { ...listening(config), port: config.number("listenPort") };
+  const config = readApacheConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
+  const settings = { ...listening(config), port: config.get("listenPort") };
   config.check();
   return settings;
 }
@@ -70,8 +71,8 @@ export function loadGrpcProxySettings(
   file: string | undefined,
   environment: Environment = process.env,
 ): GrpcProxySettings {
-  const config = new ApacheConfig(file, grpcProxyRules, rocketmqProxyKeys, environment);
-  const port = config.number(config.either("listenPort", "grpcServerPort"));
+  const config = readApacheConfig(file, grpcProxyRules, rocketmqProxyKeys, environment);
+  const port = config.get(config.either("listenPort", "grpcServerPort"));
   const settings = { ...listening(config), port, nameServers: nameServersOf(config, environment) };
   config.check();
   return settings;

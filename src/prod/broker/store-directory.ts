@@ -1,14 +1,12 @@
-import * as fs from "node:fs";
 import * as path from "node:path";
 import type { Identity } from "../../core/storage/format/identity.ts";
 import { decodeIdentity } from "../../core/storage/format/identity.ts";
-import { readSmallFile } from "../base/read-file.ts";
-import type { ApacheConfig } from "../config/apache-config.ts";
+import { namesIn, readSmallFile } from "../base/read-file.ts";
 import type { Machine } from "../config/machine.ts";
+import type { ReaderOf } from "../config/reader.ts";
 
-type Config = Pick<
-  ApacheConfig<"storePathRootDir" | "storePathCommitLog" | "storePathDLedgerCommitLog">,
-  "file" | "isEmpty" | "value" | "has" | "named" | "refuse" | "foundData" | "problems" | "warnings"
+type Config = ReaderOf<
+  Record<"storePathRootDir" | "storePathCommitLog" | "storePathDLedgerCommitLog", string>
 >;
 
 interface Member {
@@ -20,16 +18,8 @@ interface Member {
 
 const identityBytesMax = 65_536;
 
-function namesIn(directory: string): readonly string[] {
-  try {
-    return fs.readdirSync(directory);
-  } catch (error) {
-    // Assume that a directory that cannot be listed holds data.
-    return (error as NodeJS.ErrnoException).code === "ENOENT" ? [] : ["quorumlog"];
-  }
-}
-
-const hasOwnLog = (root: string): boolean => namesIn(root).includes("quorumlog");
+/** Assumes that a directory that cannot be listed holds data. */
+const hasOwnLog = (root: string): boolean => namesIn(root, () => ["quorumlog"]).includes("quorumlog");
 const hasApacheLog = (root: string): boolean =>
   namesIn(root).some((name) => /^(commitlog$|dledger-)/.test(name));
 
@@ -48,22 +38,22 @@ export function storeDirectory(
   machine: Machine,
 ): { readonly directory: string; readonly commitLog: string } {
   const directory = config.has("storePathRootDir")
-    ? config.value("storePathRootDir")
+    ? config.get("storePathRootDir")
     : defaultDirectory(config, member, machine);
   for (const key of ["storePathCommitLog", "storePathDLedgerCommitLog"] as const) {
-    const named = config.value(key);
+    const named = config.get(key);
     if (directory === "" || named === "" || path.relative(directory, named).split(path.sep)[0] !== "..")
       continue;
     const fact = `New messages are stored in ${directory} (storePathRootDir).`;
     const isImported = key === "storePathCommitLog" && namesIn(named).some((name) => /^\d{20}$/.test(name));
-    if (hasOwnLog(directory) || isImported) config.warnings.push(`${config.named(key)}. ${fact}`);
+    if (hasOwnLog(directory) || isImported) config.warn(`${config.named(key)}. ${fact}`);
     else
       config.refuse(
         key,
         `${fact} Set storePathRootDir to a directory on the intended disk, and remove this line.`,
       );
   }
-  return { directory, commitLog: config.value("storePathCommitLog") || path.join(directory, "commitlog") };
+  return { directory, commitLog: config.get("storePathCommitLog") || path.join(directory, "commitlog") };
 }
 
 /**
@@ -82,7 +72,7 @@ function defaultDirectory(config: Config, { name, self }: Member, machine: Machi
       `${why} Add the line storePathRootDir=${first} to use it, or else ${second}.`,
     );
   if (isOwn && !hasOwnLog(usual)) {
-    config.foundData(
+    config.warnWithError(
       `storePathRootDir is not set: using ${former}, which holds this broker's data and may be emptied at a ` +
         "reboot. Stop the broker, move that directory, and set storePathRootDir.",
     );
@@ -99,9 +89,7 @@ function defaultDirectory(config: Config, { name, self }: Member, machine: Machi
       "another directory",
     );
   else if (config.isEmpty && !hasOwnLog(usual))
-    config.problems.push(
-      `${config.file} sets no key. Set at least storePathRootDir; conf/dledger has examples.`,
-    );
-  else config.warnings.push(`storePathRootDir is not set: using ${usual}`);
+    config.problem(`${config.file} sets no key. Set at least storePathRootDir; conf/dledger has examples.`);
+  else config.warn(`storePathRootDir is not set: using ${usual}`);
   return usual;
 }

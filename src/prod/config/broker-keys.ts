@@ -1,10 +1,5 @@
 import * as path from "node:path";
-
-interface Setting {
-  readonly key: string;
-  readonly value: string;
-  readonly origin: string;
-}
+import type { ReaderOf, Setting } from "./reader.ts";
 
 /**
  * A log node accepts a RocketMQ broker's file and ignores the broker's keys, unless one asks for a different
@@ -13,13 +8,13 @@ interface Setting {
  */
 export function brokerKeyProblems(
   brokerSettings: readonly Setting[],
-  given: ReadonlyMap<string, Setting>,
+  config: ReaderOf<{ storePathRootDir: string; retentionHours: number }>,
 ): readonly string[] {
-  const root = given.get("storePathRootDir")?.value;
+  const root = config.has("storePathRootDir") ? config.setting("storePathRootDir").value : undefined;
   return brokerSettings.flatMap(({ key, value, origin }) => {
     const unsupported = `${key} (${origin}) is not supported by a log node.`;
     if (value === "") return [];
-    if (key === "fileReservedTime" && !given.has("retentionHours"))
+    if (key === "fileReservedTime" && !config.has("retentionHours"))
       return [
         `${unsupported} Set retentionHours=${value} to delete older entries, or retentionHours=0 to keep all.`,
       ];

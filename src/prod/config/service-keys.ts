@@ -1,5 +1,6 @@
-import type { Rule } from "./apache-rules.ts";
-import { hostName, wholeNumber } from "./apache-rules.ts";
+import type { ReaderOf } from "./reader.ts";
+import type { RulesOf } from "./rules.ts";
+import { hostName, oneOf, wholeNumber } from "./rules.ts";
 
 /** The names that Java's logging libraries use for our levels. */
 const javaLevels = new Map([
@@ -10,17 +11,12 @@ const javaLevels = new Map([
 ]);
 
 /** The logging key of every server. */
-export const logRules: { readonly logLevel: Rule } = {
-  logLevel: {
-    fallback: "info",
-    allowed: "trace, debug, info, warn, error or silent",
-    normalise: (value) => javaLevels.get(value.toLowerCase()) ?? value.toLowerCase(),
-    fits: (value) => /^(trace|debug|info|warn|error|silent)$/.test(value),
-  },
+export const logRules: RulesOf<Pick<ServiceSettings, "logLevel">> = {
+  logLevel: oneOf<string>(["trace", "debug", "info", "warn", "error", "silent"], "info", javaLevels),
 };
 
 /** The port is disabled by default, because the deployment guides run several servers on one machine. */
-export const httpRules: { readonly httpPort: Rule; readonly httpHost: Rule } = {
+export const httpRules: RulesOf<Pick<ServiceSettings, "httpPort" | "httpHost">> = {
   httpPort: wholeNumber(0, 65_535, 0),
   httpHost: hostName("127.0.0.1"),
 };
@@ -36,10 +32,10 @@ export interface ServiceSettings {
   readonly httpHost: string;
 }
 
-export function serviceSettingsOf(config: { value(key: keyof ServiceSettings): string }): ServiceSettings {
+export function serviceSettingsOf(config: ReaderOf<ServiceSettings>): ServiceSettings {
   return {
-    logLevel: config.value("logLevel"),
-    httpPort: Number(config.value("httpPort")),
-    httpHost: config.value("httpHost"),
+    logLevel: config.get("logLevel"),
+    httpPort: config.get("httpPort"),
+    httpHost: config.get("httpHost"),
   };
 }

@@ -1,19 +1,21 @@
 import * as os from "node:os";
 import { joinAddress } from "../base/address.ts";
-import { ApacheConfig } from "../config/apache-config.ts";
-import type { Rule } from "../config/apache-rules.ts";
+import { readApacheConfig } from "../config/apache-config.ts";
+import { checkExposure } from "../config/exposure.ts";
+import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
+import type { Machine } from "../config/machine.ts";
+import { thisMachine } from "../config/machine.ts";
+import type { ConfigReader } from "../config/reader.ts";
+import type { Rules, ValuesOf } from "../config/rules.ts";
 import {
   anyText,
   hostName,
   oneDirectory,
   serverList,
+  textThat,
   trueOrFalse,
   wholeNumber,
-} from "../config/apache-rules.ts";
-import { exposureOf } from "../config/exposure.ts";
-import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
-import type { Machine } from "../config/machine.ts";
-import { thisMachine } from "../config/machine.ts";
+} from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 
@@ -53,23 +55,22 @@ const isZnode = (value: string): boolean => /^(\/[^/\s]+)+$/.test(value);
 function locationOfUri(uri: string): MetadataLocation | undefined {
   const form = /^zk(?:\+(?:null|flat|hierarchical|longhierarchical))?:\/\/([^/]+)(\/.*?)\/?$/i;
   const [, hosts = "", ledgersRoot = ""] = form.exec(uri) ?? [];
-  const servers = zkServers.normalise?.(hosts) ?? "";
-  return zkServers.fits(servers) && isZnode(ledgersRoot) ? { zkServers: servers, ledgersRoot } : undefined;
+  const servers = zkServers.parse(hosts);
+  return servers !== undefined && isZnode(ledgersRoot) ? { zkServers: servers, ledgersRoot } : undefined;
 }
 
 const rules = {
-  metadataServiceUri: {
-    fallback: "",
-    allowed: "zk+hierarchical://host:port;host:port/path",
-    fits: (value) => locationOfUri(value) !== undefined,
-  },
+  metadataServiceUri: textThat(
+    (text) => locationOfUri(text) !== undefined,
+    "zk+hierarchical://host:port;host:port/path",
+  ),
   zkServers,
   zkTimeout: wholeNumber(100, 600_000, 10_000),
-  zkLedgersRootPath: { fallback: "/ledgers", allowed: "the path of a znode", fits: isZnode },
+  zkLedgersRootPath: textThat(isZnode, "the path of a znode", "/ledgers"),
   bookiePort: wholeNumber(1, 65_535, 3_181),
-  bookieId: anyText(""),
-  advertisedAddress: hostName(""),
-  listenHost: hostName(""),
+  bookieId: anyText(),
+  advertisedAddress: hostName(),
+  listenHost: hostName(),
   journalDirectory: oneDirectory,
   journalDirectories: oneDirectory,
   ledgerDirectories: oneDirectory,
@@ -77,14 +78,14 @@ const rules = {
   codahaleStatsHttpPort: wholeNumber(0, 65_535, 0),
   gcWaitTime: wholeNumber(100, 2_000_000_000, 900_000),
   flushInterval: wholeNumber(10, 2_000_000_000, 10_000),
-  forceReadOnlyBookie: trueOrFalse,
-  autoRecoveryDaemonEnabled: { ...trueOrFalse, fallback: "true" },
+  forceReadOnlyBookie: trueOrFalse(false),
+  autoRecoveryDaemonEnabled: trueOrFalse(true),
   lostBookieRecoveryDelay: wholeNumber(0, 10_000_000, 300),
-  allowInsecure: trueOrFalse,
+  allowInsecure: trueOrFalse(false),
   ...logRules,
-} satisfies { readonly [key: string]: Rule };
+} satisfies Rules;
 
-type Config = ApacheConfig<keyof typeof rules>;
+type Config = ConfigReader<ValuesOf<typeof rules>>;
 
 /** The keys that a bookie honours. */
 export const bookieKeys: readonly string[] = Object.keys(rules);
@@ -95,31 +96,31 @@ export function loadBookieSettings(
   readOnly = false,
   machine: Machine = thisMachine(),
 ): BookieSettings {
-  const config: Config = new ApacheConfig(file, rules, bookkeeperKeys, machine.environment);
-  const advertised = config.value("advertisedAddress") || os.hostname();
-  const host = config.value("listenHost") || advertised;
-  const port = config.number("bookiePort");
+  const config = readApacheConfig(file, rules, bookkeeperKeys, machine.environment);
+  const advertised = config.get("advertisedAddress") || os.hostname();
+  const host = config.get("listenHost") || advertised;
+  const port = config.get("bookiePort");
   const id = joinAddress(advertised, port);
-  if (![id, ""].includes(config.value("bookieId")))
+  if (![id, ""].includes(config.get("bookieId")))
     config.refuse("bookieId", `A bookie's id is advertisedAddress:bookiePort, here ${id}. Remove this line.`);
   const { cookie, ...directories } = bookieDirectories(config, id, machine);
   const settings: BookieSettings = {
     ...metadataOf(config, cookie?.instanceId),
     ...directories,
-    zkTimeoutMs: config.number("zkTimeout"),
+    zkTimeoutMs: config.get("zkTimeout"),
     host,
     port,
     advertised,
-    httpPort: config.number("codahaleStatsHttpPort"),
-    collectIntervalMs: config.number("gcWaitTime"),
-    checkpointIntervalMs: config.number("flushInterval"),
-    readOnly: config.flag("forceReadOnlyBookie") || readOnly,
-    repairs: config.flag("autoRecoveryDaemonEnabled"),
-    lostAfterSeconds: config.number("lostBookieRecoveryDelay"),
-    logLevel: config.value("logLevel"),
+    httpPort: config.get("codahaleStatsHttpPort"),
+    collectIntervalMs: config.get("gcWaitTime"),
+    checkpointIntervalMs: config.get("flushInterval"),
+    readOnly: config.get("forceReadOnlyBookie") || readOnly,
+    repairs: config.get("autoRecoveryDaemonEnabled"),
+    lostAfterSeconds: config.get("lostBookieRecoveryDelay"),
+    logLevel: config.get("logLevel"),
     warnings: config.warnings,
   };
-  checkExposure(config, host);
+  checkExposure(config, { key: config.has("listenHost") ? "listenHost" : "advertisedAddress", host }, false);
   config.check();
   return settings;
 }
@@ -129,22 +130,10 @@ function metadataOf(
   config: Config,
   instanceId: string | undefined,
 ): Pick<BookieSettings, "zkServers" | "ledgersRoot" | "formerMetadata"> {
-  const older = { zkServers: config.value("zkServers"), ledgersRoot: config.value("zkLedgersRootPath") };
-  const location = locationOfUri(config.value("metadataServiceUri")) ?? older;
+  const older = { zkServers: config.get("zkServers"), ledgersRoot: config.get("zkLedgersRootPath") };
+  const location = locationOfUri(config.get("metadataServiceUri")) ?? older;
   if (location.zkServers === older.zkServers && location.ledgersRoot === older.ledgersRoot) return location;
   for (const key of ["zkServers", "zkLedgersRootPath"] as const)
-    if (config.has(key)) config.warnings.push(`${config.named(key)}, but metadataServiceUri overrides it`);
+    if (config.has(key)) config.warn(`${config.named(key)}, but metadataServiceUri overrides it`);
   return { ...location, formerMetadata: instanceId === undefined ? undefined : { ...older, instanceId } };
-}
-
-function checkExposure(config: Config, host: string): void {
-  const key = config.has("listenHost") ? "listenHost" : "advertisedAddress";
-  const exposure = exposureOf({ key, host, hasTls: false, allowInsecure: config.flag("allowInsecure") });
-  if (exposure?.allowed !== undefined)
-    config.refuse(
-      key,
-      `Refusing to listen on ${host} without encryption or authentication. ` +
-        `Set ${key}=127.0.0.1, or allowInsecure=true.`,
-    );
-  else if (exposure !== undefined) config.warnings.push(exposure.warning);
 }

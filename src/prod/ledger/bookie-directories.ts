@@ -3,12 +3,11 @@ import * as path from "node:path";
 import type { Cookie } from "../../core/ledger/metadata/cookie.ts";
 import { decodeCookie } from "../../core/ledger/metadata/cookie.ts";
 import { readSmallFile } from "../base/read-file.ts";
-import type { ApacheConfig } from "../config/apache-config.ts";
 import type { Machine } from "../config/machine.ts";
+import type { ReaderOf } from "../config/reader.ts";
 
-type Config = Pick<
-  ApacheConfig<"journalDirectory" | "journalDirectories" | "ledgerDirectories" | "indexDirectories">,
-  "value" | "has" | "named" | "refuse" | "foundData" | "warnings"
+type Config = ReaderOf<
+  Record<"journalDirectory" | "journalDirectories" | "ledgerDirectories" | "indexDirectories", string>
 >;
 
 export interface BookieDirectories {
@@ -51,25 +50,25 @@ export function bookieDirectories(config: Config, id: string, machine: Machine):
   const usual = (name: string): string =>
     path.join(machine.home, "quorumlog", `bookie-${id.slice(id.lastIndexOf(":") + 1)}`, name);
   const ledgerDirectory = config.has("ledgerDirectories")
-    ? config.value("ledgerDirectories")
+    ? config.get("ledgerDirectories")
     : defaultLedgers(config, id, { former: path.join(former, "ledgers"), usual: usual("ledgers") });
   const cookie = cookieIn(ledgerDirectory);
   const key = config.has("journalDirectories") ? "journalDirectories" : "journalDirectory";
-  const wanted = config.has(key) ? config.value(key) : usual("journal");
+  const wanted = config.has(key) ? config.get(key) : usual("journal");
   const neighbour = cookieIn(path.join(former, "ledgers"));
   if (cookie === undefined && neighbour?.bookieHost === id && config.has("ledgerDirectories"))
-    config.foundData(
+    config.warnWithError(
       `${config.named("ledgerDirectories")} and holds no data, but ${former}/ledgers holds data of a bookie ${id}`,
     );
-  const older = key === "journalDirectories" ? config.value("journalDirectory") : "";
+  const older = key === "journalDirectories" ? config.get("journalDirectory") : "";
   const journals = { wanted, former: older || path.join(former, "journal") };
   const journalDirectory = journalOf(config, key, journals, { cookie, neighbour });
   if (!config.has(key) && journalDirectory === wanted)
-    config.warnings.push(`journalDirectory is not set: using ${journalDirectory}`);
-  const index = config.value("indexDirectories");
+    config.warn(`journalDirectory is not set: using ${journalDirectory}`);
+  const index = config.get("indexDirectories");
   if (index !== "" && !same(index, ledgerDirectory)) {
     const fact = `The index is part of the entry logs in ${ledgerDirectory}.`;
-    if (index === templateIndex) config.warnings.push(`indexDirectories has no effect. ${fact}`);
+    if (index === templateIndex) config.warn(`indexDirectories has no effect. ${fact}`);
     else config.refuse("indexDirectories", `${fact} Remove this line.`);
   }
   return { journalDirectory, ledgerDirectory, cookie };
@@ -82,7 +81,7 @@ function defaultLedgers(
 ): string {
   const owner = cookieIn(former)?.bookieHost;
   if (owner === id && !hasFiles(usual)) {
-    config.foundData(
+    config.warnWithError(
       `ledgerDirectories is not set: using ${former}, which holds this bookie's data and may be emptied at a ` +
         "reboot. Stop the bookie, move that directory, and set ledgerDirectories.",
     );
@@ -95,7 +94,7 @@ function defaultLedgers(
         `and it is unclear whether to use it. Add the line ledgerDirectories=${former} if so, or else ` +
         `ledgerDirectories=${usual}.`,
     );
-  else config.warnings.push(`ledgerDirectories is not set: using ${usual}`);
+  else config.warn(`ledgerDirectories is not set: using ${usual}`);
   return usual;
 }
 
@@ -119,7 +118,7 @@ function journalOf(
   // directory.
   if (isShared && hasJournal(wanted)) return wanted;
   if (same(cookie.journalDir, former) && !isShared && !hasJournal(wanted)) {
-    config.foundData(
+    config.warnWithError(
       `${config.named(key)}, but this bookie's journal is in ${former}, where an earlier release put it: using ` +
         `that. Stop the bookie, and move the journal's files to ${wanted}.`,
     );

@@ -3,20 +3,19 @@ import type { NodeLimits } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
 import { segmentHeaderBytes } from "../../core/storage/format/format.ts";
 import { defaultGroup, defaultPeers } from "../base/defaults.ts";
-import { peerListAllowed } from "../base/peer-list.ts";
+import type { Rule, RulesOf } from "../config/rules.ts";
+import {
+  nodePath,
+  nodePem,
+  optional,
+  peerList,
+  textThat,
+  trueOrFalse,
+  wholeNumber,
+} from "../config/rules.ts";
+import { logRules } from "../config/service-keys.ts";
 
 type LimitName = keyof NodeLimits & string;
-
-/** The allowed values of a key; `config-value.ts` checks them. */
-export type ConfigRule =
-  | { readonly kind: "integer"; readonly min: number; readonly max: number; readonly multipleOf: number }
-  | { readonly kind: "flag" }
-  | { readonly kind: "word"; readonly words: readonly string[] }
-  | { readonly kind: "pattern"; readonly pattern: RegExp }
-  | { readonly kind: "path" }
-  /** A PEM file: its path, or its text, because secrets are often passed in environment variables. */
-  | { readonly kind: "pem" }
-  | { readonly kind: "peers" };
 
 /** One configuration key: its sources, its allowed values and its description. */
 export interface ConfigKey {
@@ -28,22 +27,27 @@ export interface ConfigKey {
   readonly fallback: string | undefined;
   /** The allowed values, in words. */
   readonly allowed: string;
-  readonly rule: ConfigRule;
+  readonly rule: Rule<unknown>;
   readonly doc: string;
   /** The core limit that this key sets, and the factor from the key's unit to the limit's. */
   readonly limit?: { readonly name: LimitName; readonly scale: number };
 }
 
-function integer(min: number, max: number, multipleOf = 1): Pick<ConfigKey, "rule" | "allowed"> {
-  const kind = multipleOf === 1 ? "a whole number" : `a multiple of ${multipleOf}`;
-  return { rule: { kind: "integer", min, max, multipleOf }, allowed: `${kind} from ${min} to ${max}` };
-}
+const host = (fallback: string): Rule<string> =>
+  textThat(/^[A-Za-z0-9.:_-]{1,253}$/, "a host name or an address", fallback);
 
-const flag: Pick<ConfigKey, "rule" | "allowed"> = { rule: { kind: "flag" }, allowed: "true or false" };
-
-const host: Pick<ConfigKey, "rule" | "allowed"> = {
-  rule: { kind: "pattern", pattern: /^[A-Za-z0-9.:_-]{1,253}$/ },
-  allowed: "a host name or an address",
+const selfId: Rule<string | undefined> = {
+  ...optional(
+    textThat(
+      /^[A-Za-z0-9][A-Za-z0-9._]{0,31}$/,
+      "an id in dLegerPeers: 1 to 32 letters, digits, '.' or '_', starting with a letter or digit",
+    ),
+  ),
+  explain: (text) =>
+    text.includes("-")
+      ? 'A node id cannot contain "-", which separates the id from the host in dLegerPeers. ' +
+        'Use letters, digits, "." and "_" in both keys, as in node_1.'
+      : undefined,
 };
 
 const certificateAllowed =
@@ -58,17 +62,22 @@ function words(key: string): string[] {
     .map((word) => word.toLowerCase());
 }
 
-type KeyOptions = Pick<ConfigKey, "doc" | "rule" | "allowed"> &
-  Partial<Pick<ConfigKey, "fallback" | "flag" | "env" | "limit">>;
+interface KeyOptions<T> extends Partial<Pick<ConfigKey, "flag" | "env" | "limit">> {
+  readonly rule: Rule<T>;
+  readonly doc: string;
+}
 
-function define(key: string, options: KeyOptions): ConfigKey {
+function define(key: string, options: KeyOptions<unknown>): ConfigKey {
   const parts = words(key);
+  const { flag = parts.join("-"), env = `QUORUMLOG_${parts.join("_").toUpperCase()}`, rule } = options;
   return {
-    fallback: undefined,
-    flag: parts.join("-"),
-    env: `QUORUMLOG_${parts.join("_").toUpperCase()}`,
     ...options,
     key,
+    flag,
+    env,
+    fallback: String(rule.fallback ?? "") || undefined,
+    allowed: rule.allowed,
+    rule: { ...rule, sources: `file, variable ${env} or flag --${flag}` },
   };
 }
 
@@ -76,7 +85,7 @@ function define(key: string, options: KeyOptions): ConfigKey {
 function limit(
   name: LimitName,
   unit: "Ms" | "Bytes" | "",
-  range: [min: number, max: number, multipleOf?: number],
+  [min, max, multipleOf]: [min: number, max: number, multipleOf?: number],
   doc: string,
 ): ConfigKey {
   const scale = unit === "Ms" ? 1_000 : 1;
@@ -84,117 +93,123 @@ function limit(
   const timed = /^(.*?)(Min|Max)?$/.exec(name);
   const key = named[name] ?? (unit === "Ms" ? `${timed?.[1]}Ms${timed?.[2] ?? ""}` : name);
   return define(key, {
-    ...integer(...range),
+    rule: wholeNumber(min, max, defaultLimits[name] / scale, multipleOf),
     doc,
-    fallback: String(defaultLimits[name] / scale),
     limit: { name, scale },
   });
 }
 
 const mebi = 1_024 * 1_024;
 
-const identityKeys: readonly ConfigKey[] = [
-  define("dLegerGroup", {
-    rule: { kind: "pattern", pattern: /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/ },
-    allowed: "1 to 64 letters, digits, '.', '_' or '-', starting with a letter or digit",
-    fallback: defaultGroup,
+/** The types of the keys that do not set a limit. */
+export interface NodeValues {
+  dLegerGroup: string;
+  dLegerPeers: string;
+  dLegerSelfId: string | undefined;
+  storePathRootDir: string;
+  listenHost: string | undefined;
+  httpPort: number | undefined;
+  httpHost: string;
+  tlsCert: string;
+  tlsKey: string;
+  tlsCa: string;
+  tlsClientAuth: boolean;
+  allowInsecure: boolean;
+  bootstrap: boolean;
+  join: boolean;
+  readOnly: boolean;
+  retentionHours: number;
+  retentionBytes: number;
+  logLevel: string;
+  stopTimeoutMs: number;
+}
+
+const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]> } = {
+  dLegerGroup: {
+    rule: textThat(
+      /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/,
+      "1 to 64 letters, digits, '.', '_' or '-', starting with a letter or digit",
+      defaultGroup,
+    ),
     doc: "The Raft group this node belongs to.",
-  }),
-  define("dLegerPeers", {
-    rule: { kind: "peers" },
-    allowed: peerListAllowed,
-    fallback: defaultPeers,
+  },
+  dLegerPeers: {
+    rule: peerList(defaultPeers),
     // Not QUORUMLOG_PEERS, which lists the nodes that clients contact and must never change the voters.
     env: "QUORUMLOG_VOTERS",
     doc: "All voters of the group, this node included, and where each listens for peers and clients.",
-  }),
-  define("dLegerSelfId", {
-    rule: { kind: "pattern", pattern: /^[A-Za-z0-9][A-Za-z0-9._]{0,31}$/ },
-    allowed: "one of the ids in dLegerPeers",
+  },
+  dLegerSelfId: {
+    rule: selfId,
     doc: "This node's id in dLegerPeers.",
-  }),
-  define("storePathRootDir", {
-    rule: { kind: "path" },
-    allowed: "a path, relative to the working directory or absolute",
+  },
+  storePathRootDir: {
+    rule: nodePath("a path, relative to the working directory or absolute"),
     flag: "data",
     doc: "The node's data directory. By default `data/` and its id.",
-  }),
-  define("listenHost", {
-    ...host,
+  },
+  listenHost: {
+    rule: optional(host("")),
     doc: "The address to listen on for peers and clients, if it differs from the node's host in dLegerPeers. 0.0.0.0 listens on all interfaces.",
-  }),
-  define("httpPort", {
-    ...integer(1, 65_535),
+  },
+  httpPort: {
+    rule: optional(wholeNumber(1, 65_535, 0)),
     doc: "The port for health checks and metrics. By default the node's port in dLegerPeers plus 1000.",
-  }),
-  define("httpHost", {
-    ...host,
-    fallback: "127.0.0.1",
+  },
+  httpHost: {
+    rule: host("127.0.0.1"),
     doc: "The address for health checks and metrics.",
-  }),
-  define("tlsCert", {
-    rule: { kind: "pem" },
-    allowed: certificateAllowed,
+  },
+  tlsCert: {
+    rule: nodePem(certificateAllowed),
     doc: "The node's certificate. When it is set, peers and clients must use TLS 1.3. Requires tlsKey and tlsCa.",
-  }),
-  define("tlsKey", {
-    rule: { kind: "pem" },
-    allowed: "a PEM file with the private key of tlsCert, without a passphrase",
+  },
+  tlsKey: {
+    rule: nodePem("a PEM file with the private key of tlsCert, without a passphrase"),
     doc: "The private key of the node's certificate.",
-  }),
-  define("tlsCa", {
-    rule: { kind: "pem" },
-    allowed: "a PEM file with one or more CA certificates",
+  },
+  tlsCa: {
+    rule: nodePem("a PEM file with one or more CA certificates"),
     doc: "The CAs that signed the certificates of nodes and clients.",
-  }),
-  define("tlsClientAuth", {
-    ...flag,
-    fallback: "true",
+  },
+  tlsClientAuth: {
+    rule: trueOrFalse(true),
     doc: "Require client certificates, whose roles determine what a client may do. With false, a client without a certificate may append and read. Nodes always authenticate each other.",
-  }),
-  define("allowInsecure", {
-    ...flag,
-    fallback: "false",
+  },
+  allowInsecure: {
+    rule: trueOrFalse(false),
     doc: "Allow listening on a non-loopback address without tlsCert, and so without encryption or authentication.",
-  }),
-  define("bootstrap", {
-    ...flag,
-    fallback: "false",
+  },
+  bootstrap: {
+    rule: trueOrFalse(false),
     doc: "Create a new group from an empty directory without waiting for every voter. Use it once, and never for a voter that lost its disk.",
-  }),
-  define("join", {
-    ...flag,
-    fallback: "false",
+  },
+  join: {
+    rule: trueOrFalse(false),
     doc: "With an empty directory, wait to be added to a group (`quorumlog log add`) instead of creating one.",
-  }),
-  define("readOnly", {
-    ...flag,
-    fallback: "false",
+  },
+  readOnly: {
+    rule: trueOrFalse(false),
     flag: "readonly",
     doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as complete.",
-  }),
-  define("retentionHours", {
-    ...integer(0, 1_000_000),
-    fallback: "0",
+  },
+  retentionHours: {
+    rule: wholeNumber(0, 1_000_000, 0),
     doc: "Delete segments older than this, oldest first. 0 disables time-based retention. The leader's setting applies.",
-  }),
-  define("retentionBytes", {
-    ...integer(0, Number.MAX_SAFE_INTEGER),
-    fallback: "0",
+  },
+  retentionBytes: {
+    rule: wholeNumber(0, Number.MAX_SAFE_INTEGER, 0),
     doc: "Delete the oldest segments when the log exceeds this size. 0 disables size-based retention. The leader's setting applies.",
-  }),
-  define("logLevel", {
-    rule: { kind: "word", words: ["trace", "debug", "info", "warn", "error", "silent"] },
-    allowed: "trace, debug, info, warn, error or silent",
-    fallback: "info",
+  },
+  logLevel: {
+    rule: logRules.logLevel,
     doc: "The lowest level that is logged.",
-  }),
-  define("stopTimeoutMs", {
-    ...integer(100, 600_000),
-    fallback: "5000",
+  },
+  stopTimeoutMs: {
+    rule: wholeNumber(100, 600_000, 5_000),
     doc: "How long a graceful shutdown (leadership transfer, final sync) may take before the process exits anyway.",
-  }),
-];
+  },
+};
 
 const limitKeys: readonly ConfigKey[] = [
   limit("heartbeatInterval", "Ms", [1, 60_000], "Interval between a leader's heartbeats."),
@@ -340,7 +355,17 @@ const limitKeys: readonly ConfigKey[] = [
 ];
 
 /** All keys, in documentation order. */
-export const configKeys: readonly ConfigKey[] = [...identityKeys, ...limitKeys];
+export const configKeys: readonly ConfigKey[] = [
+  ...Object.entries(nodeKeys).map(([key, options]) => define(key, options)),
+  ...limitKeys,
+];
+
+/** The keys of the limits are derived from their names, so they are not typed individually. */
+export type NodeConfigValues = NodeValues & { [limitKey: string]: unknown };
+
+export const nodeRules = Object.fromEntries(
+  configKeys.map(({ key, rule }) => [key, rule]),
+) as RulesOf<NodeConfigValues>;
 
 /** Keys of a RocketMQ broker's file that apply only to a broker. They cause a warning, not an error. */
 export const brokerKeys: ReadonlySet<string> = new Set([

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
+import { namesIn } from "../base/read-file.ts";
 
 /** Our files, within dataLogDir. */
 export const ownDirectory = "quorumlog";
@@ -36,15 +37,6 @@ export function refuseUnaccountedData({
       `${former} holds this server's data, but dataLogDir (${dataLogDir}) is empty`,
       `Remove the key dataLogDir, or move ${former} into ${dataLogDir}`,
     );
-}
-
-/** A directory that cannot be listed is reported when the server opens it. */
-function namesIn(directory: string): readonly string[] {
-  try {
-    return fs.readdirSync(directory);
-  } catch {
-    return [];
-  }
 }
 
 function refusal(problem: string, remedy: string): LogError {

@@ -1,23 +1,22 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { nodeId } from "../../core/base/brand.ts";
-import { LogError } from "../../core/base/errors.ts";
 import type { Address } from "../../core/io/network.ts";
 import { fourLetterWords } from "../../core/metadata/codes.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { isHost, joinAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
-import { ApacheConfig } from "../config/apache-config.ts";
-import { anyDirectory, anyText, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
-import { tlsRules } from "../config/apache-tls.ts";
+import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
-import { exposureOf } from "../config/exposure.ts";
+import { checkExposure } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
+import type { ConfigReader } from "../config/reader.ts";
+import type { ValuesOf } from "../config/rules.ts";
+import { anyText, apachePath, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
-import type { ServerTls } from "../log/config.ts";
-import type { TlsSetting } from "../tls/tls-files.ts";
-import { readTls } from "../tls/tls-files.ts";
+import { readServerTls, tlsRules } from "../config/tls-settings.ts";
+import type { ServerTls } from "../tls/tls-files.ts";
 
 /** The supported settings of a ZooKeeper configuration file. */
 export interface ZookeeperConfig extends ServiceSettings {
@@ -54,8 +53,8 @@ export interface ZookeeperServer extends PeerAddress {
 }
 
 const rules = {
-  dataDir: anyDirectory,
-  dataLogDir: anyDirectory,
+  dataDir: apachePath("a directory"),
+  dataLogDir: apachePath("a directory"),
   clientPort: wholeNumber(1, 65_535, 2_181),
   clientPortAddress: anyText("127.0.0.1"),
   secureClientPort: wholeNumber(1, 65_535, -1),
@@ -67,17 +66,17 @@ const rules = {
   maxCnxns: wholeNumber(0, 1_000_000, 0),
   minSessionTimeout: wholeNumber(-1, 86_400_000, -1),
   maxSessionTimeout: wholeNumber(-1, 86_400_000, -1),
-  "server.N": anyText(""),
-  standaloneEnabled: { ...trueOrFalse, fallback: "true" },
+  "server.N": anyText(),
+  standaloneEnabled: trueOrFalse(true),
   "4lw.commands.whitelist": anyText("srvr"),
-  extendedTypesEnabled: trueOrFalse,
-  "DigestAuthenticationProvider.superDigest": anyText(""),
+  extendedTypesEnabled: trueOrFalse(false),
+  "DigestAuthenticationProvider.superDigest": anyText(),
   ...tlsRules,
   ...logRules,
   ...httpRules,
 };
 
-type Config = ApacheConfig<keyof typeof rules>;
+type Config = ConfigReader<ValuesOf<typeof rules>>;
 
 /** The keys that a metadata server honours. */
 export const metadataKeys: readonly string[] = Object.keys(rules);
@@ -95,21 +94,24 @@ const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, "");
  * @throws LogError bad-configuration, with one line per problem.
  */
 export function loadZookeeperConfig(file: string, environment: Environment = process.env): ZookeeperConfig {
-  const config: Config = new ApacheConfig(file, rules, zookeeperKeys, environment);
-  const dataDir = config.value("dataDir");
-  if (!config.has("dataDir")) config.wrong("dataDir", "a directory");
+  const config = readApacheConfig(file, rules, zookeeperKeys, environment);
+  const dataDir = config.get("dataDir");
+  if (!config.has("dataDir")) config.missing("dataDir");
   const servers = serversOf(config);
   const serverId = serverIdOf(config, dataDir, servers);
   const own = servers.find(({ id }) => id === serverId);
-  const tls = tlsOf(config, own);
-  const tickMs = config.number("tickTime");
-  const [low, high] = [config.number("minSessionTimeout"), config.number("maxSessionTimeout")];
+  const tls = readServerTls(config, {
+    owners: own === undefined ? [] : [{ node: own.node, host: own.host, dials: true }],
+    listeners: servers.map(({ id, host }) => ({ key: `server.${id}`, host })),
+  });
+  const tickMs = config.get("tickTime");
+  const [low, high] = [config.get("minSessionTimeout"), config.get("maxSessionTimeout")];
   const sessionTimeoutMsMin = low === -1 ? 2 * tickMs : low;
   const sessionTimeoutMsMax = high === -1 ? 20 * tickMs : high;
   if (sessionTimeoutMsMin > sessionTimeoutMsMax)
     config.wrong("minSessionTimeout", "at most maxSessionTimeout");
   const words = config
-    .value("4lw.commands.whitelist")
+    .get("4lw.commands.whitelist")
     .split(",")
     .map((word) => word.trim());
   const loaded: ZookeeperConfig = {
@@ -121,25 +123,24 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     tickMs,
     sessionTimeoutMsMin,
     sessionTimeoutMsMax,
-    initLimit: config.number("initLimit"),
-    syncLimit: config.number("syncLimit"),
-    connectionsPerAddressMax: config.number("maxClientCnxns"),
-    connectionsMax: config.number("maxCnxns"),
-    extendedTypes: config.flag("extendedTypesEnabled"),
-    superDigest: config.value("DigestAuthenticationProvider.superDigest"),
+    initLimit: config.get("initLimit"),
+    syncLimit: config.get("syncLimit"),
+    connectionsPerAddressMax: config.get("maxClientCnxns"),
+    connectionsMax: config.get("maxCnxns"),
+    extendedTypes: config.get("extendedTypesEnabled"),
+    superDigest: config.get("DigestAuthenticationProvider.superDigest"),
     words: new Set(words.includes("*") ? fourLetterWords : words),
     serverId,
     servers,
     warnings: config.warnings,
   };
-  for (const { host } of servers) checkExposure(config, "server.N", host, tls !== undefined);
   config.check();
   return loaded;
 }
 
 /** All data is in `dataLogDir`, so adding that key later would start the server with an empty tree. */
 function dataLogDirOf(config: Config, dataDir: string): string {
-  const dataLogDir = config.value("dataLogDir") || dataDir;
+  const dataLogDir = config.get("dataLogDir") || dataDir;
   const [before, now] = [dataDir, dataLogDir].map((one) => path.join(one, "quorumlog")) as [string, string];
   if (dataDir !== "" && fs.existsSync(path.join(before, "metadata")) && !fs.existsSync(now))
     config.refuse(
@@ -161,9 +162,7 @@ function serversOf(config: Config): readonly ZookeeperServer[] {
         ? undefined
         : { host: clientHost && unbracketed(clientHost), port: Number(clientPort) };
     if (/:observer\b/i.test(value))
-      config.problems.push(
-        `${config.named(key)}. Observers are not supported: remove ":observer", or the server.`,
-      );
+      config.problem(`${config.named(key)}. Observers are not supported: remove ":observer", or the server.`);
     else if (id < 1 || id > 255 || !isHost(host) || !isPort(Number(port)) || !isPort(client?.port ?? 1))
       config.wrong(key, "server.N=host:port:port or host:port:port;clientPort, with N from 1 to 255");
     else if (servers.some((server) => server.id === id)) config.wrong(key, `one line for server ${id}`);
@@ -171,8 +170,8 @@ function serversOf(config: Config): readonly ZookeeperServer[] {
       servers.push({ id, host, client, node: nodeId(`zk${id}`), address: joinAddress(host, Number(port)) });
   }
   if (![0, 1, 3, 5, 7].includes(lines.length))
-    config.problems.push(`there are ${lines.length} server.N lines; allowed: none, 1, 3, 5 or 7`);
-  if (!config.flag("standaloneEnabled") && lines.length === 0)
+    config.problem(`there are ${lines.length} server.N lines; allowed: none, 1, 3, 5 or 7`);
+  if (!config.get("standaloneEnabled") && lines.length === 0)
     config.refuse(
       "standaloneEnabled",
       "Without server.N lines this server would run alone. Add one for each member, or remove this line.",
@@ -214,61 +213,25 @@ function listenersOf(
     listeners.push({ address: plainAddressOf(config, own), secure: false });
   if (!secure) return listeners;
   if (!hasTls) config.wrong("secureClientPort", "only together with tlsCert, tlsKey and tlsCa");
-  const address = joinAddress(config.value("secureClientPortAddress"), config.number("secureClientPort"));
+  const address = joinAddress(config.get("secureClientPortAddress"), config.get("secureClientPort"));
   return [...listeners, { address, secure: true }];
 }
 
 /** From `clientPort` and `clientPortAddress`, or from the end of this server's own line; where both are set, they must agree. */
 function plainAddressOf(config: Config, own: ZookeeperServer | undefined): Address {
   const line = `server.${own?.id}`;
-  const { host: named, port = config.number("clientPort") } = own?.client ?? {};
-  if (config.has("clientPort") && port !== config.number("clientPort"))
+  const { host: named, port = config.get("clientPort") } = own?.client ?? {};
+  if (config.has("clientPort") && port !== config.get("clientPort"))
     config.refuse("clientPort", `The line ${line} names port ${port}. Remove one of the two.`);
   const isWildcard = named === "0.0.0.0" || named === "::";
-  let [key, host] = ["clientPortAddress", config.value("clientPortAddress")];
+  let [key, host] = ["clientPortAddress", config.get("clientPortAddress")];
   if (config.has("clientPortAddress")) {
     if (named !== undefined && !isWildcard && named !== host)
       config.refuse("clientPortAddress", `The line ${line} names ${named}. Remove one of the two.`);
-  } else if (isWildcard && !config.flag("allowInsecure"))
+  } else if (isWildcard && !config.get("allowInsecure"))
     // ZooKeeper writes the wildcard into these lines itself, so it does not show an intent to serve other machines.
-    config.warnings.push(
-      `${line} names ${named} for clients: listening on ${host} only, until allowInsecure=true`,
-    );
+    config.warn(`${line} names ${named} for clients: listening on ${host} only, until allowInsecure=true`);
   else if (named !== undefined) [key, host] = [line, named];
-  checkExposure(config, key, host, false);
+  checkExposure(config, { key, host }, false);
   return joinAddress(host, port);
-}
-
-function tlsOf(config: Config, own: ZookeeperServer | undefined): ServerTls | undefined {
-  const keys = ["tlsCert", "tlsKey", "tlsCa"] as const;
-  const setting = (key: (typeof keys)[number]): TlsSetting => ({
-    key,
-    value: config.value(key),
-    origin: config.origin(key),
-  });
-  const clientAuth = config.flag("tlsClientAuth");
-  const missing = keys.filter((key) => !config.has(key));
-  if (missing.length === keys.length) return undefined;
-  for (const key of missing)
-    config.wrong(key, "a PEM file, because tlsCert, tlsKey and tlsCa must be set together");
-  if (missing.length > 0) return undefined;
-  try {
-    const settings = { ca: setting("tlsCa"), own: { cert: setting("tlsCert"), key: setting("tlsKey") } };
-    return {
-      material: readTls(settings, own && { node: own.node, host: own.host, dials: true }),
-      clientAuth,
-    };
-  } catch (error) {
-    if (!(error instanceof LogError)) throw error;
-    config.problems.push(error.message);
-    return undefined;
-  }
-}
-
-function checkExposure(config: Config, key: string, host: string, hasTls: boolean): void {
-  const exposure = exposureOf({ key, host, hasTls, allowInsecure: config.flag("allowInsecure") });
-  if (exposure?.allowed !== undefined)
-    config.problems.push(`${key} has ${host}; allowed: ${exposure.allowed}`);
-  else if (exposure !== undefined && !config.warnings.includes(exposure.warning))
-    config.warnings.push(exposure.warning);
 }

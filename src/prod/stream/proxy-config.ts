@@ -1,14 +1,14 @@
 import { mebibyte, second } from "../../core/base/units.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
-import { ApacheConfig } from "../config/apache-config.ts";
-import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/apache-rules.ts";
-import { readServerTls, tlsRules } from "../config/apache-tls.ts";
+import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
 import { KeyClassifier } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
+import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
-import type { ServerTls } from "../log/config.ts";
+import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
+import type { ServerTls } from "../tls/tls-files.ts";
 
 /**
  * The settings of a write proxy's configuration file. Its namespace, ports and shard come from the command
@@ -48,7 +48,7 @@ const rules = {
   logSegmentRetentionHours: retentionHours,
   "retention-size": retentionHours,
   bpsHardServiceLimit: anyText("-1"),
-  explicitTruncationByApp: trueOrFalse,
+  explicitTruncationByApp: trueOrFalse(false),
   zkSessionTimeoutSeconds: wholeNumber(1, 600, 10),
   listenHost: hostName("127.0.0.1"),
   ...tlsRules,
@@ -73,11 +73,11 @@ function misspeltVariables(environment: Environment): readonly string[] {
 
 /** @throws LogError bad-configuration, with one line per problem. */
 export function loadProxySettings(file: string, environment: Environment = process.env): ProxySettings {
-  const config = new ApacheConfig(file, rules, distributedlogKeys, environment);
+  const config = readApacheConfig(file, rules, distributedlogKeys, environment);
   config.problems.push(...misspeltVariables(environment));
   const retentionKey = config.either("logSegmentRetentionHours", "retention-size");
-  const hours = config.number(retentionKey);
-  const truncatedOnly = config.flag("explicitTruncationByApp");
+  const hours = config.get(retentionKey);
+  const truncatedOnly = config.get("explicitTruncationByApp");
   // Earlier releases ignored this key and kept 72 hours, and DistributedLog's sample file says 4. An upgrade must not delete data.
   if (retentionKey === "retention-size" && hours > 0 && hours < defaultRetentionHours && !truncatedOnly)
     config.refuse(
@@ -85,29 +85,28 @@ export function loadProxySettings(file: string, environment: Environment = proce
       `That would delete segments that earlier releases kept for ${defaultRetentionHours} hours. ` +
         `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${defaultRetentionHours}`,
     );
-  const minutes = config.number(config.either("logSegmentRollingMinutes", "rolling-interval"));
-  const rateLimit = config.value("bpsHardServiceLimit");
-  if (rateLimit === sampleRateLimit)
-    config.warnings.push(`bpsHardServiceLimit has no effect. ${noRateLimits}`);
+  const minutes = config.get(config.either("logSegmentRollingMinutes", "rolling-interval"));
+  const rateLimit = config.get("bpsHardServiceLimit");
+  if (rateLimit === sampleRateLimit) config.warn(`bpsHardServiceLimit has no effect. ${noRateLimits}`);
   else if (rateLimit !== "-1") config.refuse("bpsHardServiceLimit", noRateLimits);
   const streams: StreamConfig = {
     ...defaultStreamConfig,
-    ensembleSize: config.number(config.either("bkcEnsembleSize", "ensemble-size")),
-    writeQuorumSize: config.number(config.either("bkcWriteQuorumSize", "write-quorum-size")),
-    ackQuorumSize: config.number(config.either("bkcAckQuorumSize", "ack-quorum-size")),
-    segmentBytesMax: config.number("maxLogSegmentBytes"),
+    ensembleSize: config.get(config.either("bkcEnsembleSize", "ensemble-size")),
+    writeQuorumSize: config.get(config.either("bkcWriteQuorumSize", "write-quorum-size")),
+    ackQuorumSize: config.get(config.either("bkcAckQuorumSize", "ack-quorum-size")),
+    segmentBytesMax: config.get("maxLogSegmentBytes"),
     segmentSpan: (minutes > 0 ? minutes : 1_000_000) * minute,
     retention: { span: hours > 0 ? hours * 60 * minute : undefined, truncatedOnly },
   };
   if (streams.ensembleSize < streams.writeQuorumSize || streams.writeQuorumSize < streams.ackQuorumSize)
-    config.problems.push(
+    config.problem(
       `${file}: the ensemble size is ${streams.ensembleSize}, the write quorum ${streams.writeQuorumSize} and the ack quorum ${streams.ackQuorumSize}; ` +
         "allowed: ensemble size >= write quorum >= ack quorum",
     );
-  const host = config.value("listenHost");
-  const tls = readServerTls(config, { file, dials: false, places: [{ key: "listenHost", host }] });
-  const zkTimeoutMs = config.number("zkSessionTimeoutSeconds") * 1_000;
-  const logLevel = config.value("logLevel");
+  const host = config.get("listenHost");
+  const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, false));
+  const zkTimeoutMs = config.get("zkSessionTimeoutSeconds") * 1_000;
+  const logLevel = config.get("logLevel");
   config.check();
   return { streams, host, tls, zkTimeoutMs, logLevel, warnings: config.warnings };
 }

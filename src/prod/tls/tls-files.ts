@@ -36,6 +36,12 @@ export interface TlsMaterial {
   readonly key: string | undefined;
 }
 
+/** A server's TLS settings. */
+export interface ServerTls {
+  readonly material: TlsMaterial;
+  readonly clientAuth: boolean;
+}
+
 const fileBytesMax = 1_024 * 1_024;
 const chainMax = 8;
 const renew = "renew it (quorumlog certs --renew), or correct this machine's clock";

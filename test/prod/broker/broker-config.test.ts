@@ -22,9 +22,9 @@ describe("the configuration of a broker", () => {
     ...["## must be unique", "dLegerSelfId=n0", "sendMessageThreadPoolNums=16"],
   ];
 
-  it("takes the guide's file without a word", () => {
+  it("accepts the guide's file, and names its one key that has no effect", () => {
     const { warnings, peers, commitLog, port, cluster } = load(...guide);
-    expect(warnings).to.deep.equal([]);
+    expect(warnings).to.deep.equal(["these keys have no effect here: sendMessageThreadPoolNums"]);
     expect([peers.length, commitLog, port, cluster]).to.deep.equal([
       3,
       "/tmp/rmqstore/node00/commitlog",
@@ -35,7 +35,7 @@ describe("the configuration of a broker", () => {
 
   it("says what it leaves out, and what does not fit together", () => {
     expect(load(...guide, "flushDiskType=ASYNC_FLUSH", "dLegerGroup=Other").warnings.join("\n"))
-      .to.contain("have no effect here: flushDiskType")
+      .to.contain("have no effect here: sendMessageThreadPoolNums, flushDiskType")
       .and.to.contain("dLegerGroup is Other");
     expect(() => load(...guide, "dLegerSelfId=n7")).to.throw(
       "dLegerSelfId is n7; allowed: one of dLegerPeers",
@@ -47,8 +47,10 @@ describe("the configuration of a broker", () => {
 
   it("serves others than this machine only when somebody allows it, at each of its ports", () => {
     const beyond = "dLegerPeers=n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911";
-    expect(() => load(...guide, beyond)).to.throw("dLegerPeers is 10.0.0.1; allowed: ");
-    expect(() => load(...guide, "brokerIP1=10.0.0.1")).to.throw("brokerIP1 is 10.0.0.1; allowed: ");
+    expect(() => load(...guide, beyond)).to.throw(/^dLegerPeers is .*Refusing to listen on 10\.0\.0\.1 /);
+    expect(() => load(...guide, "brokerIP1=10.0.0.1")).to.throw(
+      /^brokerIP1 is .*Refusing to listen on 10\.0\.0\.1 /,
+    );
     const { warnings } = load(...guide, beyond, "brokerIP1=10.0.0.1", "allowInsecure=true");
     expect(warnings.filter((one) => one.includes("without encryption"))).to.have.length(2);
   });

@@ -89,7 +89,7 @@ describe("configuration files of the Apache servers", () => {
     expect(door(...members(":participant;127.0.0.5:218"))).to.equal("127.0.0.5:2182");
     expect(door(...members(";0.0.0.0:218"))).to.equal("127.0.0.1:2182");
     expect(door(...members(";0.0.0.0:218"), "allowInsecure=true")).to.equal("0.0.0.0:2182");
-    expect(refused("metadata", ...members(";10.0.0.1:218"))).to.contain("server.2 has 10.0.0.1");
+    expect(refused("metadata", ...members(";10.0.0.1:218"))).to.contain("Refusing to listen on 10.0.0.1");
     expect(refused("metadata", ...members(";218"), "clientPort=2181")).to.contain("names port 2182");
     expect(refused("metadata", ...members(";127.0.0.5:218"), "clientPortAddress=::1")).to.contain(
       "127.0.0.5",

@@ -35,7 +35,7 @@ const tls = { "tlsCert=a": "tlsKey", "tlsKey=a": "tlsCert", "tlsCa=a": "tlsCert"
 const logging = { "logLevel=WARNING": { logLevel: "warn" } };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 /** Their effect needs other keys, and is tested with those. */
-const dependent = ["allowInsecure", "tlsClientAuth", "secureClientPortAddress", "sendMessageThreadPoolNums"];
+const dependent = ["allowInsecure", "tlsClientAuth", "secureClientPortAddress"];
 
 const servers: { readonly [server in Server]: Expected } = {
   metadata: {

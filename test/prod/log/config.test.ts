@@ -166,6 +166,17 @@ describe("configuration", () => {
     }
   });
 
+  it("names the dash as the cause when it refuses an id such as node-1", () => {
+    const flags = { dLegerSelfId: "node-1", dLegerPeers: "node-1-127.0.0.1:40911" };
+    expect(problems({ flags })).to.have.length(1);
+    expect(problems({ flags })[0]).to.contain('A node id cannot contain "-"');
+  });
+
+  it("needs neither an environment nor flags", () => {
+    expect(loadConfig({ flags: { dLegerSelfId: "n1" } }).node.self).to.equal("n1");
+    expect(loadConfig({ file: file("dLegerSelfId=n2\n") }).node.self).to.equal("n2");
+  });
+
   it("refuses an unknown key and says which one was probably meant", () => {
     const told = problems({
       file: file("dLegerSelfId=n0\ndLegerPeer=n0-127.0.0.1:1\nhttp_port=1\nzzzzzzzzzz=1\n"),
@@ -257,7 +268,7 @@ describe("configuration", () => {
     const peers = "n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911";
     const flags = { ...good, dLegerPeers: peers };
     expect(problems({ flags }).join()).to.contain(
-      "a loopback address, or any address with TLS (tlsCert, tlsKey, tlsCa) or allowInsecure=true",
+      "Use a loopback address such as 127.0.0.1, configure TLS (tlsCert, tlsKey, tlsCa), or set allowInsecure=true.",
     );
     expect(problems({ flags: { ...good, httpHost: "0.0.0.0" } }).join()).to.contain("httpHost");
     expect(load({ flags: { ...flags, allowInsecure: "true" } }).warnings.join()).to.contain(
@@ -272,7 +283,7 @@ describe("configuration", () => {
     expect([listening("0.0.0.0"), listening("::")]).to.deep.equal(["0.0.0.0:40911", "[::]:40911"]);
     expect(load({ flags: { ...flags, listenHost: "127.0.0.1" } }).warnings).to.deep.equal([]);
     expect(problems({ flags: { ...good, listenHost: "0.0.0.0" } }).join()).to.match(
-      /^listenHost is "0\.0\.0\.0" \(flag --listen-host\); allowed: a loopback address/,
+      /^listenHost is "0\.0\.0\.0" \(flag --listen-host\)\. Refusing to listen on 0\.0\.0\.0 without/,
     );
   });
 

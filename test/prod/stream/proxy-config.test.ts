@@ -30,9 +30,9 @@ describe("the configuration of a write proxy", () => {
   });
 
   it("lets others than this machine in only with TLS, or where somebody allows it", () => {
-    expect(() => load("listenHost=0.0.0.0")).to.throw("listenHost is 0.0.0.0; allowed: a loopback address");
+    expect(() => load("listenHost=0.0.0.0")).to.throw(/^listenHost is .*Refusing to listen on 0\.0\.0\.0 /);
     expect(load("listenHost=0.0.0.0\nallowInsecure=true").warnings.join()).to.contain("without encryption");
-    expect(() => load("tlsCert=a.pem")).to.throw("tlsKey and tlsCa missing");
+    expect(() => load("tlsCert=a.pem")).to.throw("tlsKey is not set, since tlsCert is given");
     expect(() => load("tlsCert=a.pem\ntlsKey=b.pem\ntlsCa=c.pem")).to.throw('tlsCa is "c.pem"');
   });
 });

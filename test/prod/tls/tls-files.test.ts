@@ -45,7 +45,7 @@ describe("the files of TLS", () => {
     const wide = files("wide", authority.node("n1", { hosts: ["0.0.0.0"] }));
     const open = { dLegerPeers: peers.replace("n1-127.0.0.1", "n1-0.0.0.0"), httpHost: "0.0.0.0" };
     expect(load({ ...wide, ...open }).warnings).to.deep.equal([]);
-    expect(problems(open)).to.match(/httpHost is "0\.0\.0\.0".*any address with TLS.*allowInsecure=true/);
+    expect(problems(open)).to.match(/httpHost is "0\.0\.0\.0".*configure TLS.*allowInsecure=true/);
   });
 
   it("a certificate for servers only, or for clients only, is refused by the missing purpose", () => {

@@ -4,7 +4,6 @@ import { expect } from "chai";
 import type { Address, Listener } from "#core/io/network";
 import type { WireProtocol } from "#core/io/wire";
 import { Turns } from "#prod/base/turn";
-import { checkExposure } from "#prod/config/exposure";
 import { listenError } from "#prod/wire/listen-error";
 import { WireAcceptor } from "#prod/wire/wire-acceptor";
 import type { WireTls } from "#prod/wire/wire-tcp";
@@ -83,14 +82,6 @@ describe("foreign protocols over TCP", () => {
     expect(await refusalOf("2181")).to.contain("not an address: 2181 (allowed: host:port)");
     const denied = Object.assign(new Error("listen EACCES"), { code: "EACCES" });
     expect(listenError("0.0.0.0:80", denied).message).to.contain("choose a port of 1024 or higher");
-  });
-
-  it("listens beyond this machine only with TLS, or when somebody allows it", () => {
-    const open = { key: "listenHost", host: "0.0.0.0", hasTls: false, allowInsecure: false };
-    expect(() => checkExposure(open)).to.throw("listenHost is 0.0.0.0; allowed: a loopback address");
-    expect(checkExposure({ ...open, allowInsecure: true })).to.contain("without encryption");
-    expect(checkExposure({ ...open, hasTls: true })).to.equal(undefined);
-    expect(checkExposure({ ...open, host: "::1" })).to.equal(undefined);
   });
 
   it("speaks TLS, with clients whose certificate it knows", async () => {

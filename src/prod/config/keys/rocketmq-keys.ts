@@ -182,7 +182,8 @@ export const rocketmqBrokerKeys: KeyTable = {
       replyThreadPoolQueueCapacity retrieveMessageFromPopRetryTopicV1 reviveAckWaitMs reviveInterval
       reviveMaxSlow reviveQueueNum reviveScanTime rocksdbCQDoubleWriteEnable sampleCountThreshold
       sampleSteps scheduleAsyncDeliverMaxPendingLimit scheduleAsyncDeliverMaxResendNum2Blocked
-      searchBcqByCacheEnable sendHeartbeatTimeoutMillis sendThreadPoolQueueCapacity serverLoadBalancerEnable
+      searchBcqByCacheEnable sendHeartbeatTimeoutMillis sendMessageThreadPoolNums
+      sendThreadPoolQueueCapacity serverLoadBalancerEnable
       shortPollingTimeMills skipPreOnline skipWhenCKRePutReachMaxTimes slaveReadEnable slaveTimeout
       splitRegistrationSize statRocksDBCQIntervalSec storeCheckpoint storePathBrokerIdentity
       storePathConsumeQueue storePathEpochFile storePathIndex storeReplyMessageEnable storeType
