@@ -130,6 +130,11 @@ export class Servers {
       await once(child, "exit");
   }
 
+  /** Sends a signal without waiting for the server to exit. */
+  signal(name: string, signal: NodeJS.Signals): void {
+    this.running.get(name)?.kill(signal);
+  }
+
   async killAll(): Promise<void> {
     await Promise.all([...this.running.keys()].map((name) => this.stop(name, "SIGKILL")));
   }

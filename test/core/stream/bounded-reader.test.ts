@@ -1,0 +1,73 @@
+import { expect } from "chai";
+import { runTask } from "#core/base/task";
+import type { Dlsn } from "#core/stream/dlsn";
+import { firstDlsn } from "#core/stream/dlsn";
+import type { ReadFrom } from "#core/stream/stream-reader";
+import { StreamReader } from "#core/stream/stream-reader";
+import { StreamWriter } from "#core/stream/stream-writer";
+import { StreamRig, smallSegments } from "./stream-rig.ts";
+
+describe("a stream reader without follow", () => {
+  let rig: StreamRig;
+  beforeEach(() => {
+    rig = new StreamRig();
+    rig.run(rig.ports().store.create("s"));
+  });
+
+  const writerOf = (ports = rig.ports()): StreamWriter =>
+    rig.ask((done) => StreamWriter.open(ports, "s", smallSegments, done));
+  /** A record is identified by its size. */
+  const append = (writer: StreamWriter, size: number): Dlsn =>
+    rig.ask((done) => writer.append(new Uint8Array(size), undefined, done));
+
+  function read(from: ReadFrom = { dlsn: firstDlsn }) {
+    const reader = new StreamReader(rig.ports(), "s", from, { follow: false });
+    const state = { reader, sizes: [] as number[], isOver: false };
+    function* all() {
+      for (let records = yield* reader.next(); records !== undefined; records = yield* reader.next())
+        state.sizes.push(...records.map(({ payload }) => payload.length));
+    }
+    runTask(all(), (error) => {
+      if (error !== undefined) throw error;
+      state.isOver = true;
+    });
+    return state;
+  }
+
+  function sizes(from?: ReadFrom): number[] {
+    const state = read(from);
+    rig.settle(() => state.isOver);
+    return state.sizes;
+  }
+
+  it("ends at once in an empty stream", () => {
+    for (const from of [undefined, "last", "end"] as const) expect(sizes(from)).to.deep.equal([]);
+  });
+
+  it("delivers a record immediately after its acknowledgement, across segments", () => {
+    const writer = writerOf();
+    const written: number[] = [];
+    for (let size = 700; size < 708; size++) {
+      const { segment } = append(writer, size);
+      written.push(size);
+      expect(sizes(size % 2 === 0 ? "last" : undefined)).to.deep.equal(size % 2 === 0 ? [size] : written);
+      expect(sizes("end")).to.deep.equal([]);
+      expect(sizes({ dlsn: { segment: segment + 1, entryId: 0, slot: 0 } })).to.deep.equal([]);
+    }
+    expect(append(writer, 1).segment).to.be.above(2);
+  });
+
+  it("waits for a record whose writer died before confirming it, until the next writer recovers it", () => {
+    const ports = rig.ports();
+    const writer = writerOf(ports);
+    for (const size of [1, 2]) append(writer, size);
+    ports.ledgers.close();
+    const state = read();
+    rig.pass(5_000_000);
+    expect(state).to.deep.include({ sizes: [1], isOver: false });
+    expect(state.reader.isAwaitingConfirmation).to.equal(true);
+    append(writerOf(), 3);
+    rig.settle(() => state.isOver);
+    expect(state.sizes).to.deep.equal([1, 2]);
+  });
+});

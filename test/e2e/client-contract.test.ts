@@ -1,0 +1,205 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import { formatDlsn, LedgerClient, LedgerFault, LogError, StreamClient, StreamFault } from "#prod/index";
+import { clientContract } from "../prod/client-contract.suite.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { projectRoot } from "../support/sources.ts";
+import { Cluster } from "./support/cluster.ts";
+import type { Ports } from "./support/servers.ts";
+import { portNames, Servers } from "./support/servers.ts";
+
+async function texts(records: AsyncIterable<{ readonly data: Uint8Array }>): Promise<string[]> {
+  const all: string[] = [];
+  for await (const { data } of records) all.push(new TextDecoder().decode(data));
+  return all;
+}
+
+const faultOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => "no error",
+    ({ code, retry }) => `${code} ${retry}`,
+  );
+
+describe("e2e: the three clients", function () {
+  this.timeout(60_000);
+  let root = "";
+  let servers: Servers;
+  let log: Cluster;
+  let streams = 0;
+
+  before(async () => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-clients-"));
+    log = await Cluster.create(1);
+    await log.startAll();
+    const free = await freePorts(portNames.length);
+    servers = new Servers(
+      projectRoot,
+      root,
+      Object.fromEntries(portNames.map((name, at) => [name, free[at]])) as Ports,
+    );
+    await servers.metadata();
+    servers.format();
+    await Promise.all([servers.bookie(), servers.proxy()]);
+  });
+  after(async () => {
+    await log?.dispose();
+    await servers?.killAll();
+    fs.rmSync(root, { recursive: true, force: true });
+  });
+
+  clientContract("LogClient", {
+    errorClass: LogError,
+    codes: { closed: "cancelled", badArgument: "bad-configuration" },
+    suspend: () => log.node("n0").child?.kill("SIGSTOP"),
+    resume: () => log.node("n0").child?.kill("SIGCONT"),
+    async open() {
+      const client = log.client();
+      return {
+        append: async (data, options) => (await client.append(data, options)).index,
+        tail: (options) => client.tail(options),
+        calls: {
+          appendBatch: (options) => client.appendBatch(["x"], options),
+          get: (options) => client.get(0, options),
+          readIndex: (options) => client.readIndex(options),
+          status: (options) => client.status("n0", options),
+          members: (options) => client.members(options),
+          trim: (options) => client.trim(0, options),
+        },
+        close: () => client.close(),
+      };
+    },
+  });
+
+  clientContract("LedgerClient", {
+    errorClass: LedgerFault,
+    codes: { closed: "client-closed", badArgument: "bad-arguments" },
+    suspend: () => servers.signal("bookie", "SIGSTOP"),
+    resume: () => servers.signal("bookie", "SIGCONT"),
+    async open() {
+      const client = new LedgerClient({ zkServers: servers.zkServers });
+      const ledger = await client.create({ ensembleSize: 1 });
+      const reader = await client.open(ledger.ledgerId, { recover: false });
+      return {
+        append: (data, options) => ledger.append(data, options),
+        tail: (options) => ledger.tail(options),
+        calls: {
+          create: (options) => client.create({ ensembleSize: 1, ...options }),
+          open: (options) => client.open(ledger.ledgerId, options),
+          delete: (options) => client.delete(ledger.ledgerId, options),
+          get: (options) => ledger.get(0, options),
+          force: (options) => ledger.force(options),
+          close: (options) => ledger.close(options),
+          update: (options) => reader.update(options),
+        },
+        close: () => client.close(),
+      };
+    },
+  });
+
+  clientContract("StreamClient", {
+    errorClass: StreamFault,
+    codes: { closed: "closed", badArgument: "bad-arguments" },
+    suspend: () => servers.signal("proxy", "SIGSTOP"),
+    resume: () => servers.signal("proxy", "SIGCONT"),
+    async open() {
+      const client = new StreamClient({ namespace: servers.namespace });
+      const stream = `contract-${streams++}`;
+      await client.create(stream);
+      return {
+        append: async (data, options) => formatDlsn(await client.append(stream, data, options)),
+        tail: (options) => client.tail(stream, options),
+        calls: {
+          create: (options) => client.create(stream, options),
+          list: (options) => client.list(options),
+          truncate: (options) => client.truncate(stream, "9:0:0", options),
+          delete: (options) => client.delete(stream, options),
+        },
+        close: () => client.close(),
+      };
+    },
+  });
+
+  it("distinguishes a read that timed out from a change that may have happened", async () => {
+    await using ledgers = new LedgerClient({ zkServers: servers.zkServers });
+    await using client = new StreamClient({ namespace: servers.namespace });
+    const { ledgerId } = await ledgers.create({ ensembleSize: 1 });
+    await client.create("slow");
+    const timeoutMs = 100;
+    servers.signal("metadata", "SIGSTOP");
+    const faults = await Promise.all(
+      [
+        client.list({ timeoutMs }),
+        client.tail("slow", { follow: false, timeoutMs }).next(),
+        ledgers.open(ledgerId, { recover: false, timeoutMs }),
+        client.delete("slow", { timeoutMs }),
+        ledgers.delete(ledgerId, { timeoutMs }),
+      ].map(faultOf),
+    );
+    servers.signal("metadata", "SIGCONT");
+    const read = "timeout later";
+    expect(faults).to.deep.equal([read, read, read, "outcome-unknown unknown", "timeout unknown"]);
+  });
+
+  describe("StreamClient", () => {
+    let client: StreamClient;
+    beforeEach(() => {
+      client = new StreamClient({ namespace: servers.namespace });
+    });
+    afterEach(() => client.close());
+
+    it("lists nested streams by their full names, and deletes each separately", async () => {
+      for (const name of ["n", "n/a", "n/b/c"]) await client.create(name);
+      await client.append("n/a", "x");
+      const listed = async () => (await client.list()).filter((name) => /^n\b/.test(name));
+      expect(await listed()).to.deep.equal(["n", "n/a", "n/b/c"]);
+      expect([await client.delete("n"), await client.delete("n/b")]).to.deep.equal([true, false]);
+      expect(await listed()).to.deep.equal(["n/a", "n/b/c"]);
+      expect(await texts(client.tail("n/a", { follow: false }))).to.deep.equal(["x"]);
+      expect([await client.delete("n/a"), await client.delete("n/b/c")]).to.deep.equal([true, true]);
+      expect(await listed()).to.deep.equal([]);
+      expect(await faultOf(client.tail("n/a", { follow: false }).next())).to.equal("no-such-stream never");
+    });
+
+    it("withdraws records that were not sent, and admits those that waited for their space", async () => {
+      await client.create("withdrawn");
+      const stop = new AbortController();
+      const large = new Uint8Array(1_000_000);
+      const filling = Array.from({ length: 70 }, () =>
+        faultOf(client.append("withdrawn", large, { signal: stop.signal })),
+      );
+      const waiting = ["a", "b"].map((data) => client.append("withdrawn", data));
+      stop.abort();
+      expect(new Set(await Promise.all(filling))).to.deep.equal(new Set(["cancelled never"]));
+      await Promise.all(waiting);
+      expect(await texts(client.tail("withdrawn", { follow: false }))).to.deep.equal(["a", "b"]);
+    });
+
+    it("keeps the released behaviour of read, except for options that would give a wrong result", async () => {
+      await client.create("released");
+      await client.append("released", "x", { label: 1 } as never);
+      expect(await texts(client.read("released", { signal: AbortSignal.abort() }))).to.deep.equal([]);
+      expect(await texts(client.read("released", { follow: false, label: 1 } as never))).to.deep.equal(["x"]);
+      for (const name of ["form", "afterDlsn", "txid", "to"])
+        expect(await faultOf(client.read("released", { [name]: 1 }).next()), name).to.equal(
+          "bad-arguments never",
+        );
+      expect(await faultOf(client.append("released", "y", { txId: 1n } as never))).to.equal(
+        "bad-arguments never",
+      );
+    });
+
+    it("truncates completed segments only, and returns how far it got", async () => {
+      await client.create("truncated");
+      await client.append("truncated", "a");
+      const second = await client.append("truncated", "b");
+      expect(formatDlsn(await client.truncate("truncated", second))).to.equal("1:0:0");
+      // A proxy that stops completes its segments.
+      await servers.stop("proxy", "SIGTERM");
+      expect(await client.truncate("truncated", formatDlsn(second))).to.deep.equal(second);
+      expect(await texts(client.tail("truncated", { follow: false }))).to.deep.equal(["b"]);
+      await servers.proxy();
+    });
+  });
+});
