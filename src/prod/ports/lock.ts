@@ -8,6 +8,10 @@ import { DiskFault } from "../../core/io/disk.ts";
 
 /** How long a killed holder may take to release the lock, while its last writes are still in the kernel. */
 const releaseMsMax = 3_000;
+/** How long a responsive contender may take to decide. It takes longer only if its disk hangs. */
+const askingMsMax = 60_000;
+/** A probe also times out when this process stalls, so a few of them prove nothing. */
+const probesMin = 5;
 const retryMs = 50;
 const responseMsMax = 250;
 /** A socket path is limited to 103 bytes on macOS and 107 on Linux. A longer one would be truncated. */
@@ -34,17 +38,19 @@ export function isLockName(name: string): boolean {
  * @throws DiskFault locked, or the file system's error.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  const giveUpAt = performance.now() + releaseMsMax;
+  const rivals = new Rivals(directory);
   for (;;) {
     const claim = await Claim.make(directory);
     try {
-      if (await claim.tryAcquire(giveUpAt)) return claim;
+      if (await claim.tryAcquire(rivals)) return claim;
     } catch (error) {
       await claim.release();
       throw error;
     }
     await claim.release();
-    await pause(retryMs);
+    // Stay away until the others are done. The contender with priority wins only once it sees no other claim.
+    do await pause(retryMs);
+    while ((await rivals.probe()).length > 0);
   }
 }
 
@@ -54,6 +60,47 @@ interface Contender {
   readonly state: "asks" | "holds" | "silent";
   /** A description for messages, such as `process 17`. */
   readonly who: string;
+}
+
+/**
+ * Watches the other contenders, and decides when to give up. Each has its own time limit: with one deadline
+ * for all, contenders on a slow machine would give up together although none of them holds the lock.
+ */
+class Rivals {
+  private readonly directory: string;
+  /** By name: since when, and for how many probes, the contender has been in its current state. */
+  private seen = new Map<string, { state: Contender["state"]; since: number; probes: number }>();
+
+  constructor(directory: string) {
+    this.directory = directory;
+  }
+
+  /**
+   * Removes the sockets of dead contenders.
+   * @returns the live ones, except `own`.
+   * @throws DiskFault locked if one holds the lock, or has been in the way for too long.
+   */
+  async probe(own?: string): Promise<Contender[]> {
+    const others: Contender[] = [];
+    for await (const [name, other] of probeAll(this.directory, own)) {
+      if (other === undefined) await fs.rm(path.join(this.directory, name), { force: true });
+      else others.push({ name, ...other });
+    }
+    const now = performance.now();
+    const before = this.seen;
+    this.seen = new Map();
+    let blocker = others.find(({ state }) => state === "holds");
+    for (const other of others) {
+      const { name, state } = other;
+      const last = before.get(name);
+      const { since, probes } = last?.state === state ? last : { since: now, probes: 0 };
+      this.seen.set(name, { state, since, probes: probes + 1 });
+      if (probes + 1 >= probesMin && now - since >= (state === "asks" ? askingMsMax : releaseMsMax))
+        blocker ??= other;
+    }
+    if (blocker !== undefined) throw new DiskFault("locked", `${this.directory} is in use by ${blocker.who}`);
+    return others;
+  }
 }
 
 class Claim implements DirectoryLock {
@@ -91,31 +138,16 @@ class Claim implements DirectoryLock {
    * @returns false if a concurrent contender has priority.
    * @throws DiskFault locked.
    */
-  async tryAcquire(giveUpAt: number): Promise<boolean> {
+  async tryAcquire(rivals: Rivals): Promise<boolean> {
     for (;;) {
-      const others = await this.others();
+      const others = await rivals.probe(this.name);
       if (others.length === 0) {
         this.state = "holds";
         return true;
       }
-      const holder = others.find(({ state }) => state === "holds");
-      if (holder !== undefined || performance.now() >= giveUpAt) {
-        const { who } = holder ?? (others[0] as Contender);
-        throw new DiskFault("locked", `${this.directory} is in use by ${who}`);
-      }
       if (others.some(({ name, state }) => state === "asks" && name < this.name)) return false;
       await pause(retryMs);
     }
-  }
-
-  /** The live contenders. Removes the sockets of dead ones. */
-  private async others(): Promise<Contender[]> {
-    const others: Contender[] = [];
-    for await (const [name, other] of probeAll(this.directory, this.name)) {
-      if (other === undefined) await fs.rm(path.join(this.directory, name), { force: true });
-      else others.push({ name, ...other });
-    }
-    return others;
   }
 
   async release(): Promise<void> {

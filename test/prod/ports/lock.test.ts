@@ -95,6 +95,22 @@ describe("the lock of a directory", () => {
     }
   });
 
+  it("waits for a slow contender that has priority, without claiming again meanwhile @slow", async () => {
+    const slow = "quorumlog-0000000000000000.lock";
+    const claims = new Set<string>();
+    const server = net.createServer((socket) => {
+      for (const name of fs.readdirSync(root)) if (name !== slow) claims.add(name);
+      socket.on("error", () => undefined).end("asks 1 elsewhere");
+    });
+    const at = path.join(path.dirname(root), "socket");
+    await once(server.listen(at), "listening");
+    fs.renameSync(at, path.join(root, slow));
+    // Longer than an unresponsive contender is given.
+    setTimeout(() => server.close(), 3_300);
+    await (await lockDirectory(root)).release();
+    expect([...claims]).to.have.length(1);
+  });
+
   it("is seen by a process that only reads, as long as somebody holds it @slow", async () => {
     await checkUnlocked(root);
     const { child } = await hold();
