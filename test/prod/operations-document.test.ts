@@ -3,6 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadConfig } from "#prod/log/config";
+import { metricsOfManual } from "../support/metrics-manual.ts";
 import { projectRoot } from "../support/sources.ts";
 
 const read = (name: string): string => fs.readFileSync(path.join(projectRoot, "docs", name), "utf8");
@@ -12,7 +13,7 @@ describe("docs/OPERATIONS.md", () => {
     const names = (text: string): string[] => [
       ...new Set([...text.matchAll(/`((?:quorumlog|process)_\w+)/g)].map(([, name = ""]) => name)),
     ];
-    const metrics = names(read("METRICS.md").replaceAll(/^(?!\| `).*$/gm, ""));
+    const metrics = metricsOfManual("log").map(({ name }) => name);
     expect(metrics.length).to.be.greaterThan(30);
     expect(names(read("OPERATIONS.md"))).to.have.members(metrics);
   });

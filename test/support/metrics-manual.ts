@@ -9,9 +9,27 @@ export interface DescribedMetric {
   readonly labels: readonly string[] | undefined;
 }
 
-/** The rows of docs/METRICS.md, sorted. */
-export function metricsOfManual(): DescribedMetric[] {
-  const manual = fs.readFileSync(path.join(projectRoot, "docs/METRICS.md"), "utf8");
+const raft = ["Process", "Disk", "Raft group", "Raft throughput", "Raft errors and connections"];
+
+/** The sections of docs/METRICS.md that describe each server. */
+const sections = {
+  log: raft,
+  metadata: [...raft, "Metadata server"],
+  broker: [...raft, "Broker"],
+  bookie: ["Process", "Disk", "Bookie"],
+  writeProxy: ["Process", "Write proxy"],
+  nameServer: ["Process", "Name server"],
+  grpcProxy: ["Process", "gRPC proxy"],
+};
+export type ServerKind = keyof typeof sections;
+
+/** The rows of docs/METRICS.md for one kind of server, sorted. */
+export function metricsOfManual(server: ServerKind = "log"): DescribedMetric[] {
+  const manual = fs
+    .readFileSync(path.join(projectRoot, "docs/METRICS.md"), "utf8")
+    .split(/^## /m)
+    .filter((section) => sections[server].includes(section.slice(0, section.indexOf("\n"))))
+    .join("\n");
   const rows = [...manual.matchAll(/^\| `(\w+)` \| (\w+) \|([^|]*)\|/gm)];
   return sorted(
     rows.map(([, name = "", type = "", labels = ""]) => ({
