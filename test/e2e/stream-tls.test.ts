@@ -75,6 +75,13 @@ describe("e2e: write proxies with TLS", function () {
     expect(`${fault}`).to.contain("does not have the role append");
   });
 
+  it("tells a plaintext client that the port uses TLS", async () => {
+    await using client = new StreamClient({ namespace });
+    const fault = await client.append("s", "three").catch((error: unknown) => error);
+    expect(fault).to.include({ code: "not-authorised", retry: "never" });
+    expect(`${fault}`).to.contain("this write proxy uses TLS");
+  });
+
   it("takes the records of a runner that has the certificates of `quorumlog log`", async () => {
     await using client = new StreamClient({ namespace });
     await client.create("generated");

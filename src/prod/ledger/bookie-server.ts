@@ -4,12 +4,14 @@ import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
+import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import type { BookieConfig } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
+import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
+import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
@@ -167,17 +169,28 @@ export class BookieServer {
     }
   }
 
-  /** @returns false if the metadata servers were lost meanwhile, so that startup must begin again. */
+  /** @returns false if the metadata was lost meanwhile or not formatted, so that startup must begin again. */
   private async startNode(metadata: ZookeeperMetadata): Promise<boolean> {
     const node = this.createNode(metadata);
     this.node = node;
     const error = await new Promise<Error | undefined>((resolve) => node.start(resolve));
     if (error === undefined) return true;
     const fault = faultOf(error, this.settings);
-    if (!isOutage(error)) throw fault;
-    this.logger.warn(`${fault.message}; starting again`);
+    // Only a bookie with an empty disk reports this. One that has data refuses to start without its cluster.
+    const isUnformatted = fault.code === "wrong-cluster" && isMetadataFault(fault.cause, "no-node");
+    if (!isUnformatted && !isOutage(error)) throw fault;
     await this.stopNode();
+    if (isUnformatted) await this.waitForCluster(metadata, fault.message);
+    else this.logger.warn(`${fault.message}; starting again`);
     return false;
+  }
+
+  private async waitForCluster(metadata: ZookeeperMetadata, why: string): Promise<void> {
+    await this.wait.until(`waiting: ${why}`, () =>
+      promisedTask(readInstanceId(metadata, this.settings.ledgersRoot)).catch((error: unknown) => {
+        throw isMetadataFault(error, "no-node") ? new LogError("unavailable", why) : error;
+      }),
+    );
   }
 
   private async stopNode(): Promise<void> {

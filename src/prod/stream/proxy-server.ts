@@ -4,12 +4,14 @@ import { assert } from "../../core/base/assert.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { runTask } from "../../core/base/task.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
+import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
 import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
 import { isRejected } from "../../core/stream/proxy-protocol.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { joinAddress } from "../base/address.ts";
+import { promisedTask } from "../base/promised.ts";
 import { widenWindows } from "../grpc/grpc-acceptor.ts";
 import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
@@ -120,7 +122,7 @@ export class ProxyServer {
   }
 
   /**
-   * Waits for the metadata servers for as long as it takes.
+   * Waits for the metadata servers and the binding of its namespace for as long as it takes.
    * @param onWaiting receives the reason if that takes long.
    * @throws LogError
    */
@@ -132,6 +134,7 @@ export class ProxyServer {
     try {
       await this.monitor.start();
       await wait.forMetadata(cluster.metadata, cluster.servers);
+      await this.waitForBinding();
       const ports = await wait.until("waiting for the metadata servers of the bookies", () => cluster.open());
       const { metadata, namespace, turns } = cluster;
       const self = joinAddress(host, proxyOptions.port);
@@ -169,6 +172,15 @@ export class ProxyServer {
       await this.stop();
       throw error;
     }
+  }
+
+  private waitForBinding(): Promise<void> {
+    const { metadata, namespace } = this.cluster;
+    const why = `no bookkeeper is bound to ${this.proxyOptions.namespace}; bind one with \`dlog admin bind\``;
+    return this.wait.until("reading the namespace's binding", async () => {
+      if ((await promisedTask(findBinding(metadata, namespace))) === undefined)
+        throw new LogError("unavailable", why);
+    });
   }
 
   describe(): string {
