@@ -6,6 +6,22 @@ const [run, use, operate, test] = ["Run servers", "Read and write", "Operate", "
 
 const commands: readonly Command[] = [
   {
+    name: "dev",
+    section: run,
+    summary: "run all services on this machine, for development",
+    load: async () => (await import("./dev/dev.ts")).devCommand,
+    syntax: async () => (await import("./dev/dev.ts")).devProgram(),
+    outlivesOutput: true,
+  },
+  {
+    name: "serve",
+    section: run,
+    summary: "run one server: log, metadata, bookie, write-proxy, broker, name-server or broker-proxy",
+    load: async () => (await import("./start/serve.ts")).serveCommand,
+    syntax: async () => (await import("./start/serve.ts")).serveProgram(),
+    outlivesOutput: true,
+  },
+  {
     name: "start",
     section: run,
     summary: "run three log nodes on this machine, or one from a configuration file",
@@ -19,6 +35,48 @@ const commands: readonly Command[] = [
     summary: "append to a log, read and follow it, show its leader, change its members",
     load: async () => logCommand,
     syntax: async () => (await import("./log/log-options.ts")).logProgram(),
+  },
+  {
+    name: "stream",
+    section: use,
+    summary: "create, list, append to, tail, truncate and delete streams",
+    load: async () => (await import("./client/stream.ts")).streamCommand,
+    syntax: async () => (await import("./client/stream.ts")).streamProgram(),
+  },
+  {
+    name: "ledger",
+    section: use,
+    summary: "create, list, read and delete ledgers; format a bookie cluster",
+    load: async () => (await import("./client/ledger.ts")).ledgerCommand,
+    syntax: async () => (await import("./client/ledger.ts")).ledgerProgram(),
+  },
+  {
+    name: "topic",
+    section: use,
+    summary: "create, list, describe, send to, tail and delete topics",
+    load: async () => (await import("./client/topic.ts")).topicCommand,
+    syntax: async () => (await import("./client/topic.ts")).topicProgram(),
+  },
+  {
+    name: "namespace",
+    section: operate,
+    summary: "create or show a namespace for streams",
+    load: async () => (await import("./client/namespace.ts")).namespaceCommand,
+    syntax: async () => (await import("./client/namespace.ts")).namespaceProgram(),
+  },
+  {
+    name: "config",
+    section: operate,
+    summary: "check a configuration file",
+    load: async () => (await import("./config/check.ts")).configCommand,
+    syntax: async () => (await import("./config/check.ts")).configProgram(),
+  },
+  {
+    name: "init",
+    section: operate,
+    summary: "create a directory with bin and conf, for Apache's deployment guides",
+    load: async () => (await import("./config/init.ts")).initCommand,
+    syntax: async () => (await import("./config/init.ts")).initProgram(),
   },
   {
     name: "certs",
@@ -40,6 +98,14 @@ const commands: readonly Command[] = [
     summary: "create a new group from one surviving node or from a backup",
     load: async () => (await import("./recover/recover.ts")).recoverCommand,
     syntax: async () => (await import("./recover/recover.ts")).recoverProgram(),
+  },
+  {
+    name: "completion",
+    section: operate,
+    summary: "print a completion script for bash, zsh or fish",
+    load: async () => async (args) =>
+      (await import("./command/completion.ts")).completionCommand(quorumlogTable, args),
+    syntax: async () => (await import("./command/completion.ts")).completionProgram(),
   },
   {
     name: "sim",

@@ -36,7 +36,7 @@ function metadataText(metadata: LedgerMetadata): string {
   return `LedgerMetadata{${fields.join(", ")}}`;
 }
 
-function metadataJson(metadata: LedgerMetadata): object {
+export function metadataJson(metadata: LedgerMetadata): object {
   const {
     creationToken: _,
     password,

@@ -1,16 +1,12 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
-import { LogError } from "../../core/base/errors.ts";
-import type { Binding } from "../../core/stream/binding.ts";
-import { createNamespace, findBinding } from "../../core/stream/binding.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { called, formatMetadata, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { Interrupt } from "../command/interrupt.ts";
-import { program, quoted, root } from "../command/invocation.ts";
+import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { defaultLedgersRoot, defaultNamespacePath } from "../client/defaults.ts";
+import { commandFrom, quoted, root } from "../command/invocation.ts";
+import { runAndReport } from "../command/report.ts";
 import { UsageError } from "../command/usage-error.ts";
-import type { LocalService } from "./local-services.ts";
-import { LocalServices } from "./local-services.ts";
+import type { LocalServices } from "../dev/local-services.ts";
+import { runLocal } from "../dev/run-local.ts";
+import { local, namespaceAt, startStreams } from "../dev/stacks.ts";
 
 const usage = `Usage: dlog local [--dir DIRECTORY] [--port PORT]
 
@@ -18,10 +14,7 @@ Runs a metadata server, three bookies and three write proxies with a bound names
   --dir   keep the data there; by default it is deleted on exit
   --port  the metadata server's port, 2181 by default; bookies use PORT+1000, proxies +2000, their metrics +3000
 `;
-const ledgers = "/messaging/bookkeeper/ledgers";
-const namespace = "/messaging/distributedlog/mynamespace";
-const members = [1, 2, 3] as const;
-const zkTimeoutMs = 10_000;
+const members = [0, 1, 2] as const;
 const [portMin, portMax] = [1_024, 62_000] as const;
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -55,127 +48,42 @@ export async function localCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(usage);
     return exitCodes.ok;
   }
-  let options: Options;
-  try {
-    options = optionsOf(args);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    process.stderr.write(`dlog local: ${error.message}\n${usage}`);
-    return exitCodes.usage;
-  }
-  const directory = options.directory ?? fs.mkdtempSync(path.join(os.tmpdir(), "dlog-local-"));
-  // Ctrl-C ends both sides of `dlog local | tee log`. A failed write must not leave services running.
-  process.stdout.on("error", () => undefined);
-  const interrupt = new Interrupt();
-  const stopRequested = new Promise<void>((resolve) => interrupt.onRequest(resolve));
-  const services = new LocalServices(
-    path.join(path.dirname(program), "dlog.js"),
-    path.join(directory, "logs"),
-    (service) =>
-      print(`${service.name} has exited; its log is in ${directory}/logs\n${restartHint(service)}`),
-  );
-  let code: number = exitCodes.ok;
-  try {
-    await Promise.race([start(services, directory, options.port), stopRequested]);
-    await stopRequested;
-    print("stopping");
-  } catch (error) {
-    if (!(error instanceof LogError)) throw error;
-    process.stderr.write(`dlog local: ${error.message}\n`);
-    code = exitCodeOf(error);
-  } finally {
-    await services.stop();
-    if (options.directory === undefined) fs.rmSync(directory, { recursive: true, force: true });
-    interrupt.release();
-  }
-  // An interrupted startup would keep waiting for the metadata server that has just stopped.
-  process.exit(code);
-}
-
-async function start(services: LocalServices, directory: string, port: number): Promise<void> {
-  const servers = `127.0.0.1:${port}`;
-  const uri = `distributedlog://${servers}${namespace}`;
-  const conf = (name: string, lines: readonly string[]): string => {
-    const file = path.join(directory, `${name}.conf`);
-    fs.writeFileSync(file, `${lines.join("\n")}\n`);
-    return file;
-  };
-  const up = async (all: readonly LocalService[]): Promise<void> => {
-    const pids = await services.start(all);
-    for (const [at, { name }] of all.entries()) print(`${name.padEnd(28)} process ${pids[at]}`);
-  };
-  print(`data and logs: ${directory}`);
-  const data = path.join(directory, "metadata");
-  fs.mkdirSync(data, { recursive: true });
-  const zookeeper = conf("zookeeper", [`dataDir=${data}`, `clientPort=${port}`, "tickTime=1000"]);
-  await up([{ name: `metadata ${servers}`, args: ["zookeeper", zookeeper] }]);
-  await prepare(servers);
-  await up(
-    members.map((n) => {
-      const bookie = path.join(directory, `bookie-${n}`);
-      const file = conf(`bookie-${n}`, [
-        `zkServers=${servers}`,
-        `zkLedgersRootPath=${ledgers}`,
-        `bookiePort=${port + 1_000 + n - 1}`,
-        "advertisedAddress=127.0.0.1",
-        `journalDirectory=${bookie}/journal`,
-        `ledgerDirectories=${bookie}/ledgers`,
-      ]);
-      return { name: `bookie 127.0.0.1:${port + 1_000 + n - 1}`, args: ["bookie", "--conf", file] };
-    }),
-  );
-  await up(
-    members.map((n) => ({
-      name: `write proxy 127.0.0.1:${port + 2_000 + n - 1}`,
-      args: ["writeproxy"],
-      environment: {
-        WP_NAMESPACE: uri,
-        WP_SHARD_ID: String(n),
-        WP_SERVICE_PORT: String(port + 2_000 + n - 1),
-        WP_STATS_PORT: String(port + 3_000 + n - 1),
-        WP_CONF_FILE: path.join(root, "conf/write_proxy.conf"),
-      },
-    })),
-  );
-  printNextSteps(servers, uri);
-}
-
-/** Formats a bookie cluster and binds a namespace to it, unless they exist from an earlier run. */
-async function prepare(servers: string): Promise<void> {
-  const binding: Binding = {
-    bkZkServers: servers,
-    bkLedgersPath: ledgers,
-    sanityCheckTxid: true,
-    encodeRegionId: false,
-    bkZkServersForReader: servers,
-    dlZkServersForWriter: servers,
-    dlZkServersForReader: servers,
-  };
-  await withMetadata({ zkServers: servers, zkTimeoutMs }, async (metadata) => {
-    if ((await settled(findBinding(metadata, namespace))) !== undefined) return;
-    for (const above of ["/messaging", "/messaging/bookkeeper"])
-      await called<string>((done) => metadata.create(above, new Uint8Array(0), "persistent", done));
-    await settled(formatMetadata(metadata, ledgers));
-    await settled(createNamespace(metadata, namespace, binding));
+  return await runAndReport("dlog local", usage, () => {
+    const { directory, port } = optionsOf(args);
+    return runLocal({
+      name: "dlog local",
+      directory,
+      start: (services, data) => start(services, data, port),
+      onExit: (_, message) => print(message),
+      onStop: () => print("stopping"),
+    });
   });
 }
 
-/** The command for a script in `bin`, from the current directory. */
-const bin = (name: string): string =>
-  process.cwd() === root ? `bin/${name}` : quoted(path.join(root, "bin", name));
-
-function restartHint({ args, environment = {} }: LocalService): string {
-  const variables = Object.entries(environment).map(([name, value]) => `${name}=${quoted(value)}`);
-  return `Start it again: ${[...variables, bin("dlog"), ...args.map(quoted)].join(" ")}`;
+async function start(services: LocalServices, directory: string, port: number): Promise<void> {
+  print(`data and logs: ${directory}`);
+  await startStreams(
+    async (some) => {
+      for (const { name, pid } of await services.start(some)) print(`${name.padEnd(28)} process ${pid}`);
+    },
+    directory,
+    {
+      metadata: port,
+      bookies: members.map((n) => port + 1_000 + n),
+      proxies: members.map((n) => [port + 2_000 + n, port + 3_000 + n]),
+    },
+  );
+  printNextSteps(local(port), namespaceAt(port));
 }
 
 function printNextSteps(servers: string, uri: string): void {
+  const [dlog, runner] = ["dlog", "runner"].map((script) => commandFrom(process.cwd(), script));
   const example = quoted(path.relative(process.cwd(), path.join(root, "dist/examples/ledger.js")));
   print(`
 Everything runs. In other terminals:
-  ${bin("dlog")} tool create -u ${uri} -r stream- -e 0-2 -f
-  ${bin("runner")} run MultiReader ${uri} stream-0,stream-1,stream-2
-  ${bin("runner")} run RecordGenerator 'zk!${servers}!${namespace}/.write_proxy' stream-0 100
-  ZK_SERVERS=${servers} LEDGERS_ROOT=${ledgers} node ${example}
+  ${dlog} tool create -u ${uri} -r stream- -e 0-2 -f
+  ${runner} run MultiReader ${uri} stream-0,stream-1,stream-2
+  ${runner} run RecordGenerator 'zk!${servers}!${defaultNamespacePath}/.write_proxy' stream-0 100
+  ZK_SERVERS=${servers} LEDGERS_ROOT=${defaultLedgersRoot} node ${example}
 Ctrl-C stops it.`);
 }

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { entryBodyBytesMax } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { whyUnreadable } from "../../prod/base/read-file.ts";
-import type { AppendSource } from "../command/client-options.ts";
+import type { AppendSource } from "../client/options.ts";
 
 /** The entry to append cannot be read. This is an input problem, not a log error. */
 export class InputError extends Error {
@@ -14,7 +14,10 @@ export class InputError extends Error {
  * Reads the entry to append.
  * @throws InputError if it cannot be read, LogError entry-too-large.
  */
-export async function readSource(source: AppendSource): Promise<Uint8Array | string> {
+export async function readSource(
+  source: AppendSource,
+  bytesMax: number = entryBodyBytesMax,
+): Promise<Uint8Array | string> {
   if (source.kind === "text") return source.text;
   const stream = inputOf(source);
   const chunks: Buffer[] = [];
@@ -24,8 +27,8 @@ export async function readSource(source: AppendSource): Promise<Uint8Array | str
       const part = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
       bytes += part.length;
       // Stop as soon as the limit is exceeded: the input may be endless.
-      if (bytes > entryBodyBytesMax) {
-        throw new LogError("entry-too-large", `the entry exceeds the limit of ${entryBodyBytesMax} bytes`);
+      if (bytes > bytesMax) {
+        throw new LogError("entry-too-large", `the entry exceeds the limit of ${bytesMax} bytes`);
       }
       chunks.push(part);
     }
@@ -52,13 +55,17 @@ const [newline, carriageReturn] = [0x0a, 0x0d];
  * The lines of an input as raw bytes, without their endings (`\n` or `\r\n`).
  * @throws InputError if it cannot be read, LogError entry-too-large.
  */
-export async function* linesOf(source: AppendSource, input: Readable): AsyncGenerator<Uint8Array> {
+export async function* linesOf(
+  source: AppendSource,
+  input: Readable,
+  bytesMax: number = entryBodyBytesMax,
+): AsyncGenerator<Uint8Array> {
   let pending: Uint8Array[] = [];
   let bytes = 0;
   let line = 1;
   const check = (length: number): void => {
-    if (length <= entryBodyBytesMax) return;
-    const text = `line ${line} exceeds the entry size limit of ${entryBodyBytesMax} bytes`;
+    if (length <= bytesMax) return;
+    const text = `line ${line} exceeds the entry size limit of ${bytesMax} bytes`;
     throw new LogError("entry-too-large", text);
   };
   const add = (part: Uint8Array): void => {

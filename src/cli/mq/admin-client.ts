@@ -17,10 +17,14 @@ export interface Route {
     readonly cluster: string;
     readonly brokerAddrs: { readonly [id: string]: string };
   }[];
-  readonly queueDatas: readonly { readonly brokerName: string; readonly readQueueNums: number }[];
+  readonly queueDatas: readonly {
+    readonly brokerName: string;
+    readonly readQueueNums: number;
+    readonly writeQueueNums: number;
+  }[];
 }
 
-interface Cluster {
+export interface Cluster {
   readonly brokerAddrTable: {
     readonly [name: string]: {
       readonly cluster: string;
@@ -111,10 +115,11 @@ function clientTls(): WireTls | undefined {
 
 /** The cluster requests that the commands share. */
 export class Admin {
-  readonly client: RemotingClient = new RemotingClient(clientTls());
+  readonly client: RemotingClient;
   private readonly nameServer: string;
 
-  constructor(nameServer: string) {
+  constructor(nameServer: string, client: RemotingClient = new RemotingClient(clientTls())) {
+    this.client = client;
     this.nameServer = nameServer;
   }
 

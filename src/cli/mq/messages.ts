@@ -10,48 +10,64 @@ import {
   propertiesOf,
   propertyOf,
 } from "../../core/broker/message.ts";
+import type { Fields } from "../../core/broker/remoting.ts";
 import { plainBody } from "../../prod/broker/message-format.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { Admin, AdminCommands, GroupWithLeader, Options } from "./admin-client.ts";
 import { columns, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
 
+export interface OutgoingMessage {
+  readonly topic: string;
+  readonly key: string | undefined;
+  readonly tag: string | undefined;
+  /** Undefined lets the broker choose. */
+  readonly queue: string | undefined;
+}
+
+/** The fields of a `sendMessageV2` request, and the unique id that they give the message. */
+export function sendRequest({ topic, key, tag, queue }: OutgoingMessage): { id: string; fields: Fields } {
+  const id = randomBytes(16).toString("hex").toUpperCase();
+  const properties = [
+    ["UNIQ_KEY", id],
+    ["KEYS", key],
+    ["TAGS", tag],
+    ["WAIT", "true"],
+  ].flatMap(([name, value]) => (value === undefined ? [] : [`${name}\u0001${value}`]));
+  const fields = {
+    a: "mqadmin",
+    b: topic,
+    c: defaultTopic,
+    d: "8",
+    e: queue ?? "-1",
+    f: "0",
+    g: String(Date.now()),
+    h: "0",
+    i: properties.join("\u0002"),
+    j: "0",
+    k: "false",
+    m: "false",
+  };
+  return { id, fields };
+}
+
 async function sendMessage(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
   const body = new TextEncoder().encode(required(options, "p"));
   const { name, address } = await admin.leaderFor(topic);
-  const unique = randomBytes(16).toString("hex").toUpperCase();
-  const properties = [
-    ["UNIQ_KEY", unique],
-    ["KEYS", options.get("k")],
-    ["TAGS", options.get("c")],
-    ["WAIT", "true"],
-  ].flatMap(([key, value]) => (value === undefined ? [] : [`${key}\u0001${value}`]));
-  const { fields } = await admin.request(
-    address,
-    requests.sendMessageV2,
-    {
-      a: "mqadmin",
-      b: topic,
-      c: defaultTopic,
-      d: "8",
-      e: options.get("i") ?? "-1",
-      f: "0",
-      g: String(Date.now()),
-      h: "0",
-      i: properties.join("\u0002"),
-      j: "0",
-      k: "false",
-      m: "false",
-    },
-    body,
-  );
+  const request = sendRequest({
+    topic,
+    key: options.get("k"),
+    tag: options.get("c"),
+    queue: options.get("i"),
+  });
+  const { fields } = await admin.request(address, requests.sendMessageV2, request.fields, body);
   print("#Broker Name                      #QID  #Send Result            #MsgId");
   print(
     columns([
       [name, 32],
       [fields["queueId"] ?? "", 4],
       ["SEND_OK", 22],
-      [unique, 0],
+      [request.id, 0],
     ]),
   );
 }
@@ -99,7 +115,7 @@ async function consumeGroup(
   return left;
 }
 
-const uniqueIdOf = (message: StoredMessage): string =>
+export const uniqueIdOf = (message: StoredMessage): string =>
   propertyOf(message.properties, propertyNames.uniqueId) ??
   messageId(message.storeHost, message.commitLogOffset);
 

@@ -3,10 +3,10 @@ import type { Admin, AdminCommands, Options } from "./admin-client.ts";
 import { clusterOption, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
 
 /** Keyed by queue. The key is itself JSON. */
-interface OffsetTable<Row> {
+export interface OffsetTable<Row> {
   readonly offsetTable: { readonly [queue: string]: Row };
 }
-interface TopicRow {
+export interface TopicRow {
   readonly minOffset: number;
   readonly maxOffset: number;
   readonly lastUpdateTimestamp: number;
@@ -17,13 +17,13 @@ interface ConsumeRow {
   readonly pullOffset: number;
   readonly lastTimestamp: number;
 }
-interface Queue {
+export interface Queue {
   readonly brokerName: string;
   readonly queueId: number;
   readonly topic: string;
 }
 
-function rowsOf<Row>(tables: readonly OffsetTable<Row>[]): readonly (Queue & Row)[] {
+export function rowsOf<Row>(tables: readonly OffsetTable<Row>[]): readonly (Queue & Row)[] {
   const rows = tables.flatMap(({ offsetTable }) =>
     Object.entries(offsetTable).map(([key, row]) => ({ ...(JSON.parse(key) as Queue), ...row })),
   );

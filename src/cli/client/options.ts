@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import { durationMs } from "./commander.ts";
+import { durationMs } from "../command/commander.ts";
 
 /** The options of every command that is a client of a service. */
 export interface ClientValues {

@@ -1,0 +1,90 @@
+import { randomUUID } from "node:crypto";
+import type { Metadata, Znode } from "../../core/io/metadata.ts";
+import { anyVersion, isMetadataFault } from "../../core/io/metadata.ts";
+import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
+import type { Binding } from "../../core/stream/binding.ts";
+import { createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
+import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { called, settled } from "../../prod/ledger/cluster-tools.ts";
+import { CommandFault } from "./fault.ts";
+
+/** The session timeout of commands that use the metadata directly. */
+export const zkTimeoutMs = 10_000;
+
+async function exists(metadata: Metadata, path: string): Promise<boolean> {
+  return (await called((done) => metadata.exists(path, done))) !== undefined;
+}
+
+export function isFormatted(metadata: Metadata, root: string): Promise<boolean> {
+  return exists(metadata, `${root}/available`);
+}
+
+export function notFormatted(root: string): CommandFault {
+  const text = `there is no ledger metadata at ${root}\nCheck --root, or run \`quorumlog ledger format\`.`;
+  return new CommandFault("not-formatted", text);
+}
+
+/**
+ * Creates the metadata of a bookie cluster, with the parents of its root. It never erases anything.
+ * @returns false if it already existed.
+ */
+export async function ensureFormatted(metadata: Metadata, root: string): Promise<boolean> {
+  if (await isFormatted(metadata, root)) return false;
+  const unless = (code: "node-exists" | "no-node") => (error: unknown) => {
+    if (!isMetadataFault(error, code)) throw error;
+  };
+  for (let end = root.indexOf("/", 1); end !== -1; end = root.indexOf("/", end + 1))
+    await called<string>((done) =>
+      metadata.create(root.slice(0, end), new Uint8Array(0), "persistent", done),
+    ).catch(unless("node-exists"));
+  try {
+    // DistributedLog's guide creates an empty root by hand. A root with children cannot be removed.
+    await called<void>((done) => metadata.remove(root, anyVersion, done)).catch(unless("no-node"));
+    await settled(formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() }));
+    return true;
+  } catch (error) {
+    if (!isMetadataFault(error, "not-empty") && !isMetadataFault(error, "node-exists")) throw error;
+    // Another client may have formatted it meanwhile.
+    if (await isFormatted(metadata, root)) return false;
+    throw new CommandFault("not-empty", `${root} holds other data; choose another --root`);
+  }
+}
+
+/**
+ * Creates a namespace whose streams are stored in a bookie cluster.
+ * @returns false if it was already bound to that cluster. @throws CommandFault if it is bound to another.
+ */
+export async function ensureNamespace(
+  metadata: Metadata,
+  { servers, path }: NamespaceUri,
+  ledgers: { readonly servers: string; readonly root: string },
+): Promise<boolean> {
+  const bound = await settled(findBinding(metadata, path));
+  if (bound !== undefined) {
+    const { bkZkServers, bkLedgersPath } = bound.binding;
+    const isSame = bkZkServers === ledgers.servers && bkLedgersPath === ledgers.root;
+    if (isSame && (await exists(metadata, path))) return false;
+    // Streams may exist under an inherited binding too, and would lose their ledgers.
+    if (await exists(metadata, path))
+      throw new CommandFault(
+        "already-bound",
+        `${path} is bound to the ledgers at ${bkZkServers}${bkLedgersPath}; \`dlog admin bind\` changes a binding`,
+      );
+  }
+  const binding: Binding = {
+    bkZkServers: ledgers.servers,
+    bkLedgersPath: ledgers.root,
+    sanityCheckTxid: true,
+    encodeRegionId: false,
+    bkZkServersForReader: ledgers.servers,
+    dlZkServersForWriter: servers,
+    dlZkServersForReader: servers,
+  };
+  if (!(await exists(metadata, path))) await settled(createNamespace(metadata, path, binding));
+  else {
+    const { data, stat } = await called<Znode>((done) => metadata.get(path, done));
+    if (data.length > 0) throw new CommandFault("not-empty", `${path} holds other data; choose another path`);
+    await called((done) => metadata.set(path, encodeBinding(binding), stat.version, done));
+  }
+  return true;
+}

@@ -1,0 +1,153 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
+import { looseJson } from "../../core/broker/loose-json.ts";
+import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
+import { RemotingClient } from "../../prod/broker/remoting-client.ts";
+import type { Cluster, Route } from "../mq/admin-client.ts";
+import type { OffsetTable, TopicRow } from "../mq/topics.ts";
+import { rowsOf } from "../mq/topics.ts";
+import { CommandFault } from "./fault.ts";
+import type { ClientRun } from "./run.ts";
+import { readClientTls } from "./tls.ts";
+
+/** A queue of a topic, with its offsets and the leader of its broker group. */
+export interface TopicQueue extends TopicRow {
+  readonly brokerName: string;
+  readonly queueId: number;
+  readonly leader: string;
+}
+
+export interface Leader {
+  readonly brokerName: string;
+  readonly cluster: string;
+  readonly address: string;
+}
+
+const pollMs = 100;
+
+/** Responses that mean that the request had no effect and would fail again. */
+const refusals: ReadonlyMap<number, string> = new Map([
+  [responseCodes.noTopic, "no-such-topic"],
+  [responseCodes.illegalMessage, "bad-arguments"],
+  [responseCodes.forbidden, "not-authorised"],
+  [responseCodes.unknownRequest, "unsupported"],
+]);
+
+const jsonOf = <T>({ body }: RemotingCommand): T => looseJson<T>(new TextDecoder().decode(body));
+
+/** The requests of `quorumlog topic` to a name server and its brokers. Failures are `CommandFault`s or `LogError`s. */
+export class TopicClient {
+  private readonly run: ClientRun;
+  private readonly nameServer: string;
+  private readonly client: RemotingClient;
+
+  constructor(run: ClientRun, nameServer: string) {
+    this.run = run;
+    this.nameServer = nameServer;
+    this.client = new RemotingClient(run.tls && { material: readClientTls(run.tls), clientAuth: false });
+  }
+
+  /** @param options `accepted` lists the response codes other than success that the caller handles. */
+  async request(
+    effect: "reads" | "writes",
+    address: string,
+    code: number,
+    fields: Fields,
+    { body, accepted = [] }: { readonly body?: Uint8Array; readonly accepted?: readonly number[] } = {},
+  ): Promise<RemotingCommand> {
+    const sent = this.client.send(address, code, fields, body, this.run.timeoutMs).catch((error: unknown) => {
+      // A read has no outcome to be unsure about.
+      throw effect === "reads" ? new CommandFault("unavailable", (error as Error).message, "later") : error;
+    });
+    const response = await this.run.limit(effect, sent);
+    if (response.code === responseCodes.success || accepted.includes(response.code)) return response;
+    const remark = response.remark ?? `${address} returned code ${response.code}`;
+    const refusal = refusals.get(response.code);
+    if (refusal !== undefined) throw new CommandFault(refusal, remark);
+    throw new CommandFault("unavailable", remark, effect === "writes" ? "unknown" : "later");
+  }
+
+  async topics(): Promise<readonly string[]> {
+    const response = await this.request("reads", this.nameServer, requests.getAllTopics, {});
+    return [...jsonOf<{ topicList: readonly string[] }>(response).topicList].sort();
+  }
+
+  /** @returns undefined if the topic does not exist. */
+  async route(topic: string): Promise<Route | undefined> {
+    const options = { accepted: [responseCodes.noTopic] };
+    const response = await this.request(
+      "reads",
+      this.nameServer,
+      requests.getRouteOfTopic,
+      { topic },
+      options,
+    );
+    return response.code === responseCodes.success ? jsonOf<Route>(response) : undefined;
+  }
+
+  /** The leaders of the groups that host a topic. It waits for an election in progress. */
+  leadersOfTopic(topic: string): Promise<readonly Leader[]> {
+    return this.leaders(async () => {
+      const route = await this.route(topic);
+      if (route !== undefined) return route.brokerDatas;
+      // The name server learns the topics from the leaders, so it cannot know of any during an election.
+      await this.leadersOfCluster(undefined);
+      const again = await this.route(topic);
+      if (again !== undefined) return again.brokerDatas;
+      const text = `topic ${topic} does not exist\nCreate it with \`quorumlog topic create ${topic}\`.`;
+      throw new CommandFault("no-such-topic", text);
+    });
+  }
+
+  /** The leaders of a cluster's groups, or of all groups. It waits for an election in progress. */
+  leadersOfCluster(cluster: string | undefined): Promise<readonly Leader[]> {
+    return this.leaders(async () => {
+      const response = await this.request("reads", this.nameServer, requests.getClusterInfo, {});
+      const all = Object.values(jsonOf<Cluster>(response).brokerAddrTable);
+      const groups = all.filter((group) => cluster === undefined || group.cluster === cluster);
+      if (groups.length > 0 || all.length === 0) return groups;
+      const known = [...new Set(all.map((group) => group.cluster))].join(", ");
+      throw new CommandFault("no-such-cluster", `there is no cluster ${cluster}; available: ${known}`);
+    });
+  }
+
+  private async leaders(find: () => Promise<Route["brokerDatas"]>): Promise<readonly Leader[]> {
+    let leaders: readonly Leader[] = [];
+    await this.until("a broker group has no leader, or no broker is registered", "later", async () => {
+      const groups = await find();
+      leaders = groups.flatMap(({ brokerName, cluster, brokerAddrs: { "0": address } }) =>
+        address === undefined ? [] : [{ brokerName, cluster, address }],
+      );
+      return groups.length > 0 && leaders.length === groups.length;
+    });
+    return leaders;
+  }
+
+  /** Polls within the time limit. @throws CommandFault unavailable, with `failure` as its message. */
+  async until(failure: string, retry: "later" | "unknown", holds: () => Promise<boolean>): Promise<void> {
+    const deadline = performance.now() + this.run.timeoutMs;
+    while (!(await holds())) {
+      if (performance.now() >= deadline) throw new CommandFault("unavailable", failure, retry);
+      await pause(pollMs);
+    }
+  }
+
+  async queues(topic: string): Promise<readonly TopicQueue[]> {
+    const queues: TopicQueue[] = [];
+    for (const { address } of await this.leadersOfTopic(topic)) {
+      const response = await this.request("reads", address, requests.getTopicStats, { topic });
+      for (const row of rowsOf([jsonOf<OffsetTable<TopicRow>>(response)]))
+        queues.push({ ...row, leader: address });
+    }
+    return queues;
+  }
+
+  /** Removes a deleted topic's route. Ours forgets it automatically; Apache's name server needs the request. */
+  async forget(topic: string): Promise<void> {
+    await this.request("writes", this.nameServer, requests.deleteTopicInNameService, { topic });
+  }
+
+  close(): Promise<void> {
+    return this.client.close();
+  }
+}

@@ -1,0 +1,231 @@
+import { Argument, Command, Option } from "commander";
+import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core/broker/codes.ts";
+import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
+import { propertyOf } from "../../core/broker/message.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { plainBody } from "../../prod/broker/message-format.ts";
+import type { Finish } from "../command/commander.ts";
+import { matching, runActions, wholeNumber } from "../command/commander.ts";
+import { dataFields } from "../log/log-output.ts";
+import { sendRequest, uniqueIdOf } from "../mq/messages.ts";
+import { serverList } from "./addresses.ts";
+import { appendLines, readItem } from "./append-each.ts";
+import { defaultNameServer } from "./defaults.ts";
+import { CommandFault } from "./fault.ts";
+import type { AppendSource, SourceValues } from "./options.ts";
+import { sourceOf, withClientOptions, withSourceOptions, withTlsOptions } from "./options.ts";
+import { dataText, tableText } from "./output.ts";
+import type { ClientRun } from "./run.ts";
+import { exitCodesHelp, runClient } from "./run.ts";
+import type { Leader } from "./topic-client.ts";
+import { TopicClient } from "./topic-client.ts";
+import { TopicReader } from "./topic-reader.ts";
+
+interface CreateValues {
+  readonly queues: number;
+  readonly cluster?: string;
+}
+
+interface SendValues extends SourceValues {
+  readonly key?: string;
+  readonly tag?: string;
+  readonly queue?: number;
+}
+
+interface TailValues {
+  readonly last?: number;
+  readonly count?: number;
+  readonly follow?: boolean;
+}
+
+/** `quorumlog topic`. @returns the exit code. */
+export function topicCommand(args: readonly string[]): Promise<number> {
+  return runActions(topicProgram, args);
+}
+
+export function topicProgram(finish: Finish = () => undefined): Command {
+  const program = new Command("quorumlog topic")
+    .description("A topic is a set of message queues on brokers, for RocketMQ's clients.")
+    .addHelpText("after", exitCodesHelp);
+  const define = (name: string, summary: string): Command => {
+    const nameServer = new Option("--name-server <list>", "the name servers")
+      .default(defaultNameServer)
+      .env("NAMESRV_ADDR")
+      .argParser((text) => (text.trim() === "" ? defaultNameServer : serverList(";")(text)));
+    return withTlsOptions(
+      withClientOptions(program.command(name).description(summary).addOption(nameServer)),
+    );
+  };
+  const topicName = matching(topicNameRule, "1 to 127 letters, digits and the characters _ - % |");
+  const named = (name: string, summary: string): Command =>
+    define(name, summary).addArgument(new Argument("<name>", "the topic").argParser(topicName));
+  const property = matching(/^\P{Cc}{1,1000}$/u, "1 to 1000 characters, without control characters");
+  const act = async (
+    command: Command,
+    work: (run: ClientRun, client: TopicClient) => Promise<void>,
+  ): Promise<void> => finish(await runClient(command, (run) => withClient(run, command, work)));
+
+  named("create", "Create a topic. An existing one is not changed.")
+    .option("--queues <n>", "the number of queues in each broker group", wholeNumber(1, queuesMax), 8)
+    .option("--cluster <name>", "the broker cluster; needed only if there are several")
+    .action((topic: string, values: CreateValues, command: Command) =>
+      act(command, (run, client) => create(run, client, topic, values)),
+    );
+  define("list", "List the topics.")
+    .option("--all", "include retry topics, dead-letter topics and the template TBW102")
+    .action(({ all = false }: { all?: boolean }, command: Command) =>
+      act(command, async (run, client) => {
+        await client.leadersOfCluster(undefined);
+        for (const topic of await client.topics())
+          if (all || (topic !== defaultTopic && !/^%(RETRY|DLQ)%/.test(topic)))
+            await run.print({ topic }, escapeControls(topic));
+      }),
+    );
+  named("describe", "Show a topic's queues, their offsets and their leaders.").action(
+    (topic: string, _, command: Command) => act(command, (run, client) => describe(run, client, topic)),
+  );
+  withSourceOptions(named("send", "Send a message, or many with --lines."), "message")
+    .option("--key <text>", "a key by which to find it", property)
+    .option("--tag <text>", "a tag by which consumers filter", property)
+    .option("--queue <n>", "the queue (default: the broker chooses)", wholeNumber(0, queueIdMax))
+    .action((topic: string, text: string | undefined, values: SendValues, command: Command) => {
+      const source = sourceOf(text, values, command);
+      return act(command, (run, client) => send(run, client, topic, source, values));
+    });
+  named("tail", "Read the messages of all queues, oldest first. No consumer group's offset is changed.")
+    .alias("consume")
+    .option("-n, --last <n>", "begin with the last n messages", wholeNumber(0))
+    .option("--count <n>", "stop after n messages", wholeNumber(1))
+    .option("-f, --follow", "wait for new messages")
+    .action((topic: string, values: TailValues, command: Command) =>
+      act(command, (run, client) => tail(run, client, topic, values)),
+    );
+  named("delete", "Delete a topic with all its messages.")
+    .option("-y, --yes", "do not ask for confirmation")
+    .action((topic: string, _, command: Command) =>
+      act(command, (run, client) => remove(run, client, topic)),
+    );
+  return program;
+}
+
+async function withClient(
+  run: ClientRun,
+  command: Command,
+  work: (run: ClientRun, client: TopicClient) => Promise<void>,
+): Promise<void> {
+  const servers = command.opts<{ nameServer: string }>().nameServer.split(";");
+  const client = new TopicClient(run, await run.reach(servers, "name server", "--name-server"));
+  try {
+    await work(run, client);
+  } finally {
+    await client.close();
+  }
+}
+
+async function create(
+  run: ClientRun,
+  client: TopicClient,
+  topic: string,
+  values: CreateValues,
+): Promise<void> {
+  const leaders = await client.leadersOfCluster(values.cluster);
+  const clusters = [...new Set(leaders.map(({ cluster }) => cluster))];
+  if (clusters.length > 1)
+    throw new CommandFault("bad-arguments", `choose a cluster with --cluster: ${clusters.join(", ")}`);
+  const missing = async (): Promise<readonly Leader[]> => {
+    const hosts = (await client.route(topic))?.brokerDatas ?? [];
+    return leaders.filter((leader) => !hosts.some(({ brokerName }) => brokerName === leader.brokerName));
+  };
+  const queues = String(values.queues);
+  const fields = { topic, readQueueNums: queues, writeQueueNums: queues, perm: "6" };
+  const targets = await missing();
+  for (const { address } of targets) await client.request("writes", address, requests.createTopic, fields);
+  // The next command looks the topic up, so wait until the brokers have registered it.
+  await client.until("the name server has not learned of the topic", "unknown", async () => {
+    return (await missing()).length === 0;
+  });
+  const created = targets.length > 0;
+  await run.print({ topic, created }, created ? `created ${topic}` : `${topic} already exists`);
+}
+
+async function describe(run: ClientRun, client: TopicClient, topic: string): Promise<void> {
+  const queues = (await client.queues(topic)).map((one) => ({
+    broker: one.brokerName,
+    queue: one.queueId,
+    minOffset: one.minOffset,
+    maxOffset: one.maxOffset,
+    messages: one.maxOffset - one.minOffset,
+    leader: one.leader,
+  }));
+  const head = ["broker", "queue", "first offset", "next offset", "messages", "leader"];
+  await run.print({ topic, queues }, tableText(head, queues.map(Object.values)));
+}
+
+async function send(
+  run: ClientRun,
+  client: TopicClient,
+  topic: string,
+  source: AppendSource,
+  { key, tag, queue, lines }: SendValues,
+): Promise<void> {
+  const single = lines === true ? undefined : await readItem(run, source);
+  const leaders = await client.leadersOfTopic(topic);
+  // One group receives the whole input, so that it keeps its order. A given queue is always the same group's.
+  const sorted = [...leaders].sort((a, b) => (a.brokerName < b.brokerName ? -1 : 1));
+  const leader = sorted[queue === undefined ? Math.floor(Math.random() * sorted.length) : 0] as Leader;
+  const route = await client.route(topic);
+  const queues = route?.queueDatas.find(({ brokerName }) => brokerName === leader.brokerName)?.writeQueueNums;
+  if (queue !== undefined && queues !== undefined && queue >= queues)
+    throw new CommandFault(
+      "bad-arguments",
+      `--queue is ${queue}, but ${topic} has queues 0 to ${queues - 1}`,
+    );
+  const one = async (body: Uint8Array): Promise<{ id: string; queue: number; offset: number }> => {
+    const { id, fields } = sendRequest({ topic, key, tag, queue: queue?.toString() });
+    const response = await client.request("writes", leader.address, requests.sendMessageV2, fields, { body });
+    return { id, queue: Number(response.fields["queueId"]), offset: Number(response.fields["queueOffset"]) };
+  };
+  if (single === undefined) {
+    const { count } = await appendLines(run, source, "messages", one);
+    return await run.print({ topic, messages: count }, `sent ${count} messages`);
+  }
+  const sent = await one(single);
+  await run.print(
+    { topic, broker: leader.brokerName, ...sent },
+    `sent to queue ${sent.queue} of ${leader.brokerName} at offset ${sent.offset}`,
+  );
+}
+
+async function tail(run: ClientRun, client: TopicClient, topic: string, values: TailValues): Promise<void> {
+  const reader = new TopicReader(client, topic);
+  const notify = (text: string): void => void process.stderr.write(`${escapeControls(text)}\n`);
+  const parts = [reader.stored(values.last), ...(values.follow === true ? [reader.follow(notify)] : [])];
+  let left = values.count ?? Number.POSITIVE_INFINITY;
+  for (const part of parts)
+    for await (const { brokerName: broker, message } of part) {
+      const { queue, queueOffset: offset, storedAt, properties } = message;
+      const key = propertyOf(properties, propertyNames.keys);
+      const tag = propertyOf(properties, propertyNames.tag);
+      const body = plainBody(message);
+      await run.print(
+        { broker, queue, offset, id: uniqueIdOf(message), storedAt, key, tag, ...dataFields(body) },
+        `${`${queue}:${offset}`.padEnd(10)}  ${dataText(body)}`,
+      );
+      left -= 1;
+      if (left === 0) return;
+    }
+}
+
+async function remove(run: ClientRun, client: TopicClient, topic: string): Promise<void> {
+  if (topic === defaultTopic)
+    throw new CommandFault("bad-arguments", `${topic} is the template for new topics and cannot be deleted`);
+  const leaders = await client.leadersOfTopic(topic);
+  await run.confirm(`Delete topic ${topic} with all its messages?`);
+  for (const { address } of leaders)
+    await client.request("writes", address, requests.deleteTopicInBroker, { topic });
+  await client.forget(topic);
+  await client.until("the name server still lists the topic", "unknown", async () => {
+    return (await client.route(topic)) === undefined;
+  });
+  await run.print({ topic, deleted: true }, `deleted ${topic}`);
+}

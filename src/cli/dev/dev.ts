@@ -1,0 +1,186 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { Argument, Command } from "commander";
+import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { CommandFault, faultExitCode, faultReport } from "../client/fault.ts";
+import { tableText } from "../client/output.ts";
+import { runCommander, wholeNumber } from "../command/commander.ts";
+import { commandFrom, quoted } from "../command/invocation.ts";
+import type { LocalServices, RunningService } from "./local-services.ts";
+import type { DevPorts, StackName } from "./ports.ts";
+import { devPorts, isFree, portCount, portsOf, stackNames } from "./ports.ts";
+import { runLocal } from "./run-local.ts";
+import type { StartServices } from "./stacks.ts";
+import { local, namespaceAt, peerList, startBrokers, startLog, startStreams } from "./stacks.ts";
+
+interface Values {
+  readonly data?: string;
+  readonly basePort?: number;
+  readonly json?: boolean;
+}
+
+const name = "quorumlog dev";
+const [basePortMin, basePortMax] = [1_024, 65_536 - portCount] as const;
+/** Records the ports of a data directory: the stored group members and bookie ids contain them. */
+const portsFile = "dev.json";
+
+const closing = `
+  log      three log nodes on ports 40911 to 40913, with HTTP on 41911 to 41913
+  streams  a metadata server (2181), three bookies (3181 to 3183), a write proxy (4181, HTTP 5181) and a namespace
+  brokers  a name server (9876), three brokers (30911, 30921, 30931, each with the next port) and a gRPC proxy (8081)
+
+Each server is a process that listens on 127.0.0.1. The other commands use these ports by default.
+
+Exit codes: 0 stopped by Ctrl-C or SIGTERM, 1 every server died, 64 usage, 69 a port is in use or a server did not
+start, 78 the data directory cannot be used.`;
+
+export function devProgram(): Command {
+  return new Command(name)
+    .description("Run services on this machine, for development, until Ctrl-C.")
+    .addArgument(new Argument("[services...]", "what to run (default: all)").choices(stackNames))
+    .option(
+      "--data <directory>",
+      "keep the data and logs here (default: a directory that is deleted on exit)",
+    )
+    .option(
+      "--base-port <n>",
+      `use this port and the next ${portCount - 1} instead of the usual ones`,
+      wholeNumber(basePortMin, basePortMax),
+    )
+    .option("--json", 'print events as JSON, one per line: "ready", "exited", "stopping"')
+    .addHelpText("after", closing);
+}
+
+/** `quorumlog dev`. Exits the process once everything has stopped. @returns the exit code if nothing was started. */
+export async function devCommand(args: readonly string[]): Promise<number> {
+  const program = devProgram();
+  const code = runCommander(program, args);
+  if (code !== undefined) return code;
+  const { data, basePort: wanted, json = false } = program.opts<Values>();
+  const stacks = stackNames.filter((one) => program.args.length === 0 || program.args.includes(one));
+  const kept = data === undefined ? undefined : path.resolve(data);
+  let basePort: number | undefined;
+  try {
+    basePort = kept === undefined ? wanted : basePortFor(kept, wanted);
+    await checkPorts(devPorts(basePort), stacks);
+  } catch (error) {
+    if (!(error instanceof CommandFault)) throw error;
+    process.stderr.write(faultReport(name, error, json));
+    return error.code === "port-in-use" ? exitCodes.unavailable : faultExitCode(error);
+  }
+  const ports = devPorts(basePort);
+  const print = (event: object, text: string): void =>
+    void process.stdout.write(`${json ? JSON.stringify(event) : text}\n`);
+  return await runLocal({
+    name,
+    directory: kept,
+    async start(services, directory) {
+      fs.writeFileSync(
+        path.join(directory, portsFile),
+        `${JSON.stringify({ basePort: basePort ?? null })}\n`,
+      );
+      if (!json) process.stderr.write(`starting ${stacks.join(", ")} in ${directory}\n`);
+      const running = await startStacks(services, directory, ports, stacks);
+      const environment = environmentOf(ports, stacks);
+      const rows = running.map(({ role, address, pid }) => [role, address, pid]);
+      const lifetime = kept === undefined ? " (deleted on exit; --data keeps it)" : "";
+      const text = [
+        tableText(["role", "address", "pid"], rows),
+        `Data and logs: ${directory}${lifetime}`,
+        `\nWhat to type next, in another terminal:`,
+        ...nextSteps(stacks, basePort === undefined ? {} : environment).map((line) => `  ${line}`),
+        "Ctrl-C stops everything.",
+      ];
+      print({ event: "ready", data: directory, services: running.map(shown), environment }, text.join("\n"));
+    },
+    onExit: (service, message) => print({ event: "exited", ...shown(service) }, message),
+    onStop: () => print({ event: "stopping" }, "stopping"),
+  });
+}
+
+function shown({ role, address, pid, log }: RunningService): object {
+  return { role, address, pid, log };
+}
+
+/** The base port that a data directory was created with, or else the wanted one. @throws CommandFault */
+function basePortFor(directory: string, wanted: number | undefined): number | undefined {
+  const file = path.join(directory, portsFile);
+  if (!fs.existsSync(file)) return wanted;
+  let stored: unknown;
+  try {
+    stored = (JSON.parse(fs.readFileSync(file, "utf8")) as { basePort?: unknown }).basePort;
+  } catch {
+    // Reported below.
+  }
+  const isPort = Number.isInteger(stored) && Number(stored) >= basePortMin && Number(stored) <= basePortMax;
+  if (stored !== null && !isPort)
+    throw new CommandFault("bad-configuration", `${file} is unreadable or corrupt; use another --data`);
+  const basePort = isPort ? Number(stored) : undefined;
+  if (wanted === undefined || wanted === basePort) return basePort;
+  const created = basePort === undefined ? "the usual ports" : `--base-port ${basePort}`;
+  throw new CommandFault(
+    "bad-configuration",
+    `${directory} was created with ${created}, and its data refers to them\nOmit --base-port, or use another --data.`,
+  );
+}
+
+/** @throws CommandFault that names every busy port. */
+async function checkPorts(ports: DevPorts, stacks: readonly StackName[]): Promise<void> {
+  const busy: string[] = [];
+  for (const stack of stacks) {
+    const taken: number[] = [];
+    for (const port of portsOf(ports, stack)) if (!(await isFree(port))) taken.push(port);
+    if (taken.length > 0) busy.push(`${taken.join(", ")} (${stack})`);
+  }
+  if (busy.length === 0) return;
+  const advice = "Stop the program that uses them, or choose other ports, as in --base-port 20000.";
+  throw new CommandFault("port-in-use", `these ports are in use: ${busy.join("; ")}\n${advice}`, "later");
+}
+
+async function startStacks(
+  services: LocalServices,
+  directory: string,
+  ports: DevPorts,
+  stacks: readonly StackName[],
+): Promise<readonly RunningService[]> {
+  const starters: { readonly [stack in StackName]: (start: StartServices) => Promise<void> } = {
+    log: (start) => startLog(start, directory, ports.log),
+    streams: (start) => startStreams(start, directory, ports.streams),
+    brokers: (start) => startBrokers(start, directory, ports.brokers),
+  };
+  const started = stacks.map(async (stack) => {
+    const running: RunningService[] = [];
+    await starters[stack](async (some) => void running.push(...(await services.start(some))));
+    return running;
+  });
+  return (await Promise.all(started)).flat();
+}
+
+/** The variables that point the other commands at these services. */
+function environmentOf(ports: DevPorts, stacks: readonly StackName[]): { readonly [name: string]: string } {
+  const { metadata } = ports.streams;
+  const variables = {
+    log: { QUORUMLOG_PEERS: peerList(ports.log.map(([port]) => port)) },
+    streams: { QUORUMLOG_METADATA: local(metadata), QUORUMLOG_NAMESPACE: namespaceAt(metadata) },
+    brokers: { NAMESRV_ADDR: local(ports.brokers.nameServer) },
+  };
+  return Object.fromEntries(stacks.flatMap((stack) => Object.entries(variables[stack])));
+}
+
+function nextSteps(stacks: readonly StackName[], variables: { readonly [name: string]: string }): string[] {
+  const steps = {
+    log: ["log append hello", "log tail"],
+    streams: [
+      "stream create orders",
+      "stream append orders hello",
+      "stream tail orders",
+      "ledger create hello",
+    ],
+    brokers: ["topic create events", "topic send events hello", "topic tail events"],
+  };
+  const command = commandFrom(process.cwd());
+  return [
+    ...Object.entries(variables).map(([variable, value]) => `export ${variable}=${quoted(value)}`),
+    ...stacks.flatMap((stack) => steps[stack].map((step) => `${command} ${step}`)),
+  ];
+}

@@ -1,0 +1,110 @@
+import type { ChildProcess } from "node:child_process";
+import { spawn } from "node:child_process";
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { LogError } from "../../core/base/errors.ts";
+import { logFileVariable } from "../../prod/service/log-file.ts";
+import type { ServerMessage } from "../../prod/service/server-message.ts";
+import { program } from "../command/invocation.ts";
+import type { Role } from "../config/roles.ts";
+import { boundVariable } from "../dlog/service-log.ts";
+
+export interface LocalService {
+  readonly role: Role;
+  readonly address: string;
+  /** The display name: `bookie 127.0.0.1:3181`. */
+  readonly name: string;
+  /** The arguments for `quorumlog serve ROLE`. */
+  readonly args: readonly string[];
+}
+
+export interface RunningService extends LocalService {
+  readonly pid: number;
+  readonly log: string;
+}
+
+const stopMsMax = 12_000;
+/** These would override or contradict the generated configuration. */
+const configuringVariable = /^(QUORUMLOG_(?!LOG_LEVEL$)|WP_|NAMESRV_ADDR$)/;
+
+const isAlive = (child: ChildProcess): boolean =>
+  child.pid !== undefined && child.exitCode === null && child.signalCode === null;
+
+/** Local services, each in its own process, which exit with this one. */
+export class LocalServices {
+  private readonly logs: string;
+  /** The processes of each call of `start`. */
+  private readonly batches: ChildProcess[][] = [];
+  private readonly onExit: (service: RunningService, left: number) => void;
+  private isStopping = false;
+
+  /** @param onExit is called when a service exits unexpectedly, with the number that still run. */
+  constructor(logs: string, onExit: (service: RunningService, left: number) => void) {
+    this.logs = logs;
+    this.onExit = onExit;
+    fs.mkdirSync(logs, { recursive: true });
+  }
+
+  /**
+   * Starts services in parallel, and returns once all are serving. @throws LogError with the output of one
+   * that failed.
+   */
+  async start(services: readonly LocalService[]): Promise<readonly RunningService[]> {
+    if (this.isStopping) throw new LogError("unavailable", "the local cluster is stopping");
+    const batch: ChildProcess[] = [];
+    this.batches.push(batch);
+    return await Promise.all(services.map((service) => this.startOne(service, batch)));
+  }
+
+  private startOne(service: LocalService, batch: ChildProcess[]): Promise<RunningService> {
+    const log = path.join(this.logs, `${service.name.replace(/\W+/g, "-")}.log`);
+    const output = fs.openSync(log, "a");
+    const inherited = Object.entries(process.env).filter(([name]) => !configuringVariable.test(name));
+    const child = spawn(process.execPath, [program, "serve", service.role, ...service.args], {
+      // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
+      detached: true,
+      stdio: ["ignore", output, output, "ipc"],
+      env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
+    });
+    fs.closeSync(output);
+    batch.push(child);
+    const running = { ...service, pid: child.pid as number, log };
+    return new Promise((resolve, reject) => {
+      let isUp = false;
+      const fail = (why: string): void =>
+        reject(new LogError("unavailable", `${service.name} did not start:\n${why}`));
+      child.on("message", (message: ServerMessage) => {
+        if (message.type !== "started") return;
+        if (message.waits !== undefined) {
+          if (process.stderr.isTTY) process.stderr.write(`${service.name} is waiting: ${message.waits}\n`);
+          return;
+        }
+        isUp = true;
+        resolve(running);
+      });
+      child.once("error", (error) => fail(error.message));
+      child.once("exit", () => {
+        if (this.isStopping) return;
+        if (isUp) return this.onExit(running, this.batches.flat().filter(isAlive).length);
+        fail(fs.readFileSync(log, "utf8").trimEnd().split("\n").slice(-5).join("\n"));
+      });
+    });
+  }
+
+  /**
+   * Stops in reverse order: proxies need bookies to complete their segments, and bookies need metadata to
+   * deregister.
+   */
+  async stop(): Promise<void> {
+    this.isStopping = true;
+    for (const batch of [...this.batches].reverse()) await Promise.all(batch.filter(isAlive).map(stopOne));
+  }
+}
+
+async function stopOne(child: ChildProcess): Promise<void> {
+  const exited = new Promise((resolve) => child.once("exit", resolve));
+  child.kill("SIGTERM");
+  const timer = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
+  await exited;
+  clearTimeout(timer);
+}
