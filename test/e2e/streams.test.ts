@@ -147,7 +147,11 @@ describe("e2e: dlog local, and streams as a library", function () {
 
   it("says what is wrong with its options", async () => {
     const wrong = [["--port", "80"], ["--dir"], ["--prt", "2181"]];
-    const texts = ["--port is 80; allowed: 1024 to 62000", "--dir needs a value", "unknown option --prt"];
+    const texts = [
+      "--port is 80; allowed: 1024 to 62000",
+      "--dir takes a value: directory",
+      "unknown option --prt",
+    ];
     for (const [at, args] of wrong.entries()) {
       const { code, stderr } = await run(process.execPath, [dlog, "local", ...args]);
       expect(code).to.equal(64);

@@ -1,5 +1,5 @@
-import type { Retry } from "../../core/base/errors.ts";
 import { addAbortSignal } from "node:stream";
+import type { Retry } from "../../core/base/errors.ts";
 import { mebibyte } from "../../core/base/units.ts";
 import { inputOf, linesOf, readSource } from "../log/entry-source.ts";
 import { CommandFault, commandFaultOf } from "./fault.ts";

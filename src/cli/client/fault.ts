@@ -38,7 +38,11 @@ const unknownAdvice = "The outcome is unknown: check whether the command took ef
 /** What failed and why, in the form of `quorumlog log`. With `json`, the last line is for programs. */
 export function faultReport(command: string, { code, retry, message }: CommandFault, json: boolean): string {
   // The message may come from a server, so escape it.
-  const lines = [`${command}: ${code}`, ...message.split("\n").map(escapeControls), ...(retry === "unknown" ? [unknownAdvice] : [])];
+  const lines = [
+    `${command}: ${code}`,
+    ...message.split("\n").map(escapeControls),
+    ...(retry === "unknown" ? [unknownAdvice] : []),
+  ];
   const last = json ? `${escapeControls(JSON.stringify({ error: { code, retry, message } }))}\n` : "";
   return `${lines.join("\n  ")}\n${last}`;
 }

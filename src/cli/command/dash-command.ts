@@ -28,28 +28,61 @@ export function dashCommands<One extends DashCommand>(
   return Object.entries(commands).map(([name, command]) => ({
     name,
     summary: command.about,
-    load: async () => (args) => runDash(`${parent} ${name}`, command, args, (read) => run(command, read)),
+    load: async () => async (args) => {
+      const words = `${parent} ${name}`;
+      const read = parseDash(words, command, args, (parsed) => parsed);
+      if (typeof read === "number") return read;
+      return await runAndReport(words, usageOf(words, command), async () =>
+        (await run(command, read)) ? exitCodes.ok : exitCodes.failed,
+      );
+    },
   }));
 }
 
-async function runDash(
-  name: string,
-  { about, rest, options }: DashCommand,
-  args: readonly string[],
-  run: (args: DashArguments) => Promise<boolean>,
-): Promise<number> {
-  const known = [...options, helpOption];
+function usageOf(name: string, { about, rest = "", options }: DashCommand): string {
   const sentence = `${about.charAt(0).toUpperCase()}${about.slice(1)}.`;
-  const synopsis = `${name} [options] ${rest ?? ""}`.trimEnd();
-  const usage = `Usage: ${synopsis}\n\n${sentence}\n\n${describeDashOptions(known)}\n`;
-  return await runAndReport(name, usage, async () => {
-    const read = readDashOptions(known, args);
+  const synopsis = `${name} [options] ${rest}`.trimEnd();
+  return `Usage: ${synopsis}\n\n${sentence}\n\n${describeDashOptions([...options, helpOption])}\n`;
+}
+
+/**
+ * Parses a command line.
+ * @param convert checks the values. It may throw UsageError.
+ * @returns its result, or an exit code after help or a usage error.
+ */
+export function parseDash<Parsed extends object>(
+  name: string,
+  command: DashCommand,
+  args: readonly string[],
+  convert: (args: DashArguments) => Parsed,
+): Parsed | number {
+  try {
+    const read = readDashOptions([...command.options, helpOption], args);
     if (read.options.has(helpOption.short)) {
-      process.stdout.write(usage);
+      process.stdout.write(usageOf(name, command));
       return exitCodes.ok;
     }
-    if (rest === undefined && read.rest.length > 0)
+    if (command.rest === undefined && read.rest.length > 0)
       throw new UsageError(`unexpected argument: ${read.rest[0]}`);
-    return (await run(read)) ? exitCodes.ok : exitCodes.failed;
-  });
+    return convert(read);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    process.stderr.write(`${name}: ${error.message}\n${usageOf(name, command)}`);
+    return exitCodes.usage;
+  }
+}
+
+/** The value of a required option, by its short name. @throws UsageError */
+export function required(options: DashArguments["options"], name: string): string {
+  const value = options.get(name);
+  if (value === undefined) throw new UsageError(`-${name} is required`);
+  return value;
+}
+
+/** The value of an option that takes a port. @throws UsageError */
+export function portOption(options: DashArguments["options"], name: string): number | undefined {
+  const text = options.get(name);
+  if (text === undefined) return undefined;
+  if (/^\d{1,5}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw new UsageError(`-${name} is ${JSON.stringify(text)}; allowed: a port`);
 }

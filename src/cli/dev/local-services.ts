@@ -5,9 +5,9 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import type { ServerMessage } from "../../prod/service/server-message.ts";
+import { boundVariable } from "../../prod/service/server-message.ts";
 import { program } from "../command/invocation.ts";
 import type { Role } from "../config/roles.ts";
-import { boundVariable } from "../dlog/service-log.ts";
 
 export interface LocalService {
   readonly role: Role;

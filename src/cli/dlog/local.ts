@@ -1,19 +1,31 @@
 import * as path from "node:path";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { defaultLedgersRoot, defaultNamespacePath } from "../client/defaults.ts";
+import { parseDash } from "../command/dash-command.ts";
 import { commandFrom, quoted, root } from "../command/invocation.ts";
-import { runAndReport } from "../command/report.ts";
+import type { DashArguments } from "../command/options.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { LocalServices } from "../dev/local-services.ts";
 import { runLocal } from "../dev/run-local.ts";
 import { local, namespaceAt, startStreams } from "../dev/stacks.ts";
 
-const usage = `Usage: dlog local [--dir DIRECTORY] [--port PORT]
-
-Runs a metadata server, three bookies and three write proxies with a bound namespace, until Ctrl-C.
-  --dir   keep the data there; by default it is deleted on exit
-  --port  the metadata server's port, 2181 by default; bookies use PORT+1000, proxies +2000, their metrics +3000
-`;
+const syntax = {
+  about: "run a metadata server, three bookies and three write proxies with a bound namespace, until Ctrl-C",
+  options: [
+    {
+      short: "d",
+      long: "dir",
+      value: "directory",
+      about: "keep the data there; by default it is deleted on exit",
+    },
+    {
+      short: "p",
+      long: "port",
+      value: "port",
+      about:
+        "the metadata server's, 2181 by default; bookies use port+1000, proxies +2000, their metrics +3000",
+    },
+  ],
+};
 const members = [0, 1, 2] as const;
 const [portMin, portMax] = [1_024, 62_000] as const;
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -25,18 +37,12 @@ interface Options {
 }
 
 /** @throws UsageError */
-function optionsOf(args: readonly string[]): Options {
-  let [directory, port]: [string | undefined, number] = [undefined, 2_181];
-  for (let at = 0; at < args.length; at += 2) {
-    const [option, value] = [args[at], args[at + 1]];
-    if (option !== "--dir" && option !== "--port") throw new UsageError(`unknown option ${option}`);
-    if (value === undefined) throw new UsageError(`${option} needs a value`);
-    if (option === "--dir") directory = path.resolve(value);
-    else port = /^\d{4,5}$/.test(value) ? Number(value) : 0;
-    if (port < portMin || port > portMax)
-      throw new UsageError(`--port is ${value}; allowed: ${portMin} to ${portMax}`);
-  }
-  return { directory, port };
+function optionsOf({ options }: DashArguments): Options {
+  const [directory, text = "2181"] = [options.get("d"), options.get("p")];
+  const port = /^\d{4,5}$/.test(text) ? Number(text) : 0;
+  if (port < portMin || port > portMax)
+    throw new UsageError(`--port is ${text}; allowed: ${portMin} to ${portMax}`);
+  return { directory: directory === undefined ? undefined : path.resolve(directory), port };
 }
 
 /**
@@ -44,19 +50,14 @@ function optionsOf(args: readonly string[]): Options {
  * start.
  */
 export async function localCommand(args: readonly string[]): Promise<number> {
-  if (args.some((text) => ["--help", "-h", "help"].includes(text))) {
-    process.stdout.write(usage);
-    return exitCodes.ok;
-  }
-  return await runAndReport("dlog local", usage, () => {
-    const { directory, port } = optionsOf(args);
-    return runLocal({
-      name: "dlog local",
-      directory,
-      start: (services, data) => start(services, data, port),
-      onExit: (_, message) => print(message),
-      onStop: () => print("stopping"),
-    });
+  const options = parseDash("dlog local", syntax, args, optionsOf);
+  if (typeof options === "number") return options;
+  return await runLocal({
+    name: "dlog local",
+    directory: options.directory,
+    start: (services, directory) => start(services, directory, options.port),
+    onExit: (_, message) => print(message),
+    onStop: () => print("stopping"),
   });
 }
 

@@ -9,7 +9,11 @@ const usage = "Usage: dlog zookeeper <configuration file>\nAn example: conf/zook
 export async function zookeeperCommand(args: readonly string[]): Promise<number> {
   const [file = ""] = args;
   if (args.length !== 1 || file.startsWith("-")) return showUsage(usage, args);
-  return await runService("dlog zookeeper", () => {
+  return await runMetadataServer("dlog zookeeper", file);
+}
+
+export async function runMetadataServer(name: string, file: string): Promise<number> {
+  return await runService(name, () => {
     const config = loadZookeeperConfig(file);
     const { logLevel, warnings } = config;
     return { logLevel, warnings, create: (logger) => new MetadataNode(config, logger) };

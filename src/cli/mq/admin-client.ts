@@ -7,7 +7,6 @@ import { settingsOf } from "../../prod/client/tls-options.ts";
 import { readTls } from "../../prod/tls/tls-files.ts";
 import type { WireTls } from "../../prod/wire/wire-tcp.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 export type Options = DashArguments["options"];
 
@@ -61,12 +60,6 @@ export const clusterOption: DashOption = option(
   "name",
   "on all groups of this cluster; required",
 );
-
-export function required(options: Options, name: string): string {
-  const value = options.get(name);
-  if (value === undefined) throw new UsageError(`-${name} is required`);
-  return value;
-}
 
 /** Formats columns by width. A negative width aligns to the right. */
 export const columns = (cells: readonly (readonly [text: string, width: number])[], gap = "  "): string =>

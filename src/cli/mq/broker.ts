@@ -1,14 +1,21 @@
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
 import { BrokerServer } from "../../prod/broker/broker-server.ts";
-import { showUsage } from "../command/show-usage.ts";
+import { parseDash, required } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
+
+const syntax = {
+  about: "run a broker in the foreground",
+  options: [{ short: "c", long: "configFile", value: "file", about: "its configuration; required" }],
+};
 
 /** `mqbroker -c FILE`. */
 export async function brokerCommand(args: readonly string[]): Promise<number> {
-  const [flag, file, ...more] = args;
-  if (flag !== "-c" || file === undefined || more.length > 0)
-    return showUsage("Usage: mqbroker -c <configuration file>\n", args);
-  return await runService("mqbroker", () => {
+  const parsed = parseDash("mqbroker", syntax, args, ({ options }) => ({ file: required(options, "c") }));
+  return typeof parsed === "number" ? parsed : await runBroker("mqbroker", parsed.file);
+}
+
+export async function runBroker(name: string, file: string): Promise<number> {
+  return await runService(name, () => {
     const settings = loadBrokerSettings(file);
     let server: BrokerServer | undefined;
     return {

@@ -12,9 +12,10 @@ import {
 } from "../../core/broker/message.ts";
 import type { Fields } from "../../core/broker/remoting.ts";
 import { plainBody } from "../../prod/broker/message-format.ts";
+import { required } from "../command/dash-command.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { Admin, AdminCommands, GroupWithLeader, Options } from "./admin-client.ts";
-import { columns, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
+import { columns, namesrv, option, print, timeText, topicOption } from "./admin-client.ts";
 
 export interface OutgoingMessage {
   readonly topic: string;

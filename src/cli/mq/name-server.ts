@@ -1,15 +1,34 @@
 import { NameServer } from "../../prod/broker/name-server.ts";
 import { loadNameServerSettings } from "../../prod/broker/port-config.ts";
-import { showUsage } from "../command/show-usage.ts";
+import { parseDash, portOption } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
-import { effectiveSettings, optionsOf } from "./service-options.ts";
+
+const syntax = {
+  about: "run a name server in the foreground",
+  options: [
+    { short: "c", long: "configFile", value: "file", about: "its configuration" },
+    { short: "p", long: "port", value: "port", about: "overrides the file's; 9876 by default" },
+  ],
+};
+
+export interface NameServerArguments {
+  readonly config?: string | undefined;
+  readonly port?: number | undefined;
+}
 
 /** `mqnamesrv [-c FILE] [-p PORT]`. */
 export async function nameServerCommand(args: readonly string[]): Promise<number> {
-  const options = optionsOf(args, { c: /./, p: /^\d{1,5}$/ });
-  if (options === undefined) return showUsage("Usage: mqnamesrv [-c <configuration file>] [-p PORT]\n", args);
-  return await runService("mqnamesrv", () => {
-    const settings = effectiveSettings(options, loadNameServerSettings(options.get("c")));
+  const parsed = parseDash("mqnamesrv", syntax, args, ({ options }) => ({
+    config: options.get("c"),
+    port: portOption(options, "p"),
+  }));
+  return typeof parsed === "number" ? parsed : await runNameServer("mqnamesrv", parsed);
+}
+
+export async function runNameServer(name: string, { config, port }: NameServerArguments): Promise<number> {
+  return await runService(name, () => {
+    const loaded = loadNameServerSettings(config);
+    const settings = { ...loaded, port: port ?? loaded.port };
     const { logLevel, warnings } = settings;
     return { logLevel, warnings, create: (logger) => new NameServer(settings, logger) };
   });

@@ -1,17 +1,47 @@
 import { GrpcProxyServer } from "../../prod/broker/grpc-proxy-server.ts";
 import { loadGrpcProxySettings } from "../../prod/broker/port-config.ts";
-import { showUsage } from "../command/show-usage.ts";
+import { parseDash, portOption } from "../command/dash-command.ts";
+import { UsageError } from "../command/usage-error.ts";
 import { runService } from "../run-service.ts";
-import { effectiveSettings, optionsOf } from "./service-options.ts";
+
+const syntax = {
+  about: "run a proxy for RocketMQ's gRPC clients in the foreground",
+  options: [
+    { short: "c", long: "configFile", value: "file", about: "its configuration" },
+    { short: "n", long: "namesrvAddr", value: "host:port;...", about: "overrides the file's name servers" },
+    { short: "p", long: "port", value: "port", about: "overrides the file's; 8081 by default" },
+  ],
+};
+
+export interface BrokerProxyArguments {
+  readonly config?: string | undefined;
+  /** Separated by semicolons. */
+  readonly nameServer?: string | undefined;
+  readonly port?: number | undefined;
+}
 
 /** `mqproxy [-c FILE] [-n HOST:PORT;...] [-p PORT]`. */
 export async function proxyCommand(args: readonly string[]): Promise<number> {
-  const options = optionsOf(args, { c: /./, n: /^[^\s;]+:\d+(;[^\s;]+:\d+)*$/, p: /^\d{1,5}$/ });
-  if (options === undefined)
-    return showUsage("Usage: mqproxy [-c <configuration file>] [-n HOST:PORT;HOST:PORT] [-p PORT]\n", args);
-  return await runService("mqproxy", () => {
-    const loaded = effectiveSettings(options, loadGrpcProxySettings(options.get("c")));
-    const settings = { ...loaded, nameServers: options.get("n")?.split(";") ?? loaded.nameServers };
+  const parsed = parseDash("mqproxy", syntax, args, ({ options }) => {
+    const nameServer = options.get("n");
+    if (nameServer !== undefined && !/^[^\s;]+:\d+(;[^\s;]+:\d+)*$/.test(nameServer))
+      throw new UsageError(`-n is ${JSON.stringify(nameServer)}; allowed: HOST:PORT;HOST:PORT`);
+    return { config: options.get("c"), nameServer, port: portOption(options, "p") };
+  });
+  return typeof parsed === "number" ? parsed : await runBrokerProxy("mqproxy", parsed);
+}
+
+export async function runBrokerProxy(
+  name: string,
+  { config, nameServer, port }: BrokerProxyArguments,
+): Promise<number> {
+  return await runService(name, () => {
+    const loaded = loadGrpcProxySettings(config);
+    const settings = {
+      ...loaded,
+      port: port ?? loaded.port,
+      nameServers: nameServer?.split(";") ?? loaded.nameServers,
+    };
     const { logLevel, warnings } = settings;
     return { logLevel, warnings, create: (logger) => new GrpcProxyServer(settings, logger) };
   });

@@ -1,6 +1,7 @@
 import { requests, responseCodes } from "../../core/broker/codes.ts";
+import { required } from "../command/dash-command.ts";
 import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { clusterOption, namesrv, option, print, required, timeText, topicOption } from "./admin-client.ts";
+import { clusterOption, namesrv, option, print, timeText, topicOption } from "./admin-client.ts";
 
 /** Keyed by queue. The key is itself JSON. */
 export interface OffsetTable<Row> {

@@ -4,7 +4,7 @@ import { defaultNamespace } from "../client/defaults.ts";
 import type { Finish } from "../command/commander.ts";
 import { runActions, wholeNumber } from "../command/commander.ts";
 import type { Role } from "../config/roles.ts";
-import { withNodeOptions } from "./start-options.ts";
+import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.ts";
 
 interface Values {
   readonly config?: string;
@@ -25,18 +25,11 @@ Exit codes: 0 stopped, 64 usage, 69 a port or directory is in use, 70 internal e
 
 /** `quorumlog serve ROLE`. @returns the exit code once the server has stopped. */
 export function serveCommand(args: readonly string[]): Promise<number> {
-  return runActions((finish) => serveProgram(finish, args.slice(1)), args);
-}
-
-/** The arguments for the given flags; those without a value are omitted. */
-function flags(values: { readonly [flag: string]: string | number | undefined }): readonly string[] {
-  return Object.entries(values).flatMap(([flag, value]) =>
-    value === undefined ? [] : [flag, String(value)],
-  );
+  return runActions(serveProgram, args);
 }
 
 /** Each role runs the same code as its Apache command, which is loaded lazily. */
-export function serveProgram(finish: Finish = () => undefined, roleArgs: readonly string[] = []): Command {
+export function serveProgram(finish: Finish = () => undefined): Command {
   const program = new Command("quorumlog serve")
     .usage("<role> [options]")
     .description("Run one server.")
@@ -45,7 +38,7 @@ export function serveProgram(finish: Finish = () => undefined, roleArgs: readonl
     role: Role,
     summary: string,
     file: "required" | "optional",
-    run: (values: Values, command: Command) => Promise<number>,
+    run: (name: string, values: Values, command: Command) => Promise<number>,
   ): Command =>
     program
       .command(role)
@@ -53,36 +46,42 @@ export function serveProgram(finish: Finish = () => undefined, roleArgs: readonl
       .addOption(
         new Option("-c, --config <file>", "the configuration file").makeOptionMandatory(file === "required"),
       )
-      .action(async (values: Values, command: Command) => finish(await run(values, command)));
+      .action(async (values: Values, command: Command) =>
+        finish(await run(`quorumlog serve ${role}`, values, command)),
+      );
   const port = wholeNumber(1, 65_535);
 
   withNodeOptions(
-    define("log", "A node of a replicated log.", "optional", async ({ config, selfId }, command) => {
+    define("log", "A node of a replicated log.", "optional", async (name, { config, selfId }, command) => {
       if ((config ?? selfId ?? process.env["QUORUMLOG_SELF_ID"]) === undefined)
         command.error("error: specify --config FILE, or --self-id and the node's other settings");
-      const { startCommand } = await import("./start.ts");
-      return await startCommand(roleArgs.map((arg) => (arg === "-c" ? "--config" : arg)));
+      const request = { single: true, config, basePort: defaultBasePort, flags: nodeFlagsOf(command) };
+      return await (await import("./start.ts")).runStart(name, request);
     }),
   );
-  define("metadata", "A metadata server, for ZooKeeper's clients.", "required", async ({ config = "" }) =>
-    (await import("../dlog/zookeeper.ts")).zookeeperCommand([config.replace(/^-/, "./-")]),
+  define(
+    "metadata",
+    "A metadata server, for ZooKeeper's clients.",
+    "required",
+    async (name, { config = "" }) => (await import("../dlog/zookeeper.ts")).runMetadataServer(name, config),
   );
-  define("bookie", "A bookie, which stores ledgers.", "required", async ({ config, readonly }) => {
-    const args = [...flags({ "--conf": config }), ...(readonly === true ? ["--readonly"] : [])];
-    return await (await import("../dlog/bookie.ts")).bookieCommand(args);
-  }).option("--readonly", "serve reads only");
-  define("write-proxy", "A write proxy, through which clients write streams.", "optional", async (values) => {
-    const variables = {
-      WP_CONF_FILE: values.config,
-      WP_NAMESPACE: values.namespace,
-      WP_SERVICE_PORT: values.port,
-      WP_STATS_PORT: values.httpPort,
-      WP_SHARD_ID: values.shard,
-    };
-    for (const [name, value] of Object.entries(variables))
-      if (value !== undefined) process.env[name] = String(value);
-    return await (await import("../dlog/writeproxy.ts")).writeproxyCommand([]);
-  })
+  define(
+    "bookie",
+    "A bookie, which stores ledgers.",
+    "required",
+    async (name, { config = "", readonly = false }) =>
+      (await import("../dlog/bookie.ts")).runBookie(name, config, readonly),
+  ).option("--readonly", "serve reads only");
+  define(
+    "write-proxy",
+    "A write proxy, through which clients write streams.",
+    "optional",
+    async (name, values) => {
+      const { config, httpPort, ...same } = values;
+      const given = { ...same, ...(httpPort !== undefined && { statsPort: httpPort }) };
+      return await (await import("../dlog/writeproxy.ts")).runWriteProxy(name, given, config);
+    },
+  )
     .option(
       "--namespace <uri>",
       `the namespace (default: WP_NAMESPACE, or ${defaultNamespace})`,
@@ -95,18 +94,17 @@ export function serveProgram(finish: Finish = () => undefined, roleArgs: readonl
       wholeNumber(0, 65_535),
     )
     .option("--shard <n>", "the shard id (default: WP_SHARD_ID, or 0)", wholeNumber(0, 2_147_483_647));
-  define("broker", "A message broker, for RocketMQ's clients.", "required", async ({ config }) =>
-    (await import("../mq/broker.ts")).brokerCommand(flags({ "-c": config })),
+  define("broker", "A message broker, for RocketMQ's clients.", "required", async (name, { config = "" }) =>
+    (await import("../mq/broker.ts")).runBroker(name, config),
   );
-  define("name-server", "A name server, through which clients find brokers.", "optional", async (values) =>
-    (await import("../mq/name-server.ts")).nameServerCommand(
-      flags({ "-c": values.config, "-p": values.port }),
-    ),
+  define(
+    "name-server",
+    "A name server, through which clients find brokers.",
+    "optional",
+    async (name, values) => (await import("../mq/name-server.ts")).runNameServer(name, values),
   ).option("--port <n>", "overrides the file's (default: 9876)", port);
-  define("broker-proxy", "A proxy for RocketMQ's gRPC clients.", "optional", async (values) =>
-    (await import("../mq/proxy.ts")).proxyCommand(
-      flags({ "-c": values.config, "-n": values.nameServer, "-p": values.port }),
-    ),
+  define("broker-proxy", "A proxy for RocketMQ's gRPC clients.", "optional", async (name, values) =>
+    (await import("../mq/proxy.ts")).runBrokerProxy(name, values),
   )
     .option("--name-server <list>", "overrides the file's (default: 127.0.0.1:9876)", serverList(";"))
     .option("--port <n>", "overrides the file's (default: 8081)", port);

@@ -62,6 +62,17 @@ export function withNodeOptions(program: Command): Command {
   return program;
 }
 
+/** The configuration values that were given as flags, by key. */
+export function nodeFlagsOf(program: Command): StartRequest["flags"] {
+  const values = program.opts<Record<string, unknown>>();
+  const flags: Record<string, string> = {};
+  for (const { key, flag } of configKeys) {
+    const value = values[camelCase(flag)];
+    if (typeof value === "string") flags[key] = value;
+  }
+  return flags;
+}
+
 /** @returns the request, or an exit code after help or a usage error. */
 export function parseStart(
   args: readonly string[],
@@ -74,12 +85,8 @@ export function parseStart(
     process.stderr.write(`error: unexpected argument '${program.args[0]}'\n`);
     return exitCodes.usage;
   }
-  const values = program.opts<{ config?: string; basePort: number } & Record<string, unknown>>();
-  const flags: Record<string, string> = {};
-  for (const { key, flag } of configKeys) {
-    const value = values[camelCase(flag)];
-    if (typeof value === "string") flags[key] = value;
-  }
+  const values = program.opts<{ config?: string; basePort: number }>();
+  const flags = nodeFlagsOf(program);
   const one =
     values.config !== undefined
       ? "--config"

@@ -1,12 +1,16 @@
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf } from "../../prod/base/exit-codes.ts";
 import { notifyParent } from "../../prod/service/server-message.ts";
+import type { StartRequest } from "./start-options.ts";
 import { parseStart } from "./start-options.ts";
 
 /** `quorumlog start`: three nodes, or one. @returns the exit code once they have stopped. */
 export async function startCommand(args: readonly string[]): Promise<number> {
   const request = parseStart(args);
-  if (typeof request === "number") return request;
+  return typeof request === "number" ? request : await runStart("quorumlog start", request);
+}
+
+export async function runStart(name: string, request: StartRequest): Promise<number> {
   try {
     // Load only what each mode needs: three nodes starting at once share the CPUs with their parent.
     if (!request.single) {
@@ -20,7 +24,7 @@ export async function startCommand(args: readonly string[]): Promise<number> {
     return await runNode(config);
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
-    process.stderr.write(`quorumlog start: ${error.code}\n${error.message.replace(/^/gm, "  ")}\n`);
+    process.stderr.write(`${name}: ${error.code}\n${error.message.replace(/^/gm, "  ")}\n`);
     notifyParent({ type: "failed", message: error.message });
     return exitCodeOf(error);
   } finally {

@@ -57,7 +57,10 @@ export class StreamCluster {
     await this.waitUntilConnected();
     const bound = await promisedTask(findBinding(this.metadata, this.namespace));
     if (bound === undefined)
-      throw new LogError("bad-configuration", `no bookkeeper is bound to ${this.uri}: see dlog admin bind`);
+      throw new LogError(
+        "bad-configuration",
+        `no bookkeeper is bound to ${this.uri}: see quorumlog namespace create, or dlog admin bind`,
+      );
     const { bkZkServers, bkLedgersPath: root } = bound.binding;
     if (bkZkServers !== this.servers) {
       this.ledgerMetadata ??= this.session(bkZkServers);
