@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
@@ -178,7 +179,9 @@ describe("e2e: the three clients", function () {
 
     it("keeps the released behaviour of read, except for options that would give a wrong result", async () => {
       await client.create("released");
+      const warned = once(process, "warning");
       await client.append("released", "x", { label: 1 } as never);
+      expect((await warned)[0].message).to.contain('ignores the unknown option "label"');
       expect(await texts(client.read("released", { signal: AbortSignal.abort() }))).to.deep.equal([]);
       expect(await texts(client.read("released", { follow: false, label: 1 } as never))).to.deep.equal(["x"]);
       for (const name of ["form", "afterDlsn", "txid", "to"])

@@ -74,11 +74,15 @@ export function* createLedger(
   );
 }
 
-/** @param recover fence the ledger's writer and close the ledger. */
+/**
+ * @param recover fence the ledger's writer and close the ledger.
+ * @param isBrief the reader will not follow the ledger, and sets no watch.
+ */
 export function* openLedger(
   { ledgers }: StreamPorts,
   ledgerId: bigint,
   recover: boolean,
+  isBrief = false,
 ): Task<LedgerReader> {
-  return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, { password, recover }, done));
+  return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, { password, recover, isBrief }, done));
 }

@@ -179,7 +179,7 @@ export class StreamReader {
     const start = { segment: sequence, ...minActive };
     if (compareDlsn(start, this.from) > 0) this.from = start;
     this.current = segment;
-    const reader = yield* openLedger(this.ports, segment.ledgerId, false);
+    const reader = yield* openLedger(this.ports, segment.ledgerId, false, !this.follow);
     const from = this.from.segment === sequence ? this.from.entryId : 0;
     const to = segment.ledgerId === this.bound?.ledgerId ? this.bound.entryId : Number.POSITIVE_INFINITY;
     const options = { from, to, follow: true };
@@ -198,7 +198,7 @@ export class StreamReader {
     if (last === undefined || last.completed !== undefined) return;
     const { ledgerId } = last;
     try {
-      const probe = yield* openLedger(this.ports, ledgerId, false);
+      const probe = yield* openLedger(this.ports, ledgerId, false, !this.follow);
       this.probe = probe;
       const entry = yield* probe.readLastUnconfirmed();
       // DistributedLog's writers confirm their records with a control record, which nothing confirms in turn.
@@ -261,7 +261,7 @@ export class StreamReader {
     for (const { sequence, completed, ledgerId } of [...all].reverse()) {
       if (completed !== undefined)
         return { segment: sequence, entryId: completed.lastEntryId, slot: completed.lastSlot };
-      const reader = yield* openLedger(this.ports, ledgerId, false);
+      const reader = yield* openLedger(this.ports, ledgerId, false, !this.follow);
       try {
         let entryId = yield* reader.readLastAddConfirmed();
         for (; entryId >= 0; entryId--) {

@@ -80,21 +80,21 @@ export class WriteHandle {
   }
 
   get(entryId: number, options?: CallOptions): Promise<LedgerEntry> {
-    return this.reader().get(entryId, options);
+    return this.reader(true).get(entryId, options);
   }
 
   /** Yields the entries that are confirmed at the start of the loop. */
   read(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
-    return this.reader().read(range);
+    return this.reader(range?.follow !== true).read(range);
   }
 
   /** Yields entries in order, waiting for new ones until the ledger is closed. */
   tail(range: LedgerRange = {}): AsyncGenerator<LedgerEntry, void, undefined> {
-    return this.reader().tail(range);
+    return this.reader(range?.follow === false).tail(range);
   }
 
-  private reader(): ReadHandle {
-    return new ReadHandle(this.writer.reader(), this.context);
+  private reader(isBrief: boolean): ReadHandle {
+    return new ReadHandle(this.writer.reader(isBrief), this.context);
   }
 
   /**

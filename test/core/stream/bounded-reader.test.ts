@@ -57,6 +57,21 @@ describe("a stream reader without follow", () => {
     expect(append(writer, 1).segment).to.be.above(2);
   });
 
+  it("leaves no watch behind, so that polling a stream does not accumulate them", () => {
+    append(writerOf(), 1);
+    const ports = rig.ports();
+    const watches: unknown[] = [];
+    for (const method of ["get", "children"] as const) {
+      const original = ports.metadata[method].bind(ports.metadata);
+      ports.metadata[method] = (path, done, watch) => {
+        watches.push(watch);
+        original(path, done, watch);
+      };
+    }
+    expect(rig.run(new StreamReader(ports, "s", "last", { follow: false }).next())).to.have.length(1);
+    expect(new Set(watches)).to.deep.equal(new Set([undefined]));
+  });
+
   it("waits for a record whose writer died before confirming it, until the next writer recovers it", () => {
     const ports = rig.ports();
     const writer = writerOf(ports);

@@ -20,6 +20,16 @@ const emptyDelayMin: Micros = 10 * millisecond;
 const emptyDelayMax: Micros = second;
 const refreshDelay: Micros = second;
 
+export interface ReaderOptions {
+  /** The last add confirmed, if the caller knows it because it is the ledger's writer. */
+  readonly confirmed?: number;
+  /**
+   * The reader will not follow the ledger, so it polls the metadata when it has to wait. A watch cannot be
+   * removed: it would keep the reader in memory until the ledger changes.
+   */
+  readonly isBrief?: boolean;
+}
+
 /** Reads a ledger, which may be closed or still being written. */
 export class LedgerReader {
   readonly ledgerId: bigint;
@@ -45,9 +55,15 @@ export class LedgerReader {
   private isStopped = false;
   /** The highest entry that a bookie has returned with its last add confirmed. It may be unconfirmed. */
   private lastStored: Entry | undefined;
+  private readonly isBrief: boolean;
 
-  /** @param confirmed the last add confirmed, if the caller knows it because it is the ledger's writer. */
-  constructor(context: ClientContext, keys: LedgerKeys, opened: VersionedMetadata, confirmed = -1) {
+  constructor(
+    context: ClientContext,
+    keys: LedgerKeys,
+    opened: VersionedMetadata,
+    { confirmed = -1, isBrief = false }: ReaderOptions = {},
+  ) {
+    this.isBrief = isBrief;
     this.context = context;
     this.keys = keys;
     this.ledgerId = keys.ledgerId;
@@ -119,14 +135,15 @@ export class LedgerReader {
   *refresh(): Task<void> {
     if (isClosed(this.metadata)) return;
     this.isStale = false;
-    const watch = this.isWatching
-      ? undefined
-      : () => {
-          this.isWatching = false;
-          this.isStale = true;
-          this.wake();
-        };
-    this.isWatching = true;
+    const watch =
+      this.isWatching || this.isBrief
+        ? undefined
+        : () => {
+            this.isWatching = false;
+            this.isStale = true;
+            this.wake();
+          };
+    this.isWatching = !this.isBrief;
     try {
       this.adoptMetadata(yield* this.context.store.read(this.ledgerId, watch));
     } catch (error) {
@@ -142,7 +159,7 @@ export class LedgerReader {
     this.isRefreshing = true;
     runTask(this.refresh(), (error) => {
       this.isRefreshing = false;
-      this.refreshAt = error === undefined ? 0 : clock.monotonic() + refreshDelay;
+      this.refreshAt = error === undefined && !this.isBrief ? 0 : clock.monotonic() + refreshDelay;
       if (error instanceof LedgerFault && error.code !== "metadata-unavailable") this.fatalFault = error;
       if (error === undefined || this.fatalFault !== undefined) this.wake();
     });

@@ -88,9 +88,9 @@ export class LedgerWriter {
     return this.confirmedBytes;
   }
 
-  /** A reader for the entries that are confirmed now. */
-  reader(): LedgerReader {
-    return new LedgerReader(this.context, this.keys, this.current, this.confirmed);
+  /** A reader for the entries that are confirmed now. @param isBrief see `ReaderOptions`. */
+  reader(isBrief = false): LedgerReader {
+    return new LedgerReader(this.context, this.keys, this.current, { confirmed: this.confirmed, isBrief });
   }
 
   /**

@@ -37,6 +37,8 @@ export interface OpenLedger {
   readonly password: Uint8Array;
   /** Fence the writer and close the ledger. Otherwise the writer may continue. */
   readonly recover: boolean;
+  /** See `ReaderOptions`. */
+  readonly isBrief?: boolean;
 }
 
 export interface LedgersOptions {
@@ -162,7 +164,10 @@ export class Ledgers {
     runTask(this.openLedger(ledgerId, options), (error, reader) => done(error, reader as LedgerReader));
   }
 
-  private *openLedger(ledgerId: bigint, { password, recover }: OpenLedger): Task<LedgerReader> {
+  private *openLedger(
+    ledgerId: bigint,
+    { password, recover, isBrief = false }: OpenLedger,
+  ): Task<LedgerReader> {
     const context = yield* this.begin();
     let current: VersionedMetadata;
     try {
@@ -175,7 +180,7 @@ export class Ledgers {
       throw new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`);
     const keys = keysOf(ledgerId, metadata.digestType ?? "CRC32", password);
     if (recover && !isClosed(metadata)) current = yield* recoverLedger(context, keys, current);
-    const reader = new LedgerReader(context, keys, current);
+    const reader = new LedgerReader(context, keys, current, { isBrief });
     if (!isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
     return reader;
   }
