@@ -1,7 +1,8 @@
 import { Argument, Command, Option } from "commander";
 import { findBinding } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
+import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import type { Finish } from "../command/commander.ts";
 import { runActions } from "../command/commander.ts";
 import { namespaceOption, namespaceUri, rootOption, serverList } from "./addresses.ts";
@@ -68,7 +69,9 @@ async function show(run: ClientRun, uri: string): Promise<void> {
   await run.reach(servers.split(","), "metadata server", "the namespace");
   const bound = await run.limit(
     "reads",
-    withMetadata({ zkServers: servers, zkTimeoutMs }, (metadata) => settled(findBinding(metadata, path))),
+    withMetadata({ zkServers: servers, zkTimeoutMs }, (metadata) =>
+      promisedTask(findBinding(metadata, path)),
+    ),
   );
   if (bound === undefined)
     throw new CommandFault("no-such-namespace", `${uri} is not bound: run \`quorumlog namespace create\``);

@@ -5,14 +5,14 @@ import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import type { Binding } from "../../core/stream/binding.ts";
 import { createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { called, settled } from "../../prod/ledger/cluster-tools.ts";
+import { promised, promisedTask } from "../../prod/base/promised.ts";
 import { CommandFault } from "./fault.ts";
 
 /** The session timeout of commands that use the metadata directly. */
 export const zkTimeoutMs = 10_000;
 
 async function exists(metadata: Metadata, path: string): Promise<boolean> {
-  return (await called((done) => metadata.exists(path, done))) !== undefined;
+  return (await promised((done) => metadata.exists(path, done))) !== undefined;
 }
 
 export function isFormatted(metadata: Metadata, root: string): Promise<boolean> {
@@ -34,13 +34,13 @@ export async function ensureFormatted(metadata: Metadata, root: string): Promise
     if (!isMetadataFault(error, code)) throw error;
   };
   for (let end = root.indexOf("/", 1); end !== -1; end = root.indexOf("/", end + 1))
-    await called<string>((done) =>
+    await promised<string>((done) =>
       metadata.create(root.slice(0, end), new Uint8Array(0), "persistent", done),
     ).catch(unless("node-exists"));
   try {
     // DistributedLog's guide creates an empty root by hand. A root with children cannot be removed.
-    await called<void>((done) => metadata.remove(root, anyVersion, done)).catch(unless("no-node"));
-    await settled(formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() }));
+    await promised<void>((done) => metadata.remove(root, anyVersion, done)).catch(unless("no-node"));
+    await promisedTask(formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() }));
     return true;
   } catch (error) {
     if (!isMetadataFault(error, "not-empty") && !isMetadataFault(error, "node-exists")) throw error;
@@ -59,7 +59,7 @@ export async function ensureNamespace(
   { servers, path }: NamespaceUri,
   ledgers: { readonly servers: string; readonly root: string },
 ): Promise<boolean> {
-  const bound = await settled(findBinding(metadata, path));
+  const bound = await promisedTask(findBinding(metadata, path));
   if (bound !== undefined) {
     const { bkZkServers, bkLedgersPath } = bound.binding;
     const isSame = bkZkServers === ledgers.servers && bkLedgersPath === ledgers.root;
@@ -80,11 +80,11 @@ export async function ensureNamespace(
     dlZkServersForWriter: servers,
     dlZkServersForReader: servers,
   };
-  if (!(await exists(metadata, path))) await settled(createNamespace(metadata, path, binding));
+  if (!(await exists(metadata, path))) await promisedTask(createNamespace(metadata, path, binding));
   else {
-    const { data, stat } = await called<Znode>((done) => metadata.get(path, done));
+    const { data, stat } = await promised<Znode>((done) => metadata.get(path, done));
     if (data.length > 0) throw new CommandFault("not-empty", `${path} holds other data; choose another path`);
-    await called((done) => metadata.set(path, encodeBinding(binding), stat.version, done));
+    await promised((done) => metadata.set(path, encodeBinding(binding), stat.version, done));
   }
   return true;
 }

@@ -3,8 +3,9 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
 import { findBinding } from "../../core/stream/binding.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
-import { settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { defaultLedgersRoot, defaultNamespacePath } from "../client/defaults.ts";
 import { ensureFormatted, ensureNamespace, zkTimeoutMs } from "../client/provision.ts";
 import { confFile } from "../command/home.ts";
@@ -68,7 +69,7 @@ export async function startStreams(
   await start([service("metadata", ports.metadata, config(directory, "zookeeper", metadataSettings))]);
   await withMetadata({ zkServers, zkTimeoutMs }, async (metadata) => {
     await ensureFormatted(metadata, defaultLedgersRoot);
-    if ((await settled(findBinding(metadata, defaultNamespacePath))) !== undefined) return;
+    if ((await promisedTask(findBinding(metadata, defaultNamespacePath))) !== undefined) return;
     const namespace = { servers: zkServers, path: defaultNamespacePath };
     await ensureNamespace(metadata, namespace, { servers: zkServers, root: defaultLedgersRoot });
   });

@@ -4,7 +4,8 @@ import type { Binding, Bound } from "../../core/stream/binding.ts";
 import { bindingText, createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { called, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { promised, promisedTask } from "../../prod/base/promised.ts";
+import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
@@ -111,7 +112,7 @@ async function bind(args: DashArguments): Promise<boolean> {
   const location = parseNamespaceUri(uri);
   const wanted = bindingOf(options, location);
   return await withMetadata({ zkServers: location.servers, zkTimeoutMs }, async (metadata) => {
-    const bound = await settled(findBinding(metadata, location.path));
+    const bound = await promisedTask(findBinding(metadata, location.path));
     printBinding(uri, bound);
     if (options.has("q")) {
       print("Done.");
@@ -136,7 +137,7 @@ async function write(
   isNew: boolean,
 ): Promise<boolean> {
   const data = encodeBinding(binding);
-  const exists = (await called((done) => metadata.exists(path, done))) !== undefined;
+  const exists = (await promised((done) => metadata.exists(path, done))) !== undefined;
   if (exists === isNew) {
     printError(
       `Failed to bind ${uri}: ${exists ? "it exists; omit -c" : "there is no such namespace; -c creates it"}`,
@@ -144,11 +145,11 @@ async function write(
     return false;
   }
   if (!isNew) {
-    await called((done) => metadata.set(path, data, anyVersion, done));
+    await promised((done) => metadata.set(path, data, anyVersion, done));
     print(`Updated binding on ${uri} : \n\n${bindingText(binding)}\n`);
     return true;
   }
-  await settled(createNamespace(metadata, path, binding));
+  await promisedTask(createNamespace(metadata, path, binding));
   print(`Created binding on ${uri}.`);
   return true;
 }
@@ -157,7 +158,7 @@ async function unbind(args: DashArguments): Promise<boolean> {
   const uri = uriOf(args);
   const { servers: zkServers, path } = parseNamespaceUri(uri);
   return await withMetadata({ zkServers, zkTimeoutMs }, async (metadata) => {
-    const bound = await settled(findBinding(metadata, path));
+    const bound = await promisedTask(findBinding(metadata, path));
     printBinding(uri, bound);
     if (bound?.path !== path) {
       if (bound !== undefined)
@@ -165,7 +166,7 @@ async function unbind(args: DashArguments): Promise<boolean> {
       return bound === undefined;
     }
     if (!args.options.has("f") && !(await confirm(`Do you want to unbind ${uri} :\n`, "-f"))) return false;
-    await called((done) => metadata.set(path, new Uint8Array(0), anyVersion, done));
+    await promised((done) => metadata.set(path, new Uint8Array(0), anyVersion, done));
     print(`Unbound on ${uri}.`);
     return true;
   });

@@ -1,15 +1,9 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
+import { promised, promisedTask } from "../../prod/base/promised.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
-import {
-  called,
-  formatBookie,
-  formatMetadata,
-  holdsData,
-  settled,
-  withMetadata,
-} from "../../prod/ledger/cluster-tools.ts";
+import { formatBookie, formatMetadata, holdsData, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
@@ -61,7 +55,7 @@ async function metaformat(
   options: Options,
 ): Promise<boolean> {
   const exists = async (path: string): Promise<boolean> =>
-    (await called((done) => metadata.exists(path, done))) !== undefined;
+    (await promised((done) => metadata.exists(path, done))) !== undefined;
   const parent = ledgersRoot.slice(0, ledgersRoot.lastIndexOf("/")) || "/";
   if (!(await exists(parent)))
     throw new LogError(
@@ -75,7 +69,7 @@ async function metaformat(
     }
     if (!(await confirm("Are you sure to format bookkeeper metadata ?", "-n -f"))) return false;
   }
-  await settled(formatMetadata(metadata, ledgersRoot));
+  await promisedTask(formatMetadata(metadata, ledgersRoot));
   return true;
 }
 
@@ -90,7 +84,7 @@ async function bookieformat(settings: BookieSettings, options: Options): Promise
   await formatBookie(settings);
   if (!options.has("d")) return true;
   const cookie = `${settings.ledgersRoot}/cookies/${settings.advertised}:${settings.port}`;
-  await withMetadata(settings, (metadata) => called<void>((done) => metadata.remove(cookie, -1, done)));
+  await withMetadata(settings, (metadata) => promised<void>((done) => metadata.remove(cookie, -1, done)));
   return true;
 }
 
@@ -101,10 +95,10 @@ async function listbookies(
 ): Promise<boolean> {
   const asked = ["rw", "ro", "a"].filter((one) => options.has(one));
   if (asked.length !== 1) throw new UsageError("specify exactly one of -rw, -ro and -a");
-  const { writable, readOnly } = await settled(bookieIds(metadata, ledgersRoot));
+  const { writable, readOnly } = await promisedTask(bookieIds(metadata, ledgersRoot));
   const wanted = { rw: writable, ro: readOnly, a: [...writable, ...readOnly] }[asked[0] as "rw" | "ro" | "a"];
   for (const id of wanted) {
-    const bookie = await settled(readBookie(metadata, ledgersRoot, id));
+    const bookie = await promisedTask(readBookie(metadata, ledgersRoot, id));
     if (bookie !== undefined)
       print(`${id}  ${bookie.readOnly ? "read-only" : "read-write"}  ${bookie.address}`);
   }

@@ -4,7 +4,8 @@ import type { Metadata } from "../../core/io/metadata.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { Census, OrphanPolicy, RestoreReport } from "../../core/ledger/metadata/restore.ts";
 import { RestoreRecords } from "../../core/ledger/metadata/restore.ts";
-import { restoreCookie, settled, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
+import { restoreCookie, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
@@ -69,7 +70,7 @@ class Poll {
   /** @param force gives up on undecided bookies after a while, as on one that was downgraded. */
   async decided(force: boolean): Promise<Census> {
     for (;;) {
-      const census = await settled(this.records.census(this.versions));
+      const census = await promisedTask(this.records.census(this.versions));
       if (census.undecided.length === 0 || (force && performance.now() - this.startedAt > forcedMsMax))
         return census;
       await this.pause(census.undecided, "to check the metadata");
@@ -136,7 +137,7 @@ async function apply(
       return false;
     }
     if (fresh.size > 0)
-      printError(`New ledger ids will be above ${await settled(records.accept(fresh, policy))}.`);
+      printError(`New ledger ids will be above ${await promisedTask(records.accept(fresh, policy))}.`);
     for (const [bookie, { token }] of fresh) answered.set(bookie, token);
     await poll.pause([...reports.keys()], "to resume");
   }
@@ -150,14 +151,14 @@ async function apply(
 }
 
 async function reviewKept(records: RestoreRecords, policy: OrphanPolicy | undefined): Promise<void> {
-  const keepers = await settled(records.bookiesKeepingOrphans());
+  const keepers = await promisedTask(records.bookiesKeepingOrphans());
   if (keepers.size === 0) return;
   const bookies = [...keepers.keys()].join(", ");
   if (policy !== "delete")
     return printError(
       `These bookies are keeping the orphans of an earlier restore; -orphans delete releases them: ${bookies}`,
     );
-  for (const [bookie, decision] of keepers) await settled(records.release(bookie, decision));
+  for (const [bookie, decision] of keepers) await promisedTask(records.release(bookie, decision));
   printError(`Garbage collection will delete the orphans of the earlier restore on ${bookies}.`);
 }
 

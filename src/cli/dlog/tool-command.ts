@@ -4,7 +4,7 @@ import { streamFaultOf } from "../../core/stream/fault.ts";
 import { isStreamName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
-import { settled } from "../../prod/ledger/cluster-tools.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
 import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
 import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
@@ -74,7 +74,7 @@ export async function withStream<T>(
   const cluster = new StreamCluster(namespaceOf(args), zkTimeoutMs);
   const run: RunTask = (task) => {
     cluster.turns.enter();
-    return settled(task).catch((error: unknown) => {
+    return promisedTask(task).catch((error: unknown) => {
       throw streamFaultOf(name, error);
     });
   };

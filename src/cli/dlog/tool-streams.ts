@@ -1,7 +1,7 @@
 import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { countRecords } from "../../core/stream/stream-scan.ts";
-import { settled } from "../../prod/ledger/cluster-tools.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
 import { confirm } from "../command/confirm.ts";
 import { printError } from "../command/report.ts";
 import { UsageError } from "../command/usage-error.ts";
@@ -54,7 +54,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
         if (!options.has("f") && !(await confirm(question, "-f"))) return false;
         for (let from = 0; from < names.length; from += createConcurrency)
           await Promise.all(
-            names.slice(from, from + createConcurrency).map((name) => settled(store.create(name))),
+            names.slice(from, from + createConcurrency).map((name) => promisedTask(store.create(name))),
           );
         return true;
       });
@@ -65,7 +65,7 @@ export const streamCommands: { readonly [name: string]: ToolCommand } = {
     options: [uri, ignoredForce],
     run: (args) =>
       withStore(args, async (store) => {
-        for (const name of await settled(store.list())) await write(`${name}\n`);
+        for (const name of await promisedTask(store.list())) await write(`${name}\n`);
         return true;
       }),
   },

@@ -3,6 +3,7 @@ import { NameService } from "../../core/broker/name-service.ts";
 import { remotingProtocol } from "../../core/broker/remoting.ts";
 import type { Listener } from "../../core/io/network.ts";
 import { joinAddress } from "../base/address.ts";
+import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
@@ -43,11 +44,11 @@ export class NameServer {
     const address = joinAddress(this.settings.host, this.settings.port);
     try {
       await this.monitor.start();
-      await new Promise<void>((resolve, reject) => {
+      await promised<void>((done) => {
         this.listener = this.wires.listen(
           { address, protocol: remotingProtocol, connectionsMax },
           (connection) => this.service.accept(connection),
-          (error) => (error === undefined ? resolve() : reject(error)),
+          (error) => done(error, undefined),
         );
       });
       this.isListening = true;

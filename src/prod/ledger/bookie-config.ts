@@ -120,7 +120,8 @@ export function loadBookieSettings(
     logLevel: config.get("logLevel"),
     warnings: config.warnings,
   };
-  checkExposure(config, { key: config.has("listenHost") ? "listenHost" : "advertisedAddress", host }, false);
+  const hostKey = config.has("listenHost") ? "listenHost" : "advertisedAddress";
+  if (config.valid(hostKey) !== undefined) checkExposure(config, { key: hostKey, host }, false);
   config.check();
   return settings;
 }

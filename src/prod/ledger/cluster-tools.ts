@@ -2,8 +2,8 @@ import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import type { Call, Task } from "../../core/base/task.ts";
-import { runTask, wait } from "../../core/base/task.ts";
+import type { Task } from "../../core/base/task.ts";
+import { wait } from "../../core/base/task.ts";
 import type { DiskLock } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../core/io/metadata.ts";
@@ -12,6 +12,7 @@ import { recreateCookie } from "../../core/ledger/bookie/identity.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
 import { joinAddress } from "../base/address.ts";
+import { promised, promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
@@ -40,13 +41,6 @@ export async function withMetadata<T>(
   }
 }
 
-/** Runs a core task as a promise. */
-export function settled<T>(task: Task<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    runTask(task, (error, value) => (error === undefined ? resolve(value as T) : reject(error)));
-  });
-}
-
 /** Lets a core task wait for a promise, for example for a slow reader of the output. */
 export function* awaited(promise: Promise<void>): Task<void> {
   yield* wait<void>((done) => {
@@ -55,10 +49,6 @@ export function* awaited(promise: Promise<void>): Task<void> {
       (error: Error) => done(error, undefined),
     );
   });
-}
-
-export function called<T>(call: Call<T>): Promise<T> {
-  return settled(wait<T>(call));
 }
 
 /** Deletes a znode and everything below it. A missing znode is not an error. */
@@ -115,7 +105,7 @@ export async function formatBookie(settings: BookieSettings): Promise<void> {
   const directories = directoriesOf(settings);
   for (const directory of directories) fs.mkdirSync(directory, { recursive: true });
   const disk = new FileDisk("/", new Turns());
-  const lock = await called<DiskLock>((done) =>
+  const lock = await promised<DiskLock>((done) =>
     disk.lock(path.resolve(settings.ledgerDirectory).slice(1), done),
   ).catch((cause: Error) => {
     throw new LogError("directory-in-use", cause.message, { cause });
@@ -123,7 +113,7 @@ export async function formatBookie(settings: BookieSettings): Promise<void> {
   for (const directory of directories)
     for (const name of bookieFilesIn(directory))
       fs.rmSync(path.join(directory, name), { recursive: true, force: true });
-  await called<void>((done) => lock.release(done));
+  await promised<void>((done) => lock.release(done));
 }
 
 /** Recreates the cluster's copy of a bookie's cookie from its directory. @throws LogError */
@@ -133,5 +123,5 @@ export async function restoreCookie(metadata: Metadata, settings: BookieSettings
   if (!fs.existsSync(file))
     throw new LogError("wrong-directory", `${file} does not exist. Run this command on the bookie's machine`);
   const id = joinAddress(settings.advertised, settings.port);
-  await settled(recreateCookie(metadata, { id, root, ledgerDirectory }, fs.readFileSync(file)));
+  await promisedTask(recreateCookie(metadata, { id, root, ledgerDirectory }, fs.readFileSync(file)));
 }

@@ -1,8 +1,9 @@
 import { LogError } from "../../core/base/errors.ts";
 import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
+import { promisedTask } from "../base/promised.ts";
 import type { BookieSettings, MetadataLocation } from "./bookie-config.ts";
-import { settled, withMetadata } from "./cluster-tools.ts";
+import { withMetadata } from "./cluster-tools.ts";
 
 /** Returns the id of the cluster at a location; undefined if there is none. */
 export type ClusterAt = (
@@ -14,7 +15,9 @@ const queryServers =
   async ({ zkServers, ledgersRoot }) => {
     try {
       const place = { zkServers, zkTimeoutMs };
-      return { id: await withMetadata(place, (metadata) => settled(readInstanceId(metadata, ledgersRoot))) };
+      return {
+        id: await withMetadata(place, (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot))),
+      };
     } catch (error) {
       if (isMetadataFault(error, "no-node")) return { id: undefined };
       if (error instanceof MetadataFault || error instanceof LogError) return "no-answer";

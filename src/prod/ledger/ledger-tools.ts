@@ -16,6 +16,7 @@ import { decodeEntry, entryHeadBytes } from "../../core/ledger/protocol/entry.ts
 import { lastEntry } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
+import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
@@ -23,7 +24,6 @@ import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
-import { settled } from "./cluster-tools.ts";
 
 type Span = Pick<ReadRange, "from" | "to">;
 
@@ -69,7 +69,7 @@ export class LedgerTools {
     let tools: LedgerTools | undefined;
     try {
       await waitForMetadata(metadata, zkServers, connectMsMax);
-      const layout = await settled(readLayout(metadata, ledgersRoot));
+      const layout = await promisedTask(readLayout(metadata, ledgersRoot));
       tools = new LedgerTools(ports, new LedgerStore(metadata, ledgersRoot, layout), turns);
       return await work(tools);
     } finally {
@@ -82,7 +82,7 @@ export class LedgerTools {
 
   run<T>(task: Task<T>): Promise<T> {
     this.turns.enter();
-    return settled(task);
+    return promisedTask(task);
   }
 
   /** @returns undefined when there is no such ledger. @throws LedgerFault bad-metadata, which names the ledger. */

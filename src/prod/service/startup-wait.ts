@@ -3,6 +3,7 @@ import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
+import { promised } from "../base/promised.ts";
 import { logDependency } from "./dependency-log.ts";
 
 const retryMs = 250;
@@ -54,9 +55,7 @@ export class StartupWait {
   /** Waits until a metadata server responds. */
   forMetadata(metadata: Pick<Metadata, "exists">, servers: string): Promise<void> {
     const probe = (): Promise<void> =>
-      new Promise((resolve, reject) => {
-        metadata.exists("/", (error) => (error === undefined ? resolve() : reject(error)));
-      });
+      promised((done) => metadata.exists("/", (error) => done(error, undefined)));
     return this.until(`waiting for a metadata server at ${servers}`, probe);
   }
 

@@ -7,8 +7,9 @@ import { kibibyte } from "#core/base/units";
 import { bindJournal, inspectDirectories } from "#core/ledger/bookie/directories";
 import { EntryStore } from "#core/ledger/bookie/entry-store";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { promised, promisedTask } from "#prod/base/promised";
 import { Turns } from "#prod/base/turn";
-import { called, formatBookie, holdsData, settled } from "#prod/ledger/cluster-tools";
+import { formatBookie, holdsData } from "#prod/ledger/cluster-tools";
 import { FileDisk } from "#prod/ports/disk";
 import { HostRandom } from "#prod/ports/random";
 import { entryOf, key } from "../../core/ledger/bookie/bookie-rig.ts";
@@ -27,11 +28,11 @@ const events = { failed: (error: Error) => expect.fail(error.message), spaceChan
 async function open(home: string, directories = {}): Promise<EntryStore> {
   const disk = new FileDisk(home, new Turns());
   const own = { ...options, ...directories };
-  await settled(inspectDirectories(disk, own));
-  const store = await called<EntryStore>((done) =>
+  await promisedTask(inspectDirectories(disk, own));
+  const store = await promised<EntryStore>((done) =>
     EntryStore.open({ disk, random: new HostRandom() }, own, events, done),
   );
-  await settled(bindJournal(disk, own));
+  await promisedTask(bindJournal(disk, own));
   return store;
 }
 
@@ -67,7 +68,7 @@ async function outcome(home: string, directories = {}): Promise<number | string>
   } catch (error) {
     return `${error.code}: ${error.message}`;
   }
-  const ids = await called<readonly number[]>((done) => store.entryIds(1n, done));
+  const ids = await promised<readonly number[]>((done) => store.entryIds(1n, done));
   await close(store);
   return ids.length;
 }

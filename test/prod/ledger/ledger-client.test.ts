@@ -5,8 +5,9 @@ import { expect } from "chai";
 import pino from "pino";
 import { LedgerFault } from "#core/ledger/fault";
 import { encodeBookieService } from "#core/ledger/metadata/registration";
+import { promised, promisedTask } from "#prod/base/promised";
 import { BookieServer } from "#prod/ledger/bookie-server";
-import { called, formatMetadata, settled, withMetadata } from "#prod/ledger/cluster-tools";
+import { formatMetadata, withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { Ensemble } from "../../e2e/support/ensemble.ts";
 import { run } from "../../e2e/support/run.ts";
@@ -37,7 +38,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     await ensemble.startAll();
     zkServers = ensemble.hosts;
     const zk = { zkServers, zkTimeoutMs: 10_000 };
-    await withMetadata(zk, (metadata) => settled(formatMetadata(metadata, "/ledgers")));
+    await withMetadata(zk, (metadata) => promisedTask(formatMetadata(metadata, "/ledgers")));
     for (const port of await freePorts(3)) {
       const settings = {
         ...zk,
@@ -150,7 +151,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     for (const data of [...registrations, Uint8Array.of(255)]) {
       await withMetadata({ zkServers, zkTimeoutMs: 10_000 }, async (metadata) => {
         for (const { id } of bookies)
-          await called((done) => metadata.set(`/ledgers/available/${id}`, data, -1, done));
+          await promised((done) => metadata.set(`/ledgers/available/${id}`, data, -1, done));
       });
       const other = new LedgerClient({ zkServers });
       expect(textOf((await (await other.open(ledger.ledgerId)).get(0)).data)).equal("one");
