@@ -52,6 +52,8 @@ const leftOut: readonly { readonly command: RegExp; readonly reason: string }[] 
 
 /** Documents whose programs and commands run where their services do. */
 const runElsewhere = [
+  "docs/COMMANDS.md", // test/e2e/package-check.mjs
+  "docs/INSTALLATION.md", // test/e2e/package-check.mjs
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts

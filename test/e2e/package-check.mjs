@@ -1,5 +1,5 @@
-// Packs the project, installs the package in an empty folder as users do, and runs the simulator, the command line and
-// the client from there. Run by .ci/run: `node test/e2e/package-check.mjs`.
+// Installs the package as users do, from a tarball and from a git URL, and runs the simulator, every service, both guides
+// and the client from there. Run by .ci/run: `node test/e2e/package-check.mjs`.
 import { spawn, spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as net from "node:net";
@@ -12,6 +12,8 @@ const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-package-"));
 const basePort = await freeBase();
 const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${basePort + at}`).join(";");
 const startMsMax = 20_000;
+const sessionMsMax = 600_000;
+const nobody = 65_534;
 
 function isFree(port) {
   return new Promise((resolve) => {
@@ -21,20 +23,93 @@ function isFree(port) {
   });
 }
 
-/** Three free ports in a row, with those 1000 above; away from those of `npm start`. */
+/** The 20 ports of `dev`, and the three of `start` 1000 above; below the range of outgoing connections. */
 async function freeBase() {
-  for (let base = 42_000 + (process.pid % 3_000) * 3; ; base = 42_000 + ((base + 3) % 9_000)) {
-    const wanted = [0, 1, 2].flatMap((at) => [base + at, base + at + 1_000]);
+  for (let step = process.pid; ; step++) {
+    const base = 28_000 + (step % 50) * 20;
+    const wanted = [...Array(20).keys(), 1_000, 1_001, 1_002].map((at) => base + at);
     if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return base;
   }
 }
 
 function run(what, file, args, options = {}) {
+  const begun = performance.now();
   const result = spawnSync(file, args, { encoding: "utf8", cwd: folder, ...options });
   if (result.status !== 0)
     throw new Error(`${what} ended with ${result.status}\n${result.stdout}\n${result.stderr}`);
-  console.log(`ok: ${what}`);
+  console.log(`ok: ${what} (${((performance.now() - begun) / 1_000).toFixed(1)} s)`);
   return result.stdout;
+}
+
+/**
+ * Runs installed-session.sh in a project, with a read-only node_modules. Root drops to nobody, in namespaces
+ * with their own ports and /tmp directories, where any process that is left over ends with the session.
+ */
+function checkSession(what, project, variables = {}) {
+  const home = fs.mkdtempSync(path.join(folder, "home-"));
+  const script = path.join(home, "session.sh");
+  fs.copyFileSync(path.join(root, "test/e2e/installed-session.sh"), script);
+  const npm = { npm_config_offline: "true", npm_config_update_notifier: "false" };
+  const env = { PATH: process.env.PATH, HOME: home, QUORUMLOG_TIMEOUT: "60s", ...npm, ...variables };
+  const options = { cwd: project, timeout: sessionMsMax, killSignal: "SIGKILL" };
+  const modules = path.join(project, "node_modules");
+  spawnSync("chmod", ["-R", "a+rX,a-w", modules]);
+  try {
+    if (process.getuid() !== 0) {
+      const parts = [script, "commands", "dev"];
+      run(`${what}: simulator and dev`, "bash", parts, {
+        ...options,
+        env: { ...env, BASE_PORT: `${basePort}` },
+      });
+      console.log(`skipped: ${what}: the guides need root, for ports and /tmp directories of their own`);
+      return;
+    }
+    for (const directory of [folder, project]) fs.chmodSync(directory, 0o755);
+    fs.chownSync(home, nobody, nobody);
+    const inside = [
+      "ip link set lo up",
+      ...["/tmp/data", "/tmp/rmqstore"].map((one) => `mkdir -p ${one} && mount -t tmpfs none ${one}`),
+      // This shell stays as PID 1, to reap the daemons.
+      `setpriv --reuid ${nobody} --regid ${nobody} --clear-groups bash "$@"; exit $?`,
+    ].join(" && ");
+    const namespaces = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
+    const parts = ["commands", "dev", "daemon", "streams_guide", "brokers_guide"];
+    const args = [...namespaces, "bash", "-c", inside, "session", script, ...parts];
+    run(`${what}: simulator, dev and both guides, as nobody`, "unshare", args, { ...options, env });
+  } finally {
+    spawnSync("chmod", ["-R", "u+w", modules]);
+  }
+}
+
+/** A bundle of the server must run without the package, in both module formats. */
+function checkBundles() {
+  const flags = { dLegerSelfId: "n0", dLegerPeers: `n0-127.0.0.1:${basePort}`, storePathRootDir: "data" };
+  const main = `import { loadConfig, makeLogger, QuorumServer } from "quorumlog/server";
+const server = new QuorumServer(loadConfig({ flags: ${JSON.stringify(flags)} }), makeLogger("error", 2));
+server.start().then(() => server.stop());
+`;
+  fs.writeFileSync(path.join(folder, "embedded.js"), main);
+  const manual = fs.readFileSync(path.join(root, "docs/INSTALLATION.md"), "utf8");
+  const [, banner] = /--banner:js="(.*)"/.exec(manual);
+  const alone = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bundle-"));
+  try {
+    for (const [file, more] of [
+      ["main.cjs", []],
+      ["main.mjs", ["--format=esm", `--banner:js=${banner}`]],
+    ]) {
+      const args = [
+        "embedded.js",
+        "--bundle",
+        "--platform=node",
+        `--outfile=${path.join(alone, file)}`,
+        ...more,
+      ];
+      run(`esbuild ${file}`, path.join(root, "node_modules/.bin/esbuild"), args);
+      run(`the bundle ${file}`, process.execPath, [file], { cwd: alone });
+    }
+  } finally {
+    fs.rmSync(alone, { recursive: true, force: true });
+  }
 }
 
 async function withCluster(work) {
@@ -128,6 +203,7 @@ function checkSources() {
       cwd: where,
     },
   );
+  checkSession("from git", where);
   const checkout = path.join(folder, "checkout");
   run("git clone", "git", ["clone", "--quiet", "--depth", "1", `file://${root}`, checkout]);
   run("npm ci --omit=dev", "npm", ["ci", "--omit=dev", "--no-audit", "--no-fund"], { cwd: checkout });
@@ -143,7 +219,8 @@ try {
     JSON.stringify({ name: "user", private: true, type: "module" }),
   );
   run("npm install --omit=dev", "npm", ["install", "--omit=dev", "--no-audit", "--no-fund", `./${filename}`]);
-  run("npx quorumlog sim", "npx", ["quorumlog", "sim", "--seed", "42", "--scenario", "failover"]);
+  checkSession("from the tarball", folder, { RUN_MANUAL: "1" });
+  checkBundles();
   fs.writeFileSync(path.join(folder, "client.js"), client);
   fs.writeFileSync(
     path.join(folder, "sim.js"),
