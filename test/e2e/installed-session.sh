@@ -5,7 +5,8 @@ set -euo pipefail
 project=$PWD
 trap 'echo "failed at line $LINENO: $BASH_COMMAND" >&2' ERR
 set -E
-[ "$(id -u)" != 0 ] && [ ! -w node_modules/quorumlog ]
+[ "$(id -u)" != 0 ]
+[ ! -w node_modules/quorumlog ]
 
 # prints PATTERN COMMAND...: the command succeeds and prints a match.
 prints() {
@@ -42,13 +43,15 @@ dev() (
   grep -q '^  quorumlog log append hello$' "$HOME/dev.out"
   eval "$(grep '^  export ' "$HOME/dev.out" || true)"
   prints 'index 1' quorumlog log append one
-  quorumlog stream create s && quorumlog stream append s two
+  quorumlog stream create s
+  quorumlog stream append s two
   prints '1:0:0 +two' quorumlog stream tail s
   prints 'with 1 entry' quorumlog ledger create three
-  quorumlog topic create t && quorumlog topic send t four
+  quorumlog topic create t
+  quorumlog topic send t four
   prints ':0 +four' quorumlog topic tail t
   if [ -n "${RUN_MANUAL:-}" ]; then
-    (cd node_modules/quorumlog && sed -n '/^```sh$/,/^```$/{/^```/!p;}' docs/COMMANDS.md | bash -ex)
+    (cd node_modules/quorumlog; sed -n '/^```sh$/,/^```$/{/^```/!p;}' docs/COMMANDS.md | bash -ex)
   fi
   trap - EXIT
   kill $pid
@@ -66,13 +69,15 @@ daemon() {
 # The commands of DistributedLog's cluster guide.
 streams_guide() (
   node_modules/.bin/quorumlog init "$HOME/guide"
-  cd "$HOME/guide" && export DL_HOME=$PWD
+  cd "$HOME/guide"
+  export DL_HOME=$PWD
   bin=./distributedlog-service/bin conf=$DL_HOME/distributedlog-service/conf
   runner=./distributedlog-tutorials/distributedlog-basic/bin/runner
   path=/messaging/distributedlog/mynamespace
   uri=distributedlog://127.0.0.1:2181$path
   cp "$conf/zookeeper.conf.template" "$conf/zookeeper.conf"
-  mkdir -p /tmp/data/zookeeper/txlog && echo 1 >/tmp/data/zookeeper/myid
+  mkdir -p /tmp/data/zookeeper/txlog
+  echo 1 >/tmp/data/zookeeper/myid
   $bin/dlog-daemon.sh start zookeeper "$conf/zookeeper.conf"
   printf "create %s ''\n" /messaging /messaging/bookkeeper /messaging/bookkeeper/ledgers | $bin/dlog zkshell localhost:2181
   for n in 1 2 3; do
