@@ -24,9 +24,12 @@ class Server {
   log = "";
   private readonly httpPort: number;
 
-  constructor(httpPort: number, args: readonly string[], env = {}) {
+  constructor(httpPort: number, args: readonly string[], env = {}, descriptorsMax?: number) {
     this.httpPort = httpPort;
-    this.child = spawn(process.execPath, args, { env: { ...process.env, ...env } });
+    const limit = descriptorsMax === undefined ? "" : `ulimit -n ${descriptorsMax}; `;
+    this.child = spawn("sh", ["-c", `${limit}exec "$@"`, "sh", process.execPath, ...args], {
+      env: { ...process.env, ...env },
+    });
     this.exit = once(this.child, "close");
     this.child.stderr?.on("data", (bytes) => {
       this.log += bytes;
@@ -256,6 +259,28 @@ describe("e2e: the behaviour that all services share", function () {
       const space = Number(list.trim().split(/\s+/).at(-2));
       expect(space).to.be.above(0);
       expect(space).to.be.closeTo((blocks - bfree) / (blocks - bfree + bavail), 0.1);
+    });
+
+    it("report a lack of file descriptors, and log an internal error before they exit", async () => {
+      const faults = path.join(work, "faults.cjs");
+      fs.writeFileSync(
+        faults,
+        `const fs = require("node:fs");
+        const open = () => { try { return fs.openSync("/dev/null", "r"); } catch {} };
+        process.stdin.once("data", () => {
+          while (open() !== undefined);
+          process.stdin.once("data", () => { throw new Error("injected"); });
+        });`,
+      );
+      const [listenPort, httpPort] = await freePorts(2);
+      const args = ["-r", faults, program("mq"), "mqnamesrv", "-c", conf("faulty", { listenPort, httpPort })];
+      const server = start(httpPort, args, {}, 256);
+      await server.ready();
+      server.child.stdin?.write("exhaust");
+      await server.notReady("no file descriptor left");
+      server.child.stdin?.write("throw");
+      expect(await server.exit).to.deep.equal([70, null]);
+      expect(server.log).to.match(/"level":60.*stopped by an internal error: injected/);
     });
 
     it("survive the signals of log rotation, and report the loss of the last leader", async () => {

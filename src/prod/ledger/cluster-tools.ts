@@ -83,7 +83,12 @@ export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
   if (registered.length > 0)
     throw new LogError("bad-configuration", `stop the bookies first: ${registered.join(", ")}`);
   yield* removeAll(metadata, root);
-  yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() });
+  try {
+    yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() });
+  } catch (fault) {
+    // A bookie that was waiting for the cluster may create the same layout first.
+    if (!isMetadataFault(fault, "node-exists") || fault.path !== `${root}/LAYOUT`) throw fault;
+  }
 }
 
 /** A bookie's journal and ledger directories, as absolute paths. */

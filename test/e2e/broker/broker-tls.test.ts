@@ -37,9 +37,11 @@ describe("e2e: brokers beyond one machine", function () {
     const { output, code } = await shell.type("sh bin/mqbroker -c plain.conf");
     expect([code, output]).to.deep.equal([78, output]);
     for (const key of ["brokerIP1", "dLegerPeers"])
-      expect(output).to.match(new RegExp(`${key} is ${host}; allowed: .* allowInsecure=true`));
+      expect(output).to.match(new RegExp(`${key} is .*Refusing to listen on ${host} .* allowInsecure=true`));
     await write("names.conf", [`bindAddress=${host}`]);
-    expect((await shell.type("sh bin/mqnamesrv -c names.conf")).output).to.contain(`bindAddress is ${host}`);
+    expect((await shell.type("sh bin/mqnamesrv -c names.conf")).output).to.contain(
+      `bindAddress is "${host}"`,
+    );
   });
 
   it("speak TLS at all their ports, and clients need certificates", async function () {

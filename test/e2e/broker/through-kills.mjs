@@ -24,7 +24,7 @@ const elections = [];
 /** Ports by BID, as the name service has them. */
 const names = new RemotingClient();
 const brokers = async () => {
-  const { body } = await names.ask("127.0.0.1:9876", 106);
+  const { body } = await names.send("127.0.0.1:9876", 106);
   const found = new TextDecoder().decode(body).matchAll(/(\d+):"127\.0\.0\.1:(\d+)"/g);
   return new Map([...found].map(([, id, port]) => [Number(id), Number(port)]));
 };
