@@ -3,9 +3,12 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
-import type { BrokerLoad, RunningBrokers } from "./broker/systems.ts";
-import { ApacheScripts, startQuorumlog } from "./broker/systems.ts";
-import { apacheFolder, apacheOption, command } from "./support/command.ts";
+import type { RunningBrokers } from "./broker/systems.ts";
+import { startApache, startQuorumlog } from "./broker/systems.ts";
+import type { Load } from "./peers/peer.ts";
+import { ApacheRocketMq } from "./peers/rocketmq.ts";
+import { apacheOption, command } from "./support/command.ts";
+import { missingJava } from "./support/java.ts";
 import { table } from "./support/table.ts";
 
 const exitUnavailable = 69;
@@ -16,8 +19,7 @@ quorumlog acknowledges after a majority has synced; Apache RocketMQ acknowledges
 
   --in-flight N,N  messages in flight (256)
   --seconds N      duration of each load (12)
-  --alone          without Apache's brokers
-  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)`;
+  --alone          without Apache's brokers`;
 
 /** `npm run bench -- broker`. @returns the exit code. */
 export function benchmark(args: readonly string[]): Promise<number> {
@@ -42,13 +44,13 @@ async function measure(args: readonly string[]): Promise<number> {
       seconds,
       bytes: 1_024,
     }));
-    const apache = new ApacheScripts(apacheFolder(values.apache), directory);
-    const missing = apache.missing();
+    const missing = missingJava();
     if (missing !== undefined) {
       process.stderr.write(`bench broker: cannot run Apache's producer: ${missing}\n`);
       return exitUnavailable;
     }
-    const starts = [() => startQuorumlog(directory), ...(values.alone ? [] : [() => apache.start()])];
+    const apache = await ApacheRocketMq.open(directory);
+    const starts = [() => startQuorumlog(directory), ...(values.alone ? [] : [() => startApache(apache)])];
     await run(apache, loads, starts);
     return 0;
   } finally {
@@ -57,8 +59,8 @@ async function measure(args: readonly string[]): Promise<number> {
 }
 
 async function run(
-  apache: ApacheScripts,
-  loads: readonly BrokerLoad[],
+  apache: ApacheRocketMq,
+  loads: readonly Load[],
   starts: readonly (() => Promise<RunningBrokers>)[],
 ): Promise<void> {
   const rows = [["system", "in flight", "acknowledged/s", "p50 ms", "p99 ms"]];

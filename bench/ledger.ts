@@ -5,8 +5,8 @@ import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
 import type { LedgerLoad, RunningLedgers } from "./ledger/systems.ts";
 import { ApacheLedgers, QuorumlogLedgers } from "./ledger/systems.ts";
-import { ApacheCluster } from "./peers/apache.ts";
-import { apacheFolder, apacheOption, command } from "./support/command.ts";
+import { apacheOption, command } from "./support/command.ts";
+import { missingJava } from "./support/java.ts";
 import { table } from "./support/table.ts";
 
 const gibibyte = 1_024 ** 3;
@@ -19,7 +19,6 @@ Each entry goes to all three and is acknowledged once two have synced it.
   --in-flight N,N  appends in flight (1,256)
   --seconds N      duration of each load, after a five-second warm-up (10)
   --alone          skip Apache BookKeeper
-  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)
   --fill GIB       instead, write this much, read it back, and report each bookie's peak memory`;
 
 /** `npm run bench -- ledger`. @returns the exit code. */
@@ -46,11 +45,11 @@ async function measure(args: readonly string[]): Promise<number> {
     return 0;
   }
   const loads = numbers("in-flight", values["in-flight"]).map((inFlight) => ({ inFlight, bytes, seconds }));
-  await run(loads, values.alone ? undefined : apacheFolder(values.apache));
+  await run(loads, values.alone);
   return 0;
 }
 
-async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void> {
+async function run(loads: readonly LedgerLoad[], alone: boolean): Promise<void> {
   const rows = [["system", "in flight", "acknowledged/s", "p50 ms", "p99 ms", "read/s", "random reads/s"]];
   const measure = async (system: RunningLedgers): Promise<void> => {
     try {
@@ -64,12 +63,12 @@ async function run(loads: readonly LedgerLoad[], apache?: string): Promise<void>
     }
   };
   await measure(await QuorumlogLedgers.start());
-  const missing = apache === undefined ? "--alone" : ApacheCluster.missing(apache);
+  const missing = alone ? "--alone" : missingJava();
   if (missing !== undefined) process.stderr.write(`!! SKIPPED: Apache BookKeeper: ${missing}\n`);
   else {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bench-"));
     try {
-      await measure(await ApacheLedgers.start(apache ?? "", directory));
+      await measure(await ApacheLedgers.start(directory));
     } finally {
       fs.rmSync(directory, { recursive: true, force: true });
     }

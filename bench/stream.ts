@@ -3,10 +3,10 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { numbers } from "./append/options.ts";
-import { ApacheCluster } from "./peers/apache.ts";
 import type { RunningStreams, StreamLoad } from "./stream/systems.ts";
 import { ApacheStreams, JetStreams, QuorumlogStreams } from "./stream/systems.ts";
-import { apacheFolder, apacheOption, command } from "./support/command.ts";
+import { apacheOption, command } from "./support/command.ts";
+import { missingJava } from "./support/java.ts";
 import { isInstalled } from "./support/processes.ts";
 import { table } from "./support/table.ts";
 
@@ -21,8 +21,7 @@ JetStream, if they are installed. A system that fails or times out is skipped.
   --in-flight N    records in flight over all streams (500)
   --seconds N      duration of each load (15); the JVM needs most of it to warm up
   --only NAME,...  any of quorumlog, distributedlog and jetstream
-  --alone          without the others
-  --apache DIR     the scripts that run Apache's servers (../shared/peers/apache)`;
+  --alone          without the others`;
 
 /** `npm run bench -- stream`. @returns the exit code. */
 export function benchmark(args: readonly string[]): Promise<number> {
@@ -48,11 +47,11 @@ async function measure(args: readonly string[]): Promise<number> {
   const loads = numbers("streams", values.streams).map((streams) => {
     return { streams, inFlight, seconds, bytes: 1_024 };
   });
-  await run(loads, only, apacheFolder(values.apache));
+  await run(loads, only);
   return 0;
 }
 
-async function run(loads: readonly StreamLoad[], only: readonly string[], apache: string): Promise<void> {
+async function run(loads: readonly StreamLoad[], only: readonly string[]): Promise<void> {
   const rows = [["system", "streams", "acknowledged/s", "p50 ms", "p99 ms"]];
   let delay: string | undefined;
   const part = async (
@@ -78,9 +77,7 @@ async function run(loads: readonly StreamLoad[], only: readonly string[], apache
     }
   };
   await part("quorumlog", undefined, () => QuorumlogStreams.start());
-  await part("distributedlog", ApacheCluster.missing(apache), (directory) =>
-    ApacheStreams.start(apache, directory),
-  );
+  await part("distributedlog", missingJava(), (directory) => ApacheStreams.start(directory));
   const lacksNats = isInstalled("nats-server") ? undefined : "nats-server is not installed";
   await part("jetstream", lacksNats, async (directory) => new JetStreams(directory));
   const right = (_: string, column: number): boolean => column > 0;

@@ -18,7 +18,7 @@ are installed. Compare results only within one run.
   --build COMMIT|DIR also measure another build: a commit, or a folder with a build
   --retention BYTES  also measure quorumlog with this retentionBytes
   --nats-server FILE the NATS server (nats-server)
-  --dledger DIR      DLedger's programs (../shared/peers/apache/dledger)
+  --dledger DIR      DLedger's programs (bench/peers/dledger)
   --dir DIR          data directory (the system's temporary directory)
   --json             one JSON object instead of the table`;
 
@@ -60,7 +60,7 @@ export function parseOptions(args: readonly string[]): AppendOptions {
       build: { type: "string" },
       retention: { type: "string" },
       "nats-server": { type: "string", default: "nats-server" },
-      dledger: { type: "string", default: path.resolve(root, "../shared/peers/apache/dledger") },
+      dledger: { type: "string", default: path.resolve(root, "bench/peers/dledger") },
       dir: { type: "string", default: os.tmpdir() },
       json: { type: "boolean", default: false },
     },

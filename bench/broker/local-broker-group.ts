@@ -1,26 +1,41 @@
 import type { ChildProcess } from "node:child_process";
-import * as fs from "node:fs";
 import * as path from "node:path";
-import { fileURLToPath } from "node:url";
 import { requests } from "#core/broker/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { Children, freePorts, retry, stopOwned } from "../support/processes.ts";
+import { writeConfig } from "../support/config-file.ts";
+import { freePortRange, freePorts } from "../support/free-ports.ts";
+import { Children, retry, stopOwned } from "../support/processes.ts";
+import { compiledProgram } from "../support/project.ts";
 
-const program = fileURLToPath(new URL("../../cli/mq.js", import.meta.url));
+const program = compiledProgram("mq");
 const members = 3;
 /** Each broker preallocates its first segments, which takes a while on a slow disk. */
 const startMsMax = 60_000;
+
+type ConfigKeys = Parameters<typeof writeConfig>[1];
+
+/** Broker addresses by broker id, as registered with a name server. The leader has id 0. */
+export async function registeredBrokers(
+  client: RemotingClient,
+  nameServer: string,
+): Promise<ReadonlyMap<number, string>> {
+  const { body } = await client.send(nameServer, requests.getClusterInfo);
+  const found = new TextDecoder().decode(body).matchAll(/(\d+)"?:"([^"]+)"/g);
+  return new Map([...found].map(([, id, address = ""]) => [Number(id), address]));
+}
 
 /** A name server and a group of three brokers, as local processes. */
 export class LocalBrokerGroup {
   readonly nameService: string;
   private readonly directory: string;
   private readonly ports: readonly number[];
+  private readonly moreKeys: ConfigKeys;
   private readonly children = new Children();
   private readonly brokers = new Map<string, ChildProcess>();
   private readonly client = new RemotingClient();
 
-  private constructor(directory: string, [names = 0, ...ports]: readonly number[]) {
+  private constructor(directory: string, [names = 0, ...ports]: readonly number[], moreKeys: ConfigKeys) {
+    this.moreKeys = moreKeys;
     this.directory = directory;
     this.nameService = `127.0.0.1:${names}`;
     this.ports = ports;
@@ -28,9 +43,12 @@ export class LocalBrokerGroup {
     for (let n = 0; n < members; n++) this.startBroker(n);
   }
 
-  /** @param directory where the brokers store their data. */
-  static async start(directory: string): Promise<LocalBrokerGroup> {
-    const group = new LocalBrokerGroup(directory, await freePorts(1 + 2 * members));
+  /** @param directory where the brokers store their data. @param moreKeys are added to each broker's configuration. */
+  static async start(directory: string, moreKeys: ConfigKeys = {}): Promise<LocalBrokerGroup> {
+    const ports = await freePorts(1 + members);
+    // Clients with the VIP channel connect to listenPort - 2, so nothing else may listen there.
+    for (let n = 0; n < members; n++) ports.push((await freePortRange(3)) + 2);
+    const group = new LocalBrokerGroup(directory, ports, moreKeys);
     await retry("waiting for the brokers to elect a leader", () => group.leader(), startMsMax);
     return group;
   }
@@ -42,7 +60,7 @@ export class LocalBrokerGroup {
   private startBroker(n: number): void {
     const file = path.join(this.directory, `n${n}.conf`);
     const keys = {
-      listenPort: this.ports[n + members],
+      listenPort: this.ports[n + members] ?? 0,
       namesrvAddr: this.nameService,
       storePathRootDir: path.join(this.directory, `n${n}`),
       dLegerPeers: this.ports
@@ -51,8 +69,7 @@ export class LocalBrokerGroup {
         .join(";"),
       dLegerSelfId: `n${n}`,
     };
-    const lines = Object.entries(keys).map(([key, value]) => `${key}=${value}\n`);
-    fs.writeFileSync(file, lines.join(""));
+    writeConfig(file, { ...keys, ...this.moreKeys });
     const child = this.children.start(process.execPath, [program, "mqbroker", "-c", file], "ignore");
     this.brokers.set(this.address(n), child);
   }
@@ -68,16 +85,9 @@ export class LocalBrokerGroup {
     return `127.0.0.1:${port}`;
   }
 
-  /** Broker addresses by broker id, as registered with the name server. */
-  private async registeredBrokers(): Promise<ReadonlyMap<number, string>> {
-    const { body } = await this.client.send(this.nameService, requests.getClusterInfo);
-    const found = new TextDecoder().decode(body).matchAll(/(\d+):"([^"]+)"/g);
-    return new Map([...found].map(([, id, address = ""]) => [Number(id), address]));
-  }
-
   /** @throws Error if no leader is registered with the name server. */
   async leader(): Promise<string> {
-    const leader = (await this.registeredBrokers()).get(0);
+    const leader = (await registeredBrokers(this.client, this.nameService)).get(0);
     if (leader === undefined) throw new Error("no broker is the leader");
     return leader;
   }
@@ -95,7 +105,8 @@ export class LocalBrokerGroup {
   async restart(broker: string): Promise<void> {
     this.startBroker([...this.brokers.keys()].indexOf(broker));
     const allRegistered = async (): Promise<void> => {
-      if ((await this.registeredBrokers()).size < members) throw new Error("a broker is missing");
+      if ((await registeredBrokers(this.client, this.nameService)).size < members)
+        throw new Error("a broker is missing");
     };
     await retry("waiting for all brokers to register", allRegistered, startMsMax);
   }

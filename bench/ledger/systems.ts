@@ -2,9 +2,8 @@ import { LedgerClient } from "#prod/ledger/ledger-client";
 import type { LedgerEntry } from "#prod/ledger/ledger-options";
 import type { ReadHandle } from "#prod/ledger/read-handle";
 import { drive } from "../append/drive.ts";
-import { ApacheCluster } from "../peers/apache.ts";
-import type { DlogLocal } from "../support/dlog-local.ts";
-import { startDlogLocal } from "../support/dlog-local.ts";
+import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
+import { LocalCluster } from "../support/local-cluster.ts";
 import { memoryOf } from "../support/process-stats.ts";
 
 export interface LedgerLoad {
@@ -41,16 +40,16 @@ const randomReads = 3_000;
 /** The bookies of `dlog local`. */
 export class QuorumlogLedgers implements RunningLedgers {
   readonly name = "quorumlog";
-  private readonly local: DlogLocal;
+  private readonly local: LocalCluster;
   private readonly client: LedgerClient;
 
-  private constructor(local: DlogLocal) {
+  private constructor(local: LocalCluster) {
     this.local = local;
     this.client = new LedgerClient({ zkServers: local.servers, ledgersRoot: local.ledgersRoot });
   }
 
   static async start(): Promise<QuorumlogLedgers> {
-    return new QuorumlogLedgers(await startDlogLocal());
+    return new QuorumlogLedgers(await LocalCluster.start());
   }
 
   async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
@@ -112,21 +111,24 @@ async function readRandomly(reader: ReadHandle, count: number): Promise<void> {
 /** Apache BookKeeper's own client and servers. */
 export class ApacheLedgers implements RunningLedgers {
   readonly name = "Apache BookKeeper";
-  private readonly cluster: ApacheCluster;
+  private readonly cluster: ApacheBookKeeper;
 
-  private constructor(cluster: ApacheCluster) {
+  private constructor(cluster: ApacheBookKeeper) {
     this.cluster = cluster;
   }
 
-  static async start(scripts: string, directory: string): Promise<ApacheLedgers> {
-    return new ApacheLedgers(await ApacheCluster.start(scripts, directory));
+  static async start(directory: string): Promise<ApacheLedgers> {
+    return new ApacheLedgers(await ApacheBookKeeper.start(directory));
   }
 
   async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
-    const uri = `zk+hierarchical://${this.cluster.servers}/ledgers`;
-    const numbers = [seconds, inFlight, bytes].map(String);
-    const stdout = await this.cluster.run("java.sh", "LedgerLoad.java", uri, ...numbers);
-    const figures = JSON.parse(stdout) as { readonly [name: string]: number };
+    const { cluster } = this;
+    const figures = await cluster.load<{ readonly [name: string]: number }>(
+      "LedgerLoad",
+      cluster.metadataUri,
+      seconds,
+      [inFlight, bytes],
+    );
     const figure = (name: string): number => figures[name] ?? Number.NaN;
     return {
       perSecond: figure("acked_per_s"),

@@ -1,20 +1,19 @@
-import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { Children, freePorts, retry } from "../support/processes.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { classPathOf, missingJava } from "../support/java.ts";
+import { Children, retry } from "../support/processes.ts";
 
 const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
-/** Where Debian's package puts the classes. */
-const classes = "/usr/share/java";
 
 /** A ZooKeeper-compatible server that reads a ZooKeeper configuration file. */
 export interface MetadataSystem {
   readonly name: string;
   readonly program: string;
   /** Arguments that precede the configuration file. */
-  readonly args: readonly string[];
+  args(): Promise<readonly string[]>;
   /** Why it cannot run here; undefined when it can. */
   missing(): string | undefined;
 }
@@ -22,7 +21,7 @@ export interface MetadataSystem {
 export const quorumlog: MetadataSystem = {
   name: "quorumlog",
   program: process.execPath,
-  args: [program, "zookeeper"],
+  args: async () => [program, "zookeeper"],
   missing: () => undefined,
 };
 
@@ -30,11 +29,13 @@ export const apacheZookeeper: MetadataSystem = {
   name: "Apache ZooKeeper",
   program: "java",
   // The heap size that ZooKeeper's start script sets.
-  args: ["-Xmx1000m", "-cp", `${classes}/*`, "org.apache.zookeeper.server.quorum.QuorumPeerMain"],
-  missing: () =>
-    spawnSync("java", ["-version"]).status === 0 && fs.existsSync(path.join(classes, "zookeeper.jar"))
-      ? undefined
-      : "java or its classes are not installed (Debian: zookeeper)",
+  args: async () => [
+    "-Xmx1000m",
+    "-cp",
+    await classPathOf("bench/peers/zookeeper"),
+    "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+  ],
+  missing: missingJava,
 };
 
 export interface RunningSystem {
@@ -68,7 +69,7 @@ export async function startSystem(
     // The default: a write is on the disk before it is acknowledged.
     const rest = ["forceSync=yes", "admin.enableServer=false", "4lw.commands.whitelist=srvr"];
     fs.writeFileSync(config, [...own, ...times, ...rest, ...(servers > 1 ? peers : []), ""].join("\n"));
-    children.start(file, [...args, config], "ignore");
+    children.start(file, [...(await args()), config], "ignore");
   }
   const stop = (): Promise<void> => children.stop();
   try {

@@ -1,9 +1,8 @@
-import { spawn, spawnSync } from "node:child_process";
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
+import { spawn } from "node:child_process";
+import { freePorts } from "../support/free-ports.ts";
+import { classPathOf, missingJava } from "../support/java.ts";
 import { cpuSecondsOf } from "../support/process-stats.ts";
-import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
+import { Children, retry } from "../support/processes.ts";
 import type { Load, LoadResult, Peer, PeerRun } from "./peer.ts";
 
 const group = "bench";
@@ -14,48 +13,25 @@ const sampleMs = 100;
  * @param sources the folder with `DledgerNode.java`, `DledgerLoad.java` and the Maven project that fetches DLedger.
  */
 export function dledger(sources: string): Peer {
-  let classPath: string | undefined;
   return {
     name: "DLedger, 3 nodes",
     note: "before it is synced",
-    missing: () => {
-      for (const program of ["java", "mvn"]) {
-        if (!isInstalled(program)) return `${program} is not installed`;
-      }
-      if (!fs.existsSync(path.join(sources, "DledgerLoad.java")))
-        return `no DledgerLoad.java in ${sources} (--dledger DIR names the folder)`;
-      classPath = fetchClassPath(sources);
-      return classPath === undefined ? "mvn could not fetch DLedger" : undefined;
-    },
-    start: (directory) => start(sources, classPath ?? "", directory),
+    missing: missingJava,
+    start: async (directory) => start(await classPathOf(sources), directory),
   };
 }
 
-function fetchClassPath(sources: string): string | undefined {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-dledger-"));
-  try {
-    const file = path.join(directory, "class-path");
-    const args = ["-q", "-f", path.join(sources, "pom.xml"), "dependency:build-classpath"];
-    const { status } = spawnSync("mvn", [...args, `-Dmdep.outputFile=${file}`], { stdio: "ignore" });
-    return status === 0 ? fs.readFileSync(file, "utf8").trim() : undefined;
-  } finally {
-    fs.rmSync(directory, { recursive: true, force: true });
-  }
-}
-
-async function start(sources: string, classPath: string, directory: string): Promise<PeerRun> {
+async function start(classPath: string, directory: string): Promise<PeerRun> {
   const children = new Children();
   const ports = await freePorts(3);
   const peers = ports.map((port, at) => `n${at}-127.0.0.1:${port}`).join(";");
-  const java = ["-cp", classPath];
+  const java = ["-Duser.language=en", "-cp", classPath];
   for (const at of ports.keys()) {
-    const program = path.join(sources, "DledgerNode.java");
-    children.start("java", ["-Xmx512m", ...java, program, group, `n${at}`, peers, directory], "ignore");
+    children.start("java", ["-Xmx512m", ...java, "DledgerNode", group, `n${at}`, peers, directory], "ignore");
   }
   const load = (of: Load): Promise<LoadResult> => {
-    const program = path.join(sources, "DledgerLoad.java");
     const what = [of.seconds, of.inFlight, of.bytes].map(String);
-    return run(["-Xmx1g", ...java, program, group, peers, ...what], of.seconds, children.pids);
+    return run(["-Xmx1g", ...java, "DledgerLoad", group, peers, ...what], of.seconds, children.pids);
   };
   try {
     // DLedger's client fails if there is no leader, and the first election takes a while.

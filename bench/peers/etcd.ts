@@ -1,7 +1,8 @@
 import * as path from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { drive } from "../append/drive.ts";
-import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { Children, isInstalled, retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
 /** A three-member etcd cluster. Each append is a put of a new key. */

@@ -4,7 +4,8 @@ import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
 import { drive } from "../append/drive.ts";
-import { Children, freePorts, isInstalled, retry } from "../support/processes.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { Children, isInstalled, retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
 
 /**

@@ -17,7 +17,7 @@ Measures the simulator's speed on one core. Each result is the best of all round
   --scenario NAME  for c (failover)
   --cpu            use CPU time instead of wall time, for a shared machine
   --peers          measures madsim, turmoil and raft-rs in the same rounds; builds them with cargo, which takes minutes
-  --peers-dir DIR  their programs (../shared/peers/simulators)
+  --peers-dir DIR  their programs (bench/peers/simulators)
   --memory         instead, measure a simulated group's memory, excluding its disks, over many appends
   --gib N          for --memory: total to append, half of it while a follower is down (0.125)
   --bytes N        for --memory: entry size (16384)
@@ -60,7 +60,7 @@ export function parseOptions(args: readonly string[]): SimBenchOptions {
       seeds: { type: "string" },
       scenario: { type: "string", default: "failover" },
       peers: { type: "boolean", default: false },
-      "peers-dir": { type: "string", default: path.resolve(root, "../shared/peers/simulators") },
+      "peers-dir": { type: "string", default: path.resolve(root, "bench/peers/simulators") },
       cpu: { type: "boolean", default: false },
       memory: { type: "boolean", default: false },
       gib: { type: "string", default: "0.125" },

@@ -5,11 +5,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { StreamClient } from "#prod/stream/stream-client";
 import { drive } from "../append/drive.ts";
-import { ApacheCluster } from "../peers/apache.ts";
+import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
 import { startNats } from "../peers/nats.ts";
-import type { DlogLocal } from "../support/dlog-local.ts";
-import { startDlogLocal } from "../support/dlog-local.ts";
 import { quantile, round } from "../support/figures.ts";
+import { LocalCluster } from "../support/local-cluster.ts";
 
 const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
 
@@ -41,13 +40,13 @@ export class QuorumlogStreams implements RunningStreams {
   private readonly end: () => Promise<void>;
   private made = 0;
 
-  private constructor(local: DlogLocal) {
+  private constructor(local: LocalCluster) {
     this.client = new StreamClient({ namespace: local.namespace });
     this.end = () => local.stop();
   }
 
   static async start(): Promise<QuorumlogStreams> {
-    return new QuorumlogStreams(await startDlogLocal());
+    return new QuorumlogStreams(await LocalCluster.start());
   }
 
   private async createStreams(count: number): Promise<readonly string[]> {
@@ -97,16 +96,16 @@ export class QuorumlogStreams implements RunningStreams {
  */
 export class ApacheStreams implements RunningStreams {
   readonly name = "Apache DistributedLog, without proxies";
-  private readonly cluster: ApacheCluster;
+  private readonly cluster: ApacheBookKeeper;
   private readonly namespace: string;
 
-  private constructor(cluster: ApacheCluster) {
+  private constructor(cluster: ApacheBookKeeper) {
     this.cluster = cluster;
     this.namespace = `distributedlog://${cluster.servers}/bench`;
   }
 
-  static async start(scripts: string, directory: string): Promise<ApacheStreams> {
-    const cluster = await ApacheCluster.start(scripts, directory);
+  static async start(directory: string): Promise<ApacheStreams> {
+    const cluster = await ApacheBookKeeper.start(directory);
     const streams = new ApacheStreams(cluster);
     const bind = ["admin", "bind", "-c", "-f", "-l", "/ledgers", "-s", cluster.servers, streams.namespace];
     await promisify(execFile)(process.execPath, [program, ...bind]);
@@ -114,9 +113,12 @@ export class ApacheStreams implements RunningStreams {
   }
 
   async load({ streams, inFlight, bytes, seconds }: StreamLoad): Promise<StreamFigures> {
-    const numbers = [seconds, inFlight, streams, bytes].map(String);
-    const stdout = await this.cluster.run("java.sh", "StreamLoad.java", this.namespace, ...numbers);
-    const figures = JSON.parse(stdout) as { acked_per_s: number; p50_ms: number; p99_ms: number };
+    const figures = await this.cluster.load<{ acked_per_s: number; p50_ms: number; p99_ms: number }>(
+      "StreamLoad",
+      this.namespace,
+      seconds,
+      [inFlight, streams, bytes],
+    );
     return { perSecond: figures.acked_per_s, p50Ms: figures.p50_ms, p99Ms: figures.p99_ms };
   }
 

@@ -4,7 +4,8 @@ import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkedPeers } from "#prod/base/peer-list";
 import { makeCredentials } from "#prod/tls/credentials";
-import { Abandoned, freePorts, retry, spawnOwned, stopOwned } from "./processes.ts";
+import { freePorts } from "./free-ports.ts";
+import { Abandoned, retry, spawnOwned, stopOwned } from "./processes.ts";
 
 /** The CLI entry point of this build. */
 export const program: string = fileURLToPath(new URL("../../cli/quorumlog.js", import.meta.url));

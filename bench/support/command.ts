@@ -1,17 +1,7 @@
-import * as path from "node:path";
-import { fileURLToPath } from "node:url";
-
 const exitUsage = 64;
-const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-/**
- * The option `--apache`: the folder of the scripts that run Apache's servers, relative to the project root.
- */
-export const apacheOption: { readonly type: "string"; readonly default: string } = {
-  type: "string",
-  default: "../shared/peers/apache",
-};
-export const apacheFolder = (option: string): string => path.resolve(root, option);
+/** `--apache DIR` named the scripts that started Apache's servers. It is still accepted, and has no effect. */
+export const apacheOption: { readonly type: "string" } = { type: "string" };
 
 /** Runs a benchmark, handling `--help` and reporting errors. @returns the exit code. */
 export async function command(

@@ -18,15 +18,18 @@ export function missingJava(): string | undefined {
 /**
  * Returns the class path of a directory that holds a `pom.xml`: its compiled `*.java` files and their libraries.
  * Maven downloads the libraries on first use, with the user's own settings.
- * @param directory relative to the project's root.
+ * @param directory relative to the project's root, like `moreSources`.
  */
-export async function classPathOf(directory: string): Promise<string> {
-  const absolute = path.join(projectRoot, directory);
+export async function classPathOf(directory: string, moreSources: readonly string[] = []): Promise<string> {
+  const absolute = path.resolve(projectRoot, directory);
   const pom = path.join(absolute, "pom.xml");
   const libraries = await resolveLibraries(pom);
   const names = fs.readdirSync(absolute).filter((name) => name.endsWith(".java"));
   if (names.length === 0) return libraries;
-  const sources = names.sort().map((name) => path.join(absolute, name));
+  const sources = [
+    ...names.sort().map((name) => path.join(absolute, name)),
+    ...moreSources.map((file) => path.join(projectRoot, file)),
+  ];
   const classes = await cached("classes", [pom, ...sources], (output) =>
     run("javac", [
       ...shortLivedJvm.map((option) => `-J${option}`),

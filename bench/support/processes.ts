@@ -51,14 +51,15 @@ export class Children {
   }
 }
 
-/** Returns distinct ports that are currently free. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => net.createServer());
-  for (const server of servers)
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  const ports = servers.map((server) => (server.address() as net.AddressInfo).port);
-  for (const server of servers) await new Promise((resolve) => server.close(resolve));
-  return ports;
+/** Whether a local port accepts connections. */
+export function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = net.connect(port, "127.0.0.1", () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.on("error", () => resolve(false));
+  });
 }
 
 /** The operation can never succeed, because its processes were stopped. */

@@ -8,3 +8,8 @@ export const projectRoot: string = path.dirname(
 
 /** For build output and class paths of other software. Git ignores it, and it can be deleted at any time. */
 export const cacheDirectory: string = path.join(projectRoot, ".cache");
+
+/** The path of a compiled command. */
+export function compiledProgram(name: "quorumlog" | "dlog" | "mq"): string {
+  return path.join(projectRoot, "dist/cli", `${name}.js`);
+}

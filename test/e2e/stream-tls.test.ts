@@ -5,9 +5,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
+import { LocalCluster } from "#bench/support/local-cluster";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
-import { LocalCluster } from "./support/local-cluster.ts";
 import { quorumlog } from "./support/run.ts";
 
 describe("e2e: write proxies with TLS", function () {

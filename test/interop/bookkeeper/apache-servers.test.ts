@@ -19,7 +19,7 @@ describe("interop: our clients and proxies on Apache's servers", function () {
   let apache: ApacheDriver;
   let servers = "";
 
-  requireJava("bookkeeper");
+  requireJava("test/interop/bookkeeper");
   before(async () => {
     apache = await ApacheDriver.start();
     const port = await freePort();

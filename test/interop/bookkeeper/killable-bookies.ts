@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { LocalCluster } from "../../e2e/support/local-cluster.ts";
+import { LocalCluster } from "#bench/support/local-cluster";
+import { stopOwned } from "#bench/support/processes";
 import { freePort, freePorts } from "../../support/free-ports.ts";
-import { projectRoot } from "../../support/sources.ts";
+import { startBookie } from "../support/bookie-process.ts";
 import { ApacheDriver } from "./apache-driver.ts";
 
 /** Bookies, each a process that can be killed and started again. */
@@ -18,7 +18,7 @@ export interface KillableBookies {
   stop(): Promise<void>;
 }
 
-/** One more than a ledger has: Apache's writer gives up when it finds nobody in the place of one that failed. */
+/** One more than the ensemble size: Apache's writer fails if it finds no replacement for a failed bookie. */
 export async function ourBookies(directory: string): Promise<KillableBookies> {
   const cluster = await LocalCluster.start(directory);
   const third = fs.readFileSync(path.join(directory, "bookie-3.conf"), "utf8");
@@ -27,28 +27,19 @@ export async function ourBookies(directory: string): Promise<KillableBookies> {
     .replace(/^bookiePort=.*$/m, `bookiePort=${await freePort()}`);
   fs.writeFileSync(path.join(directory, "bookie-4.conf"), fourth);
   const again = new Map<number, ChildProcess>();
-  const program = path.join(projectRoot, "dist/cli/dlog.js");
   const kill = async (at: number): Promise<void> => {
     const child = again.get(at);
     again.delete(at);
     if (child === undefined) return void process.kill(cluster.bookiePids[at] ?? 0, "SIGKILL");
-    const ended = new Promise((resolve) => child.once("exit", resolve));
-    child.kill("SIGKILL");
-    await ended;
+    await stopOwned(child);
   };
   const start = async (at: number): Promise<void> => {
-    const args = [program, "bookie", "--conf", path.join(directory, `bookie-${at + 1}.conf`)];
-    const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "ignore", "ipc"] });
-    again.set(at, child);
-    await new Promise<void>((resolve, reject) => {
-      child.once("message", () => resolve());
-      child.once("exit", (code) => reject(new Error(`bookie ${at} ended with ${code}`)));
-    });
+    again.set(at, await startBookie(path.join(directory, `bookie-${at + 1}.conf`)));
   };
   await start(3);
   return {
     servers: cluster.servers,
-    ledgersRoot: "/messaging/bookkeeper/ledgers",
+    ledgersRoot: cluster.ledgersRoot,
     count: 4,
     kill,
     start,
@@ -59,7 +50,7 @@ export async function ourBookies(directory: string): Promise<KillableBookies> {
   };
 }
 
-/** Apache's, each in a Java process of its own. */
+/** Apache's bookies, each in its own JVM. */
 export async function apacheBookies(directory: string): Promise<KillableBookies> {
   const [zookeeper = 0, ...ports] = await freePorts(4);
   const metadata = await ApacheDriver.start();

@@ -36,7 +36,7 @@ for (const { title, bookies: start, client: connect } of pairs)
     let reader: InteropClient;
     let kept = 0n;
 
-    requireJava("bookkeeper");
+    requireJava("test/interop/bookkeeper");
     before(async () => {
       bookies = await start(directory);
       [writer, reader] = await Promise.all([connect(bookies), connect(bookies)]);

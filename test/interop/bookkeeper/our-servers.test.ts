@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
-import { LocalCluster } from "../../e2e/support/local-cluster.ts";
+import { LocalCluster } from "#bench/support/local-cluster";
 import { requireJava } from "../support/java.ts";
 import type { ApacheRecord } from "./apache-driver.ts";
 import { ApacheDriver } from "./apache-driver.ts";
@@ -19,7 +19,7 @@ describe("interop: Apache's libraries on our servers", function () {
   let client: StreamClient;
   let namespace = "";
 
-  requireJava("bookkeeper");
+  requireJava("test/interop/bookkeeper");
   before(async () => {
     [apache, cluster] = await Promise.all([ApacheDriver.start(), LocalCluster.start()]);
     namespace = cluster.namespace;

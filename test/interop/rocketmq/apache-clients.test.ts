@@ -23,7 +23,7 @@ describe("interop: RocketMQ's Java clients on our brokers", function () {
   const leader = async (): Promise<string | undefined> =>
     / 0 +127\.0\.0\.1:(\d+)/.exec(await type("sh bin/mqadmin clusterList"))?.[1];
 
-  const classPath = requireJava("rocketmq");
+  const classPath = requireJava("test/interop/rocketmq");
   before(async function () {
     const lacks = GuideShell.lacks();
     if (lacks !== undefined) skipLoudly(this, lacks);

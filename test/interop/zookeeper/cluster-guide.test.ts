@@ -26,7 +26,7 @@ describe("interop: the cluster guide, with Apache ZooKeeper", function () {
       `${service}/bin/dlog admin bind -dlzr 127.0.0.1:2181 -dlzw 127.0.0.1:2181 -s 127.0.0.1:2181 -bkzr 127.0.0.1:2181 -l ${ledgers} -i false -r true ${more} ${uri}`,
     );
 
-  const classPath = requireJava("zookeeper");
+  const classPath = requireJava("bench/peers/zookeeper");
   before(async function () {
     const lacks = GuideShell.lacks();
     if (lacks !== undefined) skipLoudly(this, lacks);

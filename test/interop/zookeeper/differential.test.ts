@@ -21,7 +21,7 @@ describe("interop: our metadata server and Apache ZooKeeper, side by side", func
   let apache: ApacheServer | undefined;
   const stages: Stage[] = [];
 
-  const classPath = requireJava("zookeeper");
+  const classPath = requireJava("bench/peers/zookeeper");
   before(async () => {
     ensemble = await Ensemble.create(1, settings);
     [apache] = await Promise.all([ApacheServer.start(classPath(), settings), ensemble.startAll()]);

@@ -5,7 +5,7 @@ import { ApacheServer } from "./apache-zookeeper.ts";
 
 describe("interop: the metadata port on Apache ZooKeeper", function () {
   this.timeout(120_000);
-  const classPath = requireJava("zookeeper");
+  const classPath = requireJava("bench/peers/zookeeper");
   metadataSuite(async () => {
     const server = await ApacheServer.start(classPath());
     return socketWorld(server.hosts, () => server.stop());

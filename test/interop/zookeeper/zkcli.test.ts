@@ -10,7 +10,7 @@ import { requireJava } from "../support/java.ts";
 describe("interop: Apache's zkCli on three of our metadata servers", function () {
   this.timeout(120_000);
   let ensemble: Ensemble;
-  const classPath = requireJava("zookeeper");
+  const classPath = requireJava("bench/peers/zookeeper");
   before(async () => {
     ensemble = await Ensemble.create(3);
     await ensemble.startAll();

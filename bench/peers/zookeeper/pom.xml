@@ -1,8 +1,8 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Apache ZooKeeper's server and shell. This file only lists libraries; Maven builds nothing from it. -->
+  <!-- Apache ZooKeeper's server and shell, for benchmarks and interop tests. This file only lists libraries; Maven builds nothing from it. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>quorumlog</groupId>
-  <artifactId>interop-zookeeper</artifactId>
+  <artifactId>zookeeper</artifactId>
   <version>1</version>
   <dependencies>
     <dependency>

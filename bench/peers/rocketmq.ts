@@ -1,0 +1,125 @@
+import * as path from "node:path";
+import { requests } from "#core/broker/codes";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { registeredBrokers } from "../broker/local-broker-group.ts";
+import { writeConfig } from "../support/config-file.ts";
+import { freePort, freePortRange, freePorts } from "../support/free-ports.ts";
+import { isListening } from "../support/processes.ts";
+import { JavaProcesses } from "./java-processes.ts";
+import type { Load } from "./peer.ts";
+
+export const benchTopic = "BenchTopic";
+
+/** Results as Apache's producer reports them. */
+export interface ProducerFigures {
+  readonly acked_per_s: number;
+  readonly p50_ms: number;
+  readonly p99_ms: number;
+}
+
+/** Apache RocketMQ: its servers in DLedger mode, and its Java producer, which also generates the load for our brokers. */
+export class ApacheRocketMq {
+  private readonly java: JavaProcesses;
+  private readonly directory: string;
+
+  private constructor(java: JavaProcesses, directory: string) {
+    this.java = java;
+    this.directory = directory;
+  }
+
+  /** @param directory for data and logs. */
+  static async open(directory: string): Promise<ApacheRocketMq> {
+    const options = ["-XX:+UseSerialGC", `-Duser.home=${directory}`, `-Drocketmq.home.dir=${directory}`];
+    return new ApacheRocketMq(await JavaProcesses.open("rocketmq", directory, options), directory);
+  }
+
+  load(nameServer: string, { seconds, inFlight, bytes }: Load): Promise<ProducerFigures> {
+    const numbers = [seconds, inFlight, bytes].map(String);
+    return this.java.load(["-Xmx768m", "RocketLoad", nameServer, benchTopic, ...numbers], seconds);
+  }
+
+  /** Starts a name server and three brokers, and creates the topic. @returns the name server's address. */
+  async startServers(): Promise<string> {
+    const client = new RemotingClient();
+    try {
+      const nameServer = await this.startNameServer();
+      await this.startBrokers(nameServer);
+      await this.java.waitFor("three brokers with a leader", async () => {
+        const brokers = await registeredBrokers(client, nameServer);
+        return brokers.has(0) && brokers.size >= 3;
+      });
+      const mqadmin = ["-Xmx128m", "org.apache.rocketmq.tools.command.MQAdminStartup"];
+      await this.java.run([
+        ...mqadmin,
+        "updateTopic",
+        "-n",
+        nameServer,
+        "-c",
+        "RaftCluster",
+        "-t",
+        benchTopic,
+      ]);
+      await this.java.waitFor("the topic's route", async () => {
+        const { code } = await client.send(nameServer, requests.getRouteOfTopic, { topic: benchTopic });
+        return code === 0;
+      });
+      return nameServer;
+    } catch (error) {
+      await this.stopServers();
+      throw error;
+    } finally {
+      await client.close();
+    }
+  }
+
+  private async startNameServer(): Promise<string> {
+    const port = await freePort();
+    const config = writeConfig(path.join(this.directory, "namesrv.conf"), {
+      listenPort: port,
+      bindAddress: "127.0.0.1",
+    });
+    this.java.startServer("namesrv", [
+      "-Xmx256m",
+      "org.apache.rocketmq.namesrv.NamesrvStartup",
+      "-c",
+      config,
+    ]);
+    await this.java.waitFor("the name server", () => isListening(port));
+    return `127.0.0.1:${port}`;
+  }
+
+  private async startBrokers(nameServer: string): Promise<void> {
+    const peers = (await freePorts(3)).map((port, n) => `n${n}-127.0.0.1:${port}`);
+    for (const n of peers.keys()) {
+      const store = path.join(this.directory, `apache-n${n}`);
+      const config = writeConfig(`${store}.conf`, {
+        brokerClusterName: "RaftCluster",
+        brokerName: "RaftNode00",
+        brokerIP1: "127.0.0.1",
+        bindAddress: "127.0.0.1",
+        // A broker also listens on listenPort - 2, and reserves listenPort + 1.
+        listenPort: (await freePortRange(4)) + 2,
+        namesrvAddr: nameServer,
+        storePathRootDir: store,
+        storePathCommitLog: path.join(store, "commitlog"),
+        enableDLegerCommitLog: true,
+        dLegerGroup: "RaftNode00",
+        dLegerPeers: peers.join(";"),
+        dLegerSelfId: `n${n}`,
+        sendMessageThreadPoolNums: 16,
+        mappedFileSizeCommitLog: 128 * 1_048_576,
+      });
+      const memory = ["-Xmx768m", "-XX:MaxDirectMemorySize=1g"];
+      this.java.startServer(`broker-n${n}`, [
+        ...memory,
+        "org.apache.rocketmq.broker.BrokerStartup",
+        "-c",
+        config,
+      ]);
+    }
+  }
+
+  stopServers(): Promise<void> {
+    return this.java.stop();
+  }
+}

@@ -1,0 +1,108 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import * as readline from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect } from "chai";
+import { shortLivedJvm } from "#bench/support/java";
+import { spawnOwned, stopOwned } from "#bench/support/processes";
+import type { Ensemble } from "../../e2e/support/ensemble.ts";
+import { requireJava } from "../support/java.ts";
+
+export interface Outcomes {
+  readonly passed: string[];
+  /** The reason, by the name of the check. */
+  readonly failed: Map<string, string>;
+  readonly skipped: string[];
+  /** The end of the program's log, for failure messages. */
+  log: string;
+}
+
+/** What a program may request through `Harness.request`, by name. */
+type Actions = { readonly [name: string]: (argument: string) => Promise<unknown> };
+
+/** One acceptance program. Create it in a `describe`: it adds the hooks that build the program and clean up after it. */
+export class AcceptanceProgram {
+  /** A temporary directory, which is also the JVM's home directory. */
+  directory = "";
+  private readonly classPath: () => string;
+  private readonly outcomes: Outcomes = { passed: [], failed: new Map(), skipped: [], log: "" };
+  private child: ReturnType<typeof spawnOwned> | undefined;
+
+  /** @param name its folder. */
+  constructor(name: string) {
+    this.classPath = requireJava(`test/interop/acceptance/${name}`, ["test/interop/acceptance/Harness.java"]);
+    before(() => {
+      this.directory = fs.mkdtempSync(path.join(os.tmpdir(), `quorumlog-${name}-`));
+    });
+    after(async () => {
+      if (this.child !== undefined) await stopOwned(this.child);
+      if (this.directory !== "") fs.rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    });
+  }
+
+  /** Runs the JVM to its end, and records the outcome of each check. */
+  async run(args: readonly string[], actions: Actions = {}): Promise<void> {
+    const { outcomes } = this;
+    const options = [
+      "-Xmx512m",
+      ...shortLivedJvm,
+      "-Dfile.encoding=UTF-8",
+      `-Duser.home=${this.directory}`,
+      "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+    ];
+    const child = spawnOwned("java", [...options, "-cp", this.classPath(), ...args], "pipe");
+    this.child = child;
+    const closed = new Promise((resolve) => child.once("close", resolve));
+    child.stderr?.on("data", (bytes: Buffer) => {
+      outcomes.log = `${outcomes.log}${bytes}`.slice(-4_000);
+    });
+    for await (const line of readline.createInterface({ input: child.stdout as NodeJS.ReadableStream })) {
+      const [, kind, name = "", reason = ""] =
+        /^(PASS|FAIL|SKIP|REQUEST) (.*?)(?: => (.*))?$/.exec(line) ?? [];
+      if (kind === "PASS") outcomes.passed.push(name);
+      if (kind === "FAIL") outcomes.failed.set(name, reason);
+      if (kind === "SKIP") outcomes.skipped.push(name);
+      if (kind !== "REQUEST") continue;
+      const [action = "", argument = ""] = name.split(" ");
+      const perform = actions[action];
+      if (perform === undefined) throw new Error(`the program requested an unknown action: ${name}`);
+      await perform(argument);
+      child.stdin?.write("done\n");
+    }
+    expect(await closed, `the exit code of the JVM\n${outcomes.log}`).to.equal(0);
+  }
+
+  /**
+   * Fails on a regression, on a known failure that now passes or fails for another reason, and on a check that did not run.
+   * `knownFailures` maps the name of a check to the reason that it reports.
+   */
+  expectOutcomes(expected: {
+    readonly passed: number;
+    readonly knownFailures?: { readonly [check: string]: RegExp };
+    readonly skipped?: readonly string[];
+  }): void {
+    const { passed, failed, skipped, log } = this.outcomes;
+    const { knownFailures = {} } = expected;
+    const regressions = [...failed].filter(([name, reason]) => knownFailures[name]?.test(reason) !== true);
+    if (regressions.length > 0)
+      expect.fail(
+        `Unexpected failures:\n${regressions.map(([name, reason]) => `${name} => ${reason}`).join("\n")}\n\n${log}`,
+      );
+    const fixed = Object.keys(knownFailures).filter((name) => !failed.has(name));
+    if (fixed.length > 0)
+      expect.fail(
+        `These checks no longer fail. Update this test and docs/COMPATIBILITY.md:\n${fixed.join("\n")}`,
+      );
+    expect(skipped, "skipped checks").to.have.members([...(expected.skipped ?? [])]);
+    expect(passed, "passed checks").to.have.length(expected.passed);
+  }
+}
+
+/** Kills the leader with SIGKILL, and restarts it three seconds later. */
+export async function restartLeader(ensemble: Ensemble): Promise<void> {
+  const leader = await ensemble.leader();
+  await ensemble.kill(leader, "SIGKILL");
+  await sleep(3_000);
+  await ensemble.start(leader);
+}
