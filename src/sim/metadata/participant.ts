@@ -98,7 +98,7 @@ export class Participant {
     this.client.connect();
   }
 
-  /** Reads everything back, and then stops. */
+  /** Writes once more unless it only reads, reads everything back, and then stops. */
   end(): void {
     this.isEnding = true;
     this.client.reconnectNow();
@@ -124,7 +124,7 @@ export class Participant {
 
   private heard(sentAt: Micros): void {
     if (this.lease !== undefined && !this.isLeaving)
-      this.lease.until = Math.max(this.lease.until, sentAt + Math.floor(this.timeout / drift));
+      this.observations.sessions.renewed(this.lease, sentAt + Math.floor(this.timeout / drift));
   }
 
   private sessionEnded(): void {
@@ -143,6 +143,8 @@ export class Participant {
       yield* this.act();
       yield* this.pause(this.draw(thinkTimeMax));
     }
+    // Reads alone would not show that writes commit again after the faults have ended.
+    if (!this.onlyReads) yield* this.push();
     yield* this.sync();
     for (const path of counters) yield* this.readCounter(path, this.observations.order.versionOf(path));
     yield* this.checkMembers(false);

@@ -1,6 +1,7 @@
 import type { CreateService, SimService } from "../service.ts";
 import { Participant } from "./participant.ts";
 import { QueueNames } from "./queue-names.ts";
+import { Replicas } from "./replicas.ts";
 import { clientAddress, metadataServers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
 import { WriteOrder } from "./write-order.ts";
@@ -18,7 +19,7 @@ export const metadataClients: CreateService = (world): SimService => {
     (_, at) => new Participant(world.client(), servers, observations, at === 0),
   );
   return {
-    roles: { server: metadataServers },
+    roles: { server: metadataServers(observations.sessions, new Replicas(order)) },
     get acked() {
       return order.size;
     },
@@ -30,7 +31,7 @@ export const metadataClients: CreateService = (world): SimService => {
     },
     waitingFor: () => {
       const waits = all.find(({ hasEnded }) => !hasEnded);
-      return waits && `${waits.name} has not read everything back`;
+      return waits && `${waits.name} has not completed its final write and reads`;
     },
   };
 };

@@ -9,10 +9,13 @@ export interface Lease {
   until: Micros;
   /** When the client learned that the session had expired. */
   expiredAt: Micros | undefined;
+  /** When the first server ended the session. */
+  endedAt: Micros | undefined;
 }
 
 /**
- * Checks that each ephemeral znode, which is named after its session, exists exactly as long as that session.
+ * Checks that a session outlasts its lease, and that each ephemeral znode, which is named after its session, exists
+ * exactly as long as that session.
  */
 export class Sessions {
   private readonly world: ServiceWorld;
@@ -30,9 +33,32 @@ export class Sessions {
     const name = nameOf(session);
     if (this.leases.has(name))
       this.order.fail("sessions-last", `${client} got session ${name}, which belongs to another client`);
-    const lease: Lease = { client, until: this.world.now(), expiredAt: undefined };
+    const lease: Lease = { client, until: this.world.now(), expiredAt: undefined, endedAt: undefined };
     this.leases.set(name, lease);
     return lease;
+  }
+
+  /** Records a response, which promises the client that its session lasts until `until`. */
+  renewed(lease: Lease, until: Micros): void {
+    lease.until = Math.max(lease.until, until);
+    this.checkLease(lease);
+  }
+
+  /** Records that a server applied the end of a session. A client that only reads or pings may learn of it much later. */
+  ended(session: bigint): void {
+    const lease = this.leases.get(nameOf(session));
+    if (lease === undefined || lease.endedAt !== undefined) return;
+    lease.endedAt = this.world.now();
+    this.checkLease(lease);
+  }
+
+  private checkLease({ client, until, endedAt }: Lease): void {
+    if (endedAt === undefined || endedAt >= until) return;
+    this.order.fail(
+      "sessions-last",
+      `a server ended the session of ${client} ${until - endedAt} µs before the end of its lease`,
+      "Each response promises the client that its session lasts for one more timeout.",
+    );
   }
 
   /** Records that the client learned that its session had expired. */

@@ -1,7 +1,11 @@
 import { expect } from "chai";
+import { nodeId } from "#core/base/brand";
 import { eventTypes } from "#core/metadata/codes";
+import { MetadataState } from "#core/metadata/state";
+import type { Znode } from "#core/metadata/znode";
 import type { Violation } from "#sim/checker/checker";
 import { QueueNames } from "#sim/metadata/queue-names";
+import { Replicas } from "#sim/metadata/replicas";
 import { nameOf, Sessions } from "#sim/metadata/sessions";
 import { WatchChecker, watchOf } from "#sim/metadata/watch-checker";
 import { WriteOrder } from "#sim/metadata/write-order";
@@ -28,6 +32,36 @@ describe("what clients of metadata servers compare", () => {
     order.wrote("c", 6, 5);
     order.wrote("d", 4, 6);
     expect(found).to.deep.equal(["writes-are-linearizable", "writes-are-linearizable"]);
+  });
+
+  it("finds a session that a server ends during its lease, and a lease that is renewed after the end", () => {
+    const sessions = new Sessions(world, order);
+    const lease = sessions.opened("a", 1n);
+    sessions.renewed(lease, 100);
+    sessions.renewed(sessions.opened("b", 2n), 101);
+    now = 100;
+    sessions.ended(1n);
+    expect(found).to.deep.equal([]);
+    sessions.ended(2n);
+    expect(found).to.deep.equal(["sessions-last"]);
+    sessions.renewed(lease, 150);
+    expect(found).to.deep.equal(["sessions-last", "sessions-last"]);
+  });
+
+  it("waits until all servers have applied the same entries, and finds a znode that differs", () => {
+    const replicas = new Replicas(order);
+    const [first, second] = [new MetadataState(), new MetadataState()];
+    replicas.started(nodeId("n0"), first);
+    replicas.started(nodeId("n1"), second);
+    first.index = 3;
+    expect(replicas.waitingFor()).to.equal("n1 has not applied entry 3");
+    second.restore({ [Symbol.iterator]: () => first.snapshot() });
+    expect(replicas.waitingFor()).to.equal(undefined);
+    replicas.checkEnd();
+    expect(found).to.deep.equal([]);
+    second.tree.put("/zookeeper/quota", { ...(second.tree.get("/zookeeper/quota") as Znode), version: 1 });
+    replicas.checkEnd();
+    expect(found).to.deep.equal(["replicas-agree"]);
   });
 
   it("finds two values of one version", () => {
