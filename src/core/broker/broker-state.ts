@@ -16,6 +16,7 @@ import {
   toJson,
   topicWithDefaults,
 } from "./entries.ts";
+import { checkEnqueued } from "./invariants.ts";
 import type { ImportedState } from "./legacy-import.ts";
 import { positionsMax, topicsMax, topicTableBytesMax } from "./limits.ts";
 import { decodeMessage } from "./message.ts";
@@ -191,8 +192,10 @@ export class BrokerState implements Application {
     const key = queueKey(topic, queue);
     const known = this.queues.get(key) ?? new ConsumeQueue();
     this.queues.set(key, known);
-    putU64(outcome, 0, known.end);
+    const offset = known.end;
+    putU64(outcome, 0, offset);
     known.add({ commitLogOffset, storedAt, tag, order });
+    checkEnqueued(known, offset, commitLogOffset);
     this.arrived(topic, queue);
     return outcome;
   }

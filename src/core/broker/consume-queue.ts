@@ -1,4 +1,5 @@
 import { ByteReader, putU32, putU64 } from "../base/bytes.ts";
+import { checkExpired } from "./invariants.ts";
 
 /** The map key of a queue. Topic names contain no `@`. */
 export const queueKey = (topic: string, queue: number): string => `${topic}@${queue}`;
@@ -111,9 +112,11 @@ export class ConsumeQueue {
 
   /** Drops the messages before a commit log offset. */
   dropBefore(commitLogOffset: number): void {
+    const before = { first: this.first, end: this.end };
     const first = this.queueOffsetAt(commitLogOffset);
     this.start += first - this.first;
     this.first = first;
+    checkExpired(this, before);
   }
 
   /** Serializes the entries, `countMax` at a time. */

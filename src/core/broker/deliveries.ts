@@ -1,3 +1,5 @@
+import { checkDeliveries } from "./invariants.ts";
+
 /** A message in flight to one consumer. It is invisible to other consumers until a deadline. */
 export interface Delivery {
   readonly queue: number;
@@ -138,6 +140,7 @@ export class Deliveries {
       }
       progress.next[queue] = offset;
     }
+    checkDeliveries({ inFlight: progress.open.size, lockedGroups: progress.held.size });
     return taken;
   }
 

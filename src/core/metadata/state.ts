@@ -4,6 +4,7 @@ import { LogError } from "../base/errors.ts";
 import type { Application, Command } from "../commitlog/application.ts";
 import { noOutcome } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
+import { checkSessionEnded, checkZxid } from "./invariants.ts";
 import type { ConnectEntry, ExpireEntry, MetadataEntry, RequestEntry, SweepEntry } from "./log-entry.ts";
 import { decodeEntry, hasUnknownVersion } from "./log-entry.ts";
 import type { Session } from "./session.ts";
@@ -59,6 +60,7 @@ export class MetadataState implements Application {
     this.index = index;
     const entry = decodeEntry(body);
     if (entry === undefined) return noOutcome;
+    const { zxid } = this;
     switch (entry.kind) {
       case "connect":
         this.connect(entry);
@@ -82,6 +84,7 @@ export class MetadataState implements Application {
       default:
         unreachable(entry);
     }
+    checkZxid(entry, zxid, this.zxid);
     return noOutcome;
   }
 
@@ -154,6 +157,7 @@ export class MetadataState implements Application {
     const transaction = this.begin(0, { session: id, identities: [] });
     // Sort, so that watches fire in the same order on every node, whichever snapshot it was restored from.
     for (const path of [...this.tree.ephemeralsOf(id)].sort()) transaction.remove(path);
+    checkSessionEnded(this.tree, id);
     this.notifyChanges(transaction);
     this.listener?.ended(id, entry);
   }

@@ -4,6 +4,7 @@ import type { Identity } from "./acl.ts";
 import { permits, storedAcl } from "./acl.ts";
 import type { ErrorCode } from "./codes.ts";
 import { createFlags, errors, permissions } from "./codes.ts";
+import { checkRemovable, checkRolledBack } from "./invariants.ts";
 import { parentOf, sequentialPath } from "./path.ts";
 import type {
   Acl,
@@ -90,11 +91,13 @@ export class Transaction {
 
   private multi(parts: readonly Write[]): Outcome {
     const outcomes: Outcome[] = [];
+    const { size, bytes } = this.tree;
     for (const part of parts) {
       const outcome = this.run(part);
       outcomes.push(outcome);
       if (outcome.err === errors.ok) continue;
       this.rollBack();
+      checkRolledBack(this.tree, { size, bytes });
       outcomes.fill(done, 0, -1);
       while (outcomes.length < parts.length) outcomes.push({ err: errors.runtimeInconsistency });
       break;
@@ -186,6 +189,7 @@ export class Transaction {
   /** Deletes a childless znode without checking permissions. */
   remove(path: string): void {
     const { tree } = this;
+    checkRemovable(tree, path);
     const znode = tree.get(path) as Znode;
     this.before.push([path, znode]);
     tree.remove(path);

@@ -5,6 +5,7 @@ import { kibibyte, millisecond } from "../base/units.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
+import { checkAcknowledged, checkCompleted, checkNextSegment } from "./invariants.ts";
 import { createNextLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { encodeRecords, recordBytesMax, recordSize } from "./record.ts";
@@ -174,7 +175,11 @@ export class StreamWriter {
       this.inFlight -= 1;
       if (error !== undefined) this.fail(withUnknownOutcome(streamFaultOf(this.stream, error)));
       const slot = records.length - 1;
-      if (error === undefined) open.last = { record: records[slot] as StreamRecord, entryId, slot };
+      if (error === undefined) {
+        const last = { record: records[slot] as StreamRecord, entryId, slot };
+        checkAcknowledged(open.last, last);
+        open.last = last;
+      }
       for (const [at, one] of batch.entries()) {
         this.pendingBytes -= one.payload.length;
         if (this.failure !== undefined) one.done(this.failure, undefined as never);
@@ -207,6 +212,7 @@ export class StreamWriter {
 
   /** Completes the current segment, and starts the next one. */
   private *roll(): Task<void> {
+    const previous = this.open?.segment.sequence;
     yield* this.complete();
     const { ledger, segments: reserved } = yield* createNextLedger(this.ports, this, this.counters);
     this.counters = { ...this.counters, segments: reserved };
@@ -220,6 +226,7 @@ export class StreamWriter {
       startRecords: -1,
       region: 0,
     };
+    checkNextSegment(previous, segment.sequence);
     const segments = yield* this.ports.store.begin(this.stream, segment, this.counters);
     this.counters = { ...this.counters, segments };
     this.nextSequence += 1;
@@ -238,6 +245,7 @@ export class StreamWriter {
   private *complete(): Task<void> {
     const { open } = this;
     if (open === undefined) return;
+    checkCompleted(open.last, open.position);
     yield* wait<number>((done) => open.ledger.close(done));
     this.open = undefined;
     if (open.last === undefined) return yield* removeSegment(this.ports, this.stream, open.segment);

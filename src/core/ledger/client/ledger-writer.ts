@@ -4,6 +4,7 @@ import { runTask, wait } from "../../base/task.ts";
 import type { Timer } from "../../io/clock.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
+import { checkConfirmed, checkNewFragment } from "../invariants.ts";
 import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
@@ -162,6 +163,7 @@ export class LedgerWriter {
 
   private confirm(entryId: number, bytes: number): void {
     if (entryId <= this.confirmed) return;
+    checkConfirmed({ entryId, bytes }, { entryId: this.entries.lastStored, bytes: this.storedBytes });
     this.confirmed = entryId;
     this.confirmedBytes = bytes;
     this.armLacTimer();
@@ -199,6 +201,7 @@ export class LedgerWriter {
   // ---- Metadata
 
   private *publishEnsemble(fragment: Fragment): Task<void> {
+    checkNewFragment(fragment.firstEntryId, this.confirmed);
     const before = lastFragment(this.metadata);
     yield* this.change((metadata) => {
       const last = lastFragment(metadata);
