@@ -17,6 +17,25 @@ export interface ProducerFigures {
   readonly p99_ms: number;
 }
 
+/** Creates the topic once all brokers are registered. @returns whether the name server has its route. */
+async function createTopic(client: RemotingClient, nameServer: string): Promise<boolean> {
+  const brokers = await registeredBrokers(client, nameServer);
+  const leader = brokers.get(0);
+  if (leader === undefined || brokers.size < 3) return false;
+  // The defaults of `mqadmin updateTopic`, which cannot be used here because it exits with 0 when it fails.
+  await client.send(leader, requests.createTopic, {
+    topic: benchTopic,
+    defaultTopic: "TBW102",
+    readQueueNums: "8",
+    writeQueueNums: "8",
+    perm: "6",
+    topicFilterType: "SINGLE_TAG",
+    order: "false",
+  });
+  const { code } = await client.send(nameServer, requests.getRouteOfTopic, { topic: benchTopic });
+  return code === 0;
+}
+
 /** Apache RocketMQ: its servers in DLedger mode, and its Java producer, which also generates the load for our brokers. */
 export class ApacheRocketMq {
   private readonly java: JavaProcesses;
@@ -44,25 +63,7 @@ export class ApacheRocketMq {
     try {
       const nameServer = await this.startNameServer();
       await this.startBrokers(nameServer);
-      await this.java.waitFor("three brokers with a leader", async () => {
-        const brokers = await registeredBrokers(client, nameServer);
-        return brokers.has(0) && brokers.size >= 3;
-      });
-      const mqadmin = ["-Xmx128m", "org.apache.rocketmq.tools.command.MQAdminStartup"];
-      await this.java.run([
-        ...mqadmin,
-        "updateTopic",
-        "-n",
-        nameServer,
-        "-c",
-        "RaftCluster",
-        "-t",
-        benchTopic,
-      ]);
-      await this.java.waitFor("the topic's route", async () => {
-        const { code } = await client.send(nameServer, requests.getRouteOfTopic, { topic: benchTopic });
-        return code === 0;
-      });
+      await this.java.waitFor("three brokers and the topic", () => createTopic(client, nameServer));
       return nameServer;
     } catch (error) {
       await this.stopServers();

@@ -37,8 +37,8 @@ import org.apache.zookeeper.server.ServerConfig;
 import org.apache.zookeeper.server.ZooKeeperServerMain;
 
 /**
- * The Apache apache, driven by lines on standard input: a command and its words, with blanks between. Each is answered by one line of
- * JSON: {"ok": ...} or {"error": "..."}. What a command opens gets a name of the caller's, and stays open for the next ones.
+ * Runs Apache BookKeeper and DistributedLog. Reads one command per line from standard input, and prints one line of JSON for each:
+ * {"ok": ...} or {"error": "..."}. An object that a command opens stays open, under a name that the caller chooses.
  */
 public class ApacheDriver {
   static final long SECONDS_MAX = 40;
@@ -59,7 +59,7 @@ public class ApacheDriver {
         System.out.println("{\"error\":" + text(cause.toString()) + "}");
       }
     }
-    // Its servers and clients have threads that never end by themselves.
+    // The servers and clients have threads that never exit.
     Runtime.getRuntime().halt(0);
   }
 
@@ -86,7 +86,7 @@ public class ApacheDriver {
     }
   }
 
-  /** A ZooKeeper and three bookies, all in this process: on a port, and on the three above it. */
+  /** Starts ZooKeeper on a port and three bookies on the next three, all in this process. */
   static String startServers(Path directory, int port) throws Exception {
     startZookeeper(directory, port);
     List<String> bookies = new ArrayList<>();
@@ -108,7 +108,7 @@ public class ApacheDriver {
     thread.start();
   }
 
-  /** @param isFirst of its cluster, which it makes. @return its id. */
+  /** @param isFirst whether to format the cluster first. @return the bookie's id. */
   static String startBookie(Path directory, int port, int zookeeper, boolean isFirst) throws Exception {
     ServerConfiguration conf = new ServerConfiguration();
     conf.setMetadataServiceUri("zk+hierarchical://127.0.0.1:" + zookeeper + "/ledgers");
@@ -135,7 +135,7 @@ public class ApacheDriver {
     return "true";
   }
 
-  /** Writes records with transaction ids from `first` on. @return their places. */
+  /** Writes records with transaction ids from `first` on. @return their DLSNs. */
   static String write(AsyncLogWriter writer, long first, int count, int bytes) throws Exception {
     List<CompletableFuture<DLSN>> written = new ArrayList<>();
     for (int at = 0; at < count; at++) written.add(writer.write(new LogRecord(first + at, payload(first + at, bytes))));
@@ -183,7 +183,7 @@ public class ApacheDriver {
     return Long.toString(last);
   }
 
-  /** All entries of a ledger that are known to be safe. */
+  /** All entries of a ledger up to its last add confirmed. */
   String readLedger(String uri, long id, DigestType digest, boolean recover) throws Exception {
     ReadHandle ledger = await(client(uri).newOpenLedgerOp().withLedgerId(id).withDigestType(digest).withPassword(PASSWORD).withRecovery(recover).execute());
     long last = recover ? ledger.getLastAddConfirmed() : await(ledger.readLastAddConfirmedAsync());
@@ -196,7 +196,7 @@ public class ApacheDriver {
     return entries.toString();
   }
 
-  /** So many entries from the first on, as they come, while somebody writes them. */
+  /** Follows a ledger that is being written, from its first entry. */
   String tailLedger(String uri, long id, int count) throws Exception {
     ReadHandle ledger = await(client(uri).newOpenLedgerOp().withLedgerId(id).withDigestType(DigestType.CRC32C).withPassword(PASSWORD).withRecovery(false).execute());
     List<String> entries = new ArrayList<>();
@@ -212,7 +212,7 @@ public class ApacheDriver {
     return entries.toString();
   }
 
-  /** Its number, filled up with dots. */
+  /** The number, padded with dots. */
   static byte[] payload(long number, int bytes) {
     byte[] digits = Long.toString(number).getBytes(StandardCharsets.UTF_8);
     byte[] payload = Arrays.copyOf(digits, Math.max(bytes, digits.length));

@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { StreamClient } from "quorumlog";
 import { commandsOf } from "../../e2e/support/documents.ts";
 import { run } from "../../e2e/support/run.ts";
-import { freePort } from "../../support/free-ports.ts";
+import { freePort, freePortRange } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";
 import type { ApacheRecord } from "./apache-driver.ts";
@@ -22,7 +22,7 @@ describe("interop: our clients and proxies on Apache's servers", function () {
   requireJava("test/interop/bookkeeper");
   before(async () => {
     apache = await ApacheDriver.start();
-    const port = await freePort();
+    const port = await freePortRange(4);
     await apache.run("servers", data, port);
     servers = `127.0.0.1:${port}`;
   });
@@ -85,7 +85,7 @@ describe("interop: our clients and proxies on Apache's servers", function () {
       expect(there.map(({ txid }) => txid)).to.deep.equal(numbers(101));
     });
 
-    it("leaves completed segments when its write proxy stops, which Apache's library reads and writes on", async () => {
+    it("leaves completed segments when its write proxy stops, which Apache's library reads and continues", async () => {
       const namespace = /distributedlog:\S+/.exec(shown("admin bind"))?.[0] ?? "";
       await type("bin/dlog-daemon.sh stop writeproxy");
       const { segments } = JSON.parse(await type(`bin/dlog tool show -u ${namespace} -s orders --json`));

@@ -4,12 +4,12 @@ import type { KillableBookies } from "./killable-bookies.ts";
 
 const password = "secret";
 
-/** What both clients can do. Entries are numbers, filled up with dots to ten letters. */
+/** What both clients can do. Entries are numbers, padded with dots to ten characters. */
 export interface InteropClient {
   /** @returns the ledger's id. It is open under that name. */
   create(): Promise<bigint>;
   append(id: bigint, first: number, count: number): Promise<unknown>;
-  /** Shuts the writer out. */
+  /** Fences the writer. */
   recover(id: bigint): Promise<readonly string[]>;
   tail(id: bigint, count: number): Promise<readonly string[]>;
   remove(id: bigint): Promise<unknown>;

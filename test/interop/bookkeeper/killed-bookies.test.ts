@@ -54,13 +54,13 @@ for (const { title, bookies: start, client: connect } of pairs)
       const tail = reader.tail(kept, 60);
       await bookies.kill(0);
       await writer.append(kept, 30, 30);
-      // The writer says with each entry which ones before it are safe.
+      // Each entry carries the last add confirmed, so one more entry makes the earlier ones readable.
       await writer.append(kept, 60, 1);
       expect(await tail).to.deep.equal(numbers(60));
       await bookies.start(0);
     });
 
-    it("recovers a ledger without one of its bookies, and shuts its writer out", async () => {
+    it("recovers a ledger without one of its bookies, and fences its writer", async () => {
       await bookies.kill(1);
       expect(await reader.recover(kept)).to.deep.equal(numbers(61));
       const refused = await writer.append(kept, 61, 1).catch((error: unknown) => error);
@@ -68,7 +68,7 @@ for (const { title, bookies: start, client: connect } of pairs)
       await bookies.start(1);
     });
 
-    it("finds everything again when all bookies were killed, and deletes it", async () => {
+    it("reads the whole ledger after all bookies were killed, and deletes it", async () => {
       const all = Array.from({ length: bookies.count }, (_, at) => at);
       for (const at of all) await bookies.kill(at);
       await Promise.all(all.map((at) => bookies.start(at)));

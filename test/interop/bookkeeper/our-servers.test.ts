@@ -99,7 +99,7 @@ describe("interop: Apache's libraries on our servers", function () {
     expect(read.map(textOf)).to.deep.equal(written);
   });
 
-  it("leaves a stream to the DistributedLog writer that has its lock, until it lets go", async () => {
+  it("leaves a stream to the DistributedLog writer that holds its lock, until it releases it", async () => {
     await client.create("locked");
     await apache.run("stream-writer", "l", namespace, "locked", "periodicFlushFrequencyMilliSeconds=5");
     await apache.run("write", "l", 1, 1, 0);

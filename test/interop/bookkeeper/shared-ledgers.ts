@@ -12,7 +12,7 @@ interface Bookies {
   readonly ledgersRoot: string;
 }
 
-/** What holds of our client and Apache BookKeeper's, on the bookies of either. */
+/** Tests of our client together with Apache BookKeeper's, on either kind of bookie. */
 export function sharesLedgers(bookies: () => Bookies): void {
   let client: LedgerClient;
   let apache: ApacheDriver;
@@ -51,7 +51,7 @@ export function sharesLedgers(bookies: () => Bookies): void {
       expect(await readThere(ours.ledgerId, digestType)).to.deep.equal(all);
     });
 
-  it("each client closes a ledger that the other left open, with all its entries, and shuts the writer out", async () => {
+  it("each client closes a ledger that the other left open, with all its entries, and fences the writer", async () => {
     const theirs = BigInt(await apache.run<string>("create-ledger", "open", uri, "CRC32C"));
     await apache.run("append", "open", 0, small.length, 10);
     expect(await readHere(theirs)).to.deep.equal(small);
@@ -68,7 +68,7 @@ export function sharesLedgers(bookies: () => Bookies): void {
   it("each client follows a ledger that the other is still writing", async () => {
     const theirs = BigInt(await apache.run<string>("create-ledger", "growing", uri, "CRC32C"));
     await apache.run("append", "growing", 0, 5, 10);
-    // The writer says with each entry which ones before it are safe.
+    // Each entry carries the last add confirmed, so one more entry makes the earlier ones readable.
     await apache.run("append", "growing", 5, 1, 10);
     expect(await readHere(theirs, false)).to.deep.equal(small.slice(0, 5));
     const ours = await client.create({ password });

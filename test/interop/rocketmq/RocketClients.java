@@ -30,8 +30,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
 /**
- * Apache's own clients, of the remoting protocol and of gRPC, which a test commands: `NAME-SERVICE ENDPOINT`. It reads commands, one a line, and answers each with a line
- * of JSON.
+ * Usage: RocketClients NAME_SERVER PROXY. Runs Apache's remoting and gRPC clients. Reads one command per line, and prints one line of JSON for each.
  */
 public class RocketClients {
   static final Gson gson = new Gson();
@@ -194,7 +193,7 @@ public class RocketClients {
     return Map.of("sent", sent, "lost", lost);
   }
 
-  /** What their clients do beside sending and receiving. It ends with the first thing that is not as it should be. */
+  /** Exercises tags, batches, delays, retries and dead letters. Stops at the first failure. */
   static Object work(String topic) throws Exception {
     DefaultMQProducer producer = new DefaultMQProducer("workers");
     producer.setNamesrvAddr(nameService);
@@ -254,7 +253,7 @@ public class RocketClients {
     return Map.of("seen", sorted, "transaction", refused);
   }
 
-  /** The same for the gRPC clients: message groups, a delivery time, tags, a large body, and a message that comes again at once. */
+  /** The same for the gRPC clients: message groups, a delivery time, tags, a large body, and a message that is redelivered immediately. */
   static Object workGrpc(String topic) throws Exception {
     Producer producer = provider.newProducerBuilder().setClientConfiguration(grpc).setTopics(topic).build();
     open.add(producer);
@@ -275,7 +274,7 @@ public class RocketClients {
         int size = message.getBody().remaining();
         String body = size > 100 ? "large " + size : text(message.getBody());
         seen.add(body + " " + message.getDeliveryAttempt());
-        // The first one of the group is given back; others may come before it, from queues of their own.
+        // The first message of the group is not acknowledged. Messages of other queues may arrive before it.
         boolean isFirst = !isAgain && body.startsWith("ordered");
         if (isFirst) consumer.changeInvisibleDuration(message, Duration.ofMillis(100));
         else consumer.ack(message);

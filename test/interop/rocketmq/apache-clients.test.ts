@@ -6,7 +6,7 @@ import { RocketClients } from "./rocket-clients.ts";
 
 interface Settled {
   readonly sent: { readonly [client: string]: { readonly count: number } };
-  /** By receiver, what was acknowledged to a sender and never came. */
+  /** For each consumer, the acknowledged messages that it never received. */
   readonly lost: { readonly [client: string]: readonly string[] };
 }
 
@@ -34,7 +34,7 @@ describe("interop: RocketMQ's Java clients on our brokers", function () {
   });
   after(() => shell?.close());
 
-  it("send to a topic that nobody has made, and receive everything through the kill of a leader", async () => {
+  it("send to a new topic, and receive every message although the leader is killed", async () => {
     await clients.run("remoting", "Shared");
     await clients.run("grpc", "Shared");
     await type(`sleep 1; kill -9 $(cat $DLOG_PID_DIR/dlog-mqbroker-${await leader()}.pid); sleep 3`);
@@ -44,7 +44,7 @@ describe("interop: RocketMQ's Java clients on our brokers", function () {
     for (const [client, { count }] of Object.entries(sent)) expect(count, client).to.be.above(20);
   });
 
-  it("filter by tags, send in batches, delay messages, take them again and give them up", async () => {
+  it("filter by tags, send in batches, delay messages, retry them and move them to the dead-letter queue", async () => {
     const { seen, transaction } = await clients.run<{ seen: string[]; transaction: string }>("work", "Work");
     const twice = ["batch again 0", "batch again 1", "batch dead 0", "batch dead 1"];
     expect(seen).to.deep.equal([...twice, "batch wanted 0", "late 0", "timed 0"]);
@@ -53,7 +53,7 @@ describe("interop: RocketMQ's Java clients on our brokers", function () {
     expect(dead).to.match(/BODY: batch dead\n$/);
   });
 
-  it("take messages of a group in order over gRPC, and others at their time", async () => {
+  it("receive a message group in order over gRPC, and delayed messages when due", async () => {
     await type("sh bin/mqadmin updateTopic -c RaftCluster -t GrpcWork");
     const seen = await clients.run<string[]>("work-grpc", "GrpcWork");
     const ordered = seen.filter((one) => one.startsWith("ordered"));
@@ -65,7 +65,7 @@ describe("interop: RocketMQ's Java clients on our brokers", function () {
     expect(seen.filter((one) => !ordered.includes(one))).to.have.members(["timed 1", "large 1000000 1"]);
   });
 
-  it("are looked after by Apache's mqadmin", async () => {
+  it("include Apache's mqadmin, which manages topics and shows progress", async () => {
     expect(await clients.admin("clusterList")).to.match(
       /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309\d1 +V5_3_3/m,
     );

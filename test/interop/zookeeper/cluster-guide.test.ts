@@ -8,7 +8,7 @@ const service = "distributedlog-service";
 const path = "/messaging/distributedlog/mynamespace";
 const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
-/** Those commands of DistributedLog's cluster guide that read or write metadata, where Apache's server keeps it. */
+/** The commands of DistributedLog's cluster guide that read or write metadata, with Apache ZooKeeper as the metadata server. */
 describe("interop: the cluster guide, with Apache ZooKeeper", function () {
   this.timeout(240_000);
   let shell: GuideShell | undefined;
@@ -58,7 +58,7 @@ describe("interop: the cluster guide, with Apache ZooKeeper", function () {
     await type(`SERVICE_PORT=3181 ./${service}/bin/dlog-daemon.sh start bookie ${conf}/bookie-1.conf`);
   });
 
-  it("keeps bindings, which namespaces below inherit or override", async () => {
+  it("keeps bindings, which nested namespaces inherit or override", async () => {
     expect(await bind("/messaging/bookkeeper/ledgers", namespace, "-c")).to.equal(
       `No bookkeeper is bound to ${namespace}\nCreated binding on ${namespace}.\n`,
     );
@@ -70,7 +70,7 @@ describe("interop: the cluster guide, with Apache ZooKeeper", function () {
     await type(`${service}/bin/dlog admin unbind -f ${namespace}/S`);
   });
 
-  it("keeps streams, their segments and their owners, while proxies go and come", async () => {
+  it("keeps streams, their segments and their owners, while proxies restart", async () => {
     await shell?.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
     const proxy = (shard: number, action: "start" | "stop"): Promise<string> =>
       type(
