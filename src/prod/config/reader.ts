@@ -134,6 +134,10 @@ export class ConfigReader<Values> {
       this.warn(`${text}; using it because it exists`);
     }
     if (value !== undefined) return value;
+    if (rule.isAdvisory === true && this.apacheProduct !== undefined) {
+      this.warn(`${this.named(key)} and is ignored; allowed: ${rule.allowed}`);
+      return rule.fallback;
+    }
     const cause = rule.explain?.(set.value);
     return void (cause === undefined ? this.wrong(key, rule.allowed) : this.refuse(key, cause));
   }

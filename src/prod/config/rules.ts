@@ -18,6 +18,11 @@ export interface Rule<T> {
   readonly misread?: (written: string) => string | undefined;
   /** Accept a misread path that exists: earlier releases took it literally, and may have stored data there. */
   readonly keepsExisting?: boolean;
+  /**
+   * In an Apache file an invalid value is only a warning: earlier releases ignored the key, and it does not
+   * affect safety.
+   */
+  readonly isAdvisory?: boolean;
   /** Where the key can be set, if not only in the file. */
   readonly sources?: string;
 }
@@ -33,6 +38,10 @@ export type ValuesOf<Table extends Rules> = { [Key in keyof Table]: Table[Key]["
 /** The same rule for a key that has no default, or one that is derived from other keys. */
 export function optional<T>(rule: Rule<T>): Rule<T | undefined> {
   return { ...rule, fallback: undefined };
+}
+
+export function advisory<T>(rule: Rule<T>): Rule<T> {
+  return { ...rule, isAdvisory: true };
 }
 
 export function wholeNumber(low: number, high: number, fallback: number, multipleOf = 1): Rule<number> {

@@ -1,6 +1,6 @@
 import type { ReaderOf } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
-import { hostName, oneOf, wholeNumber } from "./rules.ts";
+import { advisory, hostName, oneOf, wholeNumber } from "./rules.ts";
 
 /** The names that Java's logging libraries use for our levels. */
 const javaLevels = new Map([
@@ -12,13 +12,15 @@ const javaLevels = new Map([
 
 /** The logging key of every server. */
 export const logRules: RulesOf<Pick<ServiceSettings, "logLevel">> = {
-  logLevel: oneOf<string>(["trace", "debug", "info", "warn", "error", "silent"], "info", javaLevels),
+  logLevel: advisory(
+    oneOf<string>(["trace", "debug", "info", "warn", "error", "silent"], "info", javaLevels),
+  ),
 };
 
 /** The port is disabled by default, because the deployment guides run several servers on one machine. */
 export const httpRules: RulesOf<Pick<ServiceSettings, "httpPort" | "httpHost">> = {
-  httpPort: wholeNumber(0, 65_535, 0),
-  httpHost: hostName("127.0.0.1"),
+  httpPort: advisory(wholeNumber(0, 65_535, 0)),
+  httpHost: advisory(hostName("127.0.0.1")),
 };
 
 /** These keys do not decide safety, so a similar key in an Apache file is not refused as a misspelling. */

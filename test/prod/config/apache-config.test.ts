@@ -10,6 +10,16 @@ describe("configuration files of the Apache servers", () => {
   afterEach(() => bench.dispose());
   const refused = (...args: Parameters<ConfigBench["load"]>): string => refusal(() => bench.load(...args));
 
+  it("only warn of an invalid logLevel, which earlier releases ignored", () => {
+    for (const server of ["metadata", "bookie", "proxy", "broker"] as const) {
+      const settings = bench.load(server, "logLevel=loud");
+      expect(settings).to.include({ logLevel: "info" });
+      expect(settings.warnings.join("\n")).to.match(
+        /logLevel is "loud" \(.*\) and is ignored; allowed: trace/,
+      );
+    }
+  });
+
   it("suggest the key that was meant", () => {
     for (const [server, typed, meant] of [
       ["proxy", "logSegmentRetentionHour", "logSegmentRetentionHours"],
