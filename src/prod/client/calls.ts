@@ -1,11 +1,12 @@
 import type { Done } from "../../core/base/task.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { Turns } from "../base/turn.ts";
+import type { CallOptions } from "./client-options.ts";
 
 /** The validated `timeoutMs` and `signal` of one call. */
 export interface CallLimits {
   readonly timeoutMs: number | undefined;
-  readonly signal: AbortSignal | undefined;
+  readonly signal: CallOptions["signal"];
 }
 
 /** Why the caller stopped waiting for a call. */
@@ -41,7 +42,7 @@ export class Calls {
   }
 
   /** @throws the client's `cancelled` error if the signal is aborted. */
-  checkNotAborted(signal: AbortSignal | undefined): void {
+  checkNotAborted(signal: CallOptions["signal"]): void {
     if (signal?.aborted === true) throw this.faultOf({ ...cancellation(signal), isUncertain: false });
   }
 
@@ -98,6 +99,6 @@ export class Calls {
   }
 }
 
-function cancellation(signal: AbortSignal | undefined): Omit<Interruption, "isUncertain"> {
+function cancellation(signal: CallOptions["signal"]): Omit<Interruption, "isUncertain"> {
   return { code: "cancelled", message: "cancelled by the caller", cause: signal?.reason };
 }
