@@ -15,6 +15,7 @@ export interface ProducerFigures {
   readonly acked_per_s: number;
   readonly p50_ms: number;
   readonly p99_ms: number;
+  readonly errors: number;
 }
 
 /** Creates the topic once all brokers are registered. @returns whether the name server has its route. */
@@ -52,9 +53,14 @@ export class ApacheRocketMq {
     return new ApacheRocketMq(await JavaProcesses.open("rocketmq", directory, options), directory);
   }
 
-  load(nameServer: string, { seconds, inFlight, bytes }: Load): Promise<ProducerFigures> {
+  async load(nameServer: string, { seconds, inFlight, bytes }: Load): Promise<ProducerFigures> {
     const numbers = [seconds, inFlight, bytes].map(String);
-    return this.java.load(["-Xmx768m", "RocketLoad", nameServer, benchTopic, ...numbers], seconds);
+    const args = ["-Xmx768m", "RocketLoad", nameServer, benchTopic, ...numbers];
+    const figures = await this.java.load<ProducerFigures>(args, seconds);
+    if (figures.acked_per_s > 0) return figures;
+    throw new Error(
+      `no message was acknowledged (${figures.errors} sends failed); on a busy machine, increase --seconds`,
+    );
   }
 
   /** Starts a name server and three brokers, and creates the topic. @returns the name server's address. */

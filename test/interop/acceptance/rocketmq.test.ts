@@ -2,7 +2,7 @@ import { LocalBrokerGroup } from "#bench/broker/local-broker-group";
 import { AcceptanceProgram } from "./run-checks.ts";
 
 const knownFailures = {
-  "send-vip-channel": /still failed/,
+  "send-vip-channel": /RemotingConnectException/,
   "request-reply": /property\[CLUSTER\] is null/,
   "transaction-commit": /send message Exception/,
   "transaction-rollback": /send message Exception/,
@@ -15,7 +15,7 @@ const knownFailures = {
   "new-group-has-no-offset": /expected -1, got 0/,
   "reset-offset-online": /request type 222 not supported/,
   "reset-offset-offline": /request type 222 not supported/,
-  "earliest-store-time": /Invoke Broker.* exception/,
+  "earliest-store-time": /request type 32 not supported/,
   "admin-consumer-running-info": /request type 307 not supported/,
   "admin-consume-directly": /request type 309 not supported/,
   "admin-producer-connections": /request type 204 not supported/,

@@ -28,7 +28,7 @@ const pairs: readonly Pair[] = [
 ];
 
 for (const { title, bookies: start, client: connect } of pairs)
-  describe(`interop: ${title}`, function () {
+  describe(`interop: ${title} @slow`, function () {
     this.timeout(180_000);
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-interop-"));
     let bookies: KillableBookies;

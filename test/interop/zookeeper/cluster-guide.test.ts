@@ -9,7 +9,7 @@ const path = "/messaging/distributedlog/mynamespace";
 const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
 /** The commands of DistributedLog's cluster guide that read or write metadata, with Apache ZooKeeper as the metadata server. */
-describe("interop: the cluster guide, with Apache ZooKeeper", function () {
+describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () {
   this.timeout(240_000);
   let shell: GuideShell | undefined;
   const type = async (command: string): Promise<string> => {
