@@ -75,7 +75,7 @@ function advice(request: LogRequest, error: LogError): string {
   if (faultExitCode(error) === exitCodes.unavailable && request.command === "readonly")
     return `Node ${request.node} cannot be reached: is it running, and is --peers right? Nothing was changed.`;
   if (faultExitCode(error) === exitCodes.unavailable)
-    return `No node of ${request.peers} can be reached: are they running (npm start), and is --peers right?`;
+    return `No node of ${request.peers} can be reached: are they running (quorumlog dev, or quorumlog start), and is --peers right?`;
   if (error.code === "internal-entry")
     return "That entry is internal to the log (a new term or a session); clients can read only client entries.";
   const named = request.command === "transfer" ? request.to : request.command === "readonly" && request.node;
