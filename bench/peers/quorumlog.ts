@@ -2,7 +2,7 @@ import type { LogClientOptions } from "#prod/client/client-options";
 import { LogClient } from "#prod/client/log-client";
 import { drive } from "../append/drive.ts";
 import type { ClusterOptions } from "../support/cluster.ts";
-import { LocalCluster } from "../support/cluster.ts";
+import { LogCluster } from "../support/cluster.ts";
 import type { OtherBuild } from "../support/other-build.ts";
 import { retry } from "../support/processes.ts";
 import type { Peer, PeerRun } from "./peer.ts";
@@ -42,7 +42,7 @@ interface StartOptions extends Pick<ClusterOptions, "directory" | "flags" | "sec
 }
 
 async function start({ build, ...options }: StartOptions): Promise<PeerRun> {
-  const cluster = await LocalCluster.start({ ...options, ...(build && { program: build.program }) });
+  const cluster = await LogCluster.start({ ...options, ...(build && { program: build.program }) });
   const { peers, clientTls: tls } = cluster;
   const clientOptions: LogClientOptions = { peers, name: "bench", ...(tls && { tls }) };
   const client = build?.newClient(clientOptions) ?? new LogClient(clientOptions);

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LocalCluster } from "../support/cluster.ts";
+import { LogCluster } from "../support/cluster.ts";
 import { retry } from "../support/processes.ts";
 import { AckLoad } from "./nodes/ack-load.ts";
 import { stalledCalls } from "./nodes/grpc-pressure.ts";
@@ -49,7 +49,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   const connections = integerOption(values, "connections", short ? 100 : 2_000, 1);
   const inFlight = integerOption(values, "in-flight", 256, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-backpressure-"));
-  const cluster = await LocalCluster.start({ directory });
+  const cluster = await LogCluster.start({ directory });
   const load = new AckLoad(cluster.peers, inFlight, 1_024);
   onStop(() => void Promise.all([cluster.stop(), load.stop()]));
   try {
@@ -77,7 +77,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   }
 }
 
-function addressOf(cluster: LocalCluster, id: string): string {
+function addressOf(cluster: LogCluster, id: string): string {
   const found = cluster.peers.split(";").find((peer) => peer.startsWith(`${id}-`));
   return found?.slice(id.length + 1) ?? "";
 }

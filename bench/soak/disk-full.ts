@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { LogClient } from "#prod/client/log-client";
-import { LocalCluster } from "../support/cluster.ts";
+import { LogCluster } from "../support/cluster.ts";
 import { SmallDisk } from "../support/small-disk.ts";
 import { DiskFullRun } from "./nodes/disk-full-run.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
@@ -28,14 +28,14 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   const mebibytes = integerOption(values, "mebibytes", short ? 24 : 64, 16);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-disk-full-"));
   const disks = ["n0", "n1"].map((id) => new SmallDisk(path.join(directory, id)));
-  let cluster: LocalCluster | undefined;
+  let cluster: LogCluster | undefined;
   let client: LogClient | undefined;
   try {
     for (const [at, disk] of disks.entries()) {
       const refused = disk.mount(mebibytes * (at + 1));
       if (refused !== undefined) return skipped(refused);
     }
-    cluster = await LocalCluster.start({ directory, flags });
+    cluster = await LogCluster.start({ directory, flags });
     const started = cluster;
     onStop(() => void started.stop());
     client = new LogClient({ peers: cluster.peers, name: "soak", timeoutMs: 20_000 });

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LocalCluster } from "../support/cluster.ts";
+import { LogCluster } from "../support/cluster.ts";
 import { quantile } from "../support/figures.ts";
 import { FailoverRun } from "./nodes/failover-run.ts";
 import type { Failover } from "./nodes/timeline.ts";
@@ -39,7 +39,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
   const seconds = integerOption(values, "seconds", usual.seconds);
   const inFlight = integerOption(values, "in-flight", 64, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-failover-"));
-  const cluster = await LocalCluster.start({ directory, logLevel: "info" });
+  const cluster = await LogCluster.start({ directory, logLevel: "info" });
   const test = new FailoverRun(cluster, { inFlight, progress });
   onStop(() => void Promise.all([cluster.stop(), test.end()]));
   try {

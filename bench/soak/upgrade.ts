@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { UsageError } from "#cli/command/usage-error";
 import type { ClusterNode } from "../support/cluster.ts";
-import { LocalCluster } from "../support/cluster.ts";
+import { LogCluster } from "../support/cluster.ts";
 import { otherBuild } from "../support/other-build.ts";
 import { waitForConvergence } from "./nodes/convergence.ts";
 import { UpgradeRun } from "./nodes/upgrade-run.ts";
@@ -35,11 +35,11 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
   if (typeof from !== "string") throw new UsageError("--from is missing: the build to upgrade from");
   const perSecond = integerOption(values, "rate", brief ? perSecondShort : perSecondLong, 2);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-upgrade-"));
-  let cluster: LocalCluster | undefined;
+  let cluster: LogCluster | undefined;
   let test: UpgradeRun | undefined;
   try {
     const old = await otherBuild(from, directory);
-    cluster = await LocalCluster.start({ directory, logLevel: "info", program: old.program });
+    cluster = await LogCluster.start({ directory, logLevel: "info", program: old.program });
     onStop(() => void cluster?.stop());
     const flags = ["--retention-bytes", String(64 * mebibyte)];
     await waitForConvergence(cluster);

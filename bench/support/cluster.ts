@@ -157,7 +157,7 @@ export class ClusterNode {
 type MakeNode = (id: string, httpPort: number, peers: string) => ClusterNode;
 
 /** A cluster of local quorumlog processes, initially three. None outlives this process. */
-export class LocalCluster {
+export class LogCluster {
   readonly nodes: ClusterNode[];
   readonly peers: string;
   /** The TLS files for a client, or undefined without TLS. */
@@ -178,7 +178,7 @@ export class LocalCluster {
     program: first = program,
     logLevel = "error",
     secured = false,
-  }: ClusterOptions): Promise<LocalCluster> {
+  }: ClusterOptions): Promise<LogCluster> {
     const ids = ["n0", "n1", "n2"];
     const ports = await freePorts(2 * ids.length);
     const peers = ids.map((id, at) => `${id}-127.0.0.1:${ports[at]}`).join(";");
@@ -192,7 +192,7 @@ export class LocalCluster {
     };
     const nodes = ids.map((id, at) => make(id, ports[ids.length + at] ?? 0, peers));
     for (const node of nodes) node.start();
-    return new LocalCluster(nodes, make, peers, filesOf?.(`client-${clientName}`));
+    return new LogCluster(nodes, make, peers, filesOf?.(`client-${clientName}`));
   }
 
   /** Starts another node, without TLS, that waits to be added to the group. @returns it, and its address. */

@@ -1,5 +1,5 @@
 import type { LogClient } from "#prod/client/log-client";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import type { SoakFailure } from "../support/soak.ts";
@@ -11,7 +11,7 @@ const resumeMsMax = 30_000;
 const probes = 20;
 
 interface Options {
-  readonly cluster: LocalCluster;
+  readonly cluster: LogCluster;
   readonly client: LogClient;
   readonly progress: Progress;
   readonly mebibytes: number;

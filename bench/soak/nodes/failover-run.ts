@@ -1,4 +1,4 @@
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import type { Progress } from "../support/progress.ts";
 import { AckLoad, pause, wallMs } from "./ack-load.ts";
 import { waitForConvergence } from "./convergence.ts";
@@ -26,10 +26,10 @@ export interface Quiet {
 /** Injects leader faults one at a time, and waits for recovery after each. */
 export class FailoverRun {
   readonly load: AckLoad;
-  private readonly cluster: LocalCluster;
+  private readonly cluster: LogCluster;
   private readonly options: Options;
 
-  constructor(cluster: LocalCluster, options: Options) {
+  constructor(cluster: LogCluster, options: Options) {
     this.cluster = cluster;
     this.options = options;
     this.load = new AckLoad(cluster.peers, options.inFlight, entryBytes);

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { LogClient } from "#prod/client/log-client";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
@@ -39,12 +39,12 @@ export interface Step extends Stalls {
 export class MembersRun {
   readonly steps: Step[] = [];
   readonly load: NumberedLoad;
-  private readonly cluster: LocalCluster;
+  private readonly cluster: LogCluster;
   private readonly options: Options;
   private readonly client: LogClient;
   private readonly operator: LogClient;
 
-  constructor(cluster: LocalCluster, options: Options) {
+  constructor(cluster: LogCluster, options: Options) {
     this.cluster = cluster;
     this.options = options;
     const { peers } = cluster;

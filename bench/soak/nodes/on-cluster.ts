@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LocalCluster } from "../../support/cluster.ts";
+import { LogCluster } from "../../support/cluster.ts";
 import type { SoakContext } from "../support/soak.ts";
 
 export interface OnCluster {
@@ -16,11 +16,11 @@ export interface OnCluster {
 export async function onCluster<T>(
   { values, onStop }: Pick<SoakContext, "values" | "onStop">,
   { name, flags = [] }: OnCluster,
-  run: (cluster: LocalCluster) => Promise<T>,
+  run: (cluster: LogCluster) => Promise<T>,
 ): Promise<T> {
   const base = typeof values["dir"] === "string" ? values["dir"] : os.tmpdir();
   const directory = fs.mkdtempSync(path.join(base, `quorumlog-${name}-`));
-  const cluster = await LocalCluster.start({ directory, logLevel: "info", flags });
+  const cluster = await LogCluster.start({ directory, logLevel: "info", flags });
   onStop(() => void cluster.stop());
   try {
     return await run(cluster);

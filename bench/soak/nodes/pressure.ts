@@ -1,5 +1,5 @@
 import type { LogClient } from "#prod/client/log-client";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { memoryOf } from "../../support/process-stats.ts";
 import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
@@ -45,7 +45,7 @@ export async function applyPressure(
     seconds,
     progress,
   }: {
-    readonly cluster: LocalCluster;
+    readonly cluster: LogCluster;
     readonly load: AckLoad;
     readonly seconds: number;
     readonly progress: Progress;
@@ -89,7 +89,7 @@ export function nothing(): Pressure {
 }
 
 /** A follower neither reads nor answers, and its connections stay open. */
-export function stoppedFollower(cluster: LocalCluster, leader: ClusterNode): Pressure {
+export function stoppedFollower(cluster: LogCluster, leader: ClusterNode): Pressure {
   const follower = cluster.nodes.find((node) => node !== leader) as ClusterNode;
   return {
     name: "a follower under SIGSTOP",

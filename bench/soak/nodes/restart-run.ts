@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { segmentName } from "#core/storage/format/segment";
 import { LogClient } from "#prod/client/log-client";
 import { groupDirectory } from "#prod/log/config";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { memoryOf } from "../../support/process-stats.ts";
 import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
@@ -36,7 +36,7 @@ interface Filling {
 }
 
 /** Appends the given number of entries while sampling the nodes' memory. */
-export async function fill(cluster: LocalCluster, filling: Filling, progress: Progress): Promise<FillReport> {
+export async function fill(cluster: LogCluster, filling: Filling, progress: Progress): Promise<FillReport> {
   const { appends, entryBytes, inFlight } = filling;
   const client = new LogClient({ peers: cluster.peers, name: "soak", timeoutMs: 60_000 });
   const heaps = new Map<ClusterNode, number[]>(cluster.nodes.map((node) => [node, []]));
@@ -104,7 +104,7 @@ export interface RestartReport {
   readonly residentMaxMiB: number;
 }
 
-async function aFollower(cluster: LocalCluster): Promise<ClusterNode> {
+async function aFollower(cluster: LogCluster): Promise<ClusterNode> {
   const leader = await cluster.leader();
   return cluster.nodes.find((one) => one !== leader) as ClusterNode;
 }
@@ -121,7 +121,7 @@ export interface CorruptionReport {
  * Corrupts a record in the oldest segment of a stopped follower, and starts it. The follower must detect the
  * corruption and fetch the record again.
  */
-export async function corruptAndRepair(cluster: LocalCluster): Promise<CorruptionReport> {
+export async function corruptAndRepair(cluster: LogCluster): Promise<CorruptionReport> {
   const node = await aFollower(cluster);
   await node.stop();
   const file = fs.openSync(path.join(node.data, groupDirectory, segmentName(0)), "r+");
@@ -141,7 +141,7 @@ export async function corruptAndRepair(cluster: LocalCluster): Promise<Corruptio
 }
 
 /** Stops a follower with `signal` and restarts it. */
-export async function restart(cluster: LocalCluster, signal: NodeJS.Signals): Promise<RestartReport> {
+export async function restart(cluster: LogCluster, signal: NodeJS.Signals): Promise<RestartReport> {
   const leader = await cluster.leader();
   const node = await aFollower(cluster);
   node.signal(signal);

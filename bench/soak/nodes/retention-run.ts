@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogClient } from "#prod/client/log-client";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { retry } from "../../support/processes.ts";
 import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
@@ -46,10 +46,10 @@ export class RetentionRun {
   readonly seconds: Second[] = [];
   returned: Rejoin | undefined;
   private readonly client: LogClient;
-  private readonly cluster: LocalCluster;
+  private readonly cluster: LogCluster;
   private readonly options: Options;
 
-  constructor(cluster: LocalCluster, options: Options) {
+  constructor(cluster: LogCluster, options: Options) {
     this.cluster = cluster;
     this.options = options;
     const { perSecond, entryBytes } = options;

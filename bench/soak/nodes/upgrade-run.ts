@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { identityName } from "#core/storage/format/identity";
 import { LogClient } from "#prod/client/log-client";
 import { groupDirectory } from "#prod/log/config";
-import type { ClusterNode, LocalCluster } from "../../support/cluster.ts";
+import type { ClusterNode, LogCluster } from "../../support/cluster.ts";
 import { program as today } from "../../support/cluster.ts";
 import type { OtherBuild } from "../../support/other-build.ts";
 import { retry } from "../../support/processes.ts";
@@ -32,14 +32,14 @@ interface Options {
 export class UpgradeRun {
   readonly loads: readonly NumberedLoad[];
   readonly reading: NumberedVerifier = new NumberedVerifier();
-  private readonly cluster: LocalCluster;
+  private readonly cluster: LogCluster;
   private readonly old: OtherBuild;
   private readonly options: Options;
   private readonly clients: readonly LogClient[];
   private readonly tail = new AbortController();
   private readonly tailed: Promise<void>;
 
-  constructor(cluster: LocalCluster, old: OtherBuild, options: Options) {
+  constructor(cluster: LogCluster, old: OtherBuild, options: Options) {
     this.cluster = cluster;
     this.old = old;
     this.options = options;
