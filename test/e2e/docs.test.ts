@@ -54,6 +54,7 @@ const leftOut: readonly { readonly command: RegExp; readonly reason: string }[] 
 const runElsewhere = [
   "docs/COMMANDS.md", // test/e2e/package-check.mjs
   "docs/INSTALLATION.md", // test/e2e/package-check.mjs
+  "docs/DEPLOYMENT.md", // test/e2e/deployment-document.test.ts
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts

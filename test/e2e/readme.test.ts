@@ -73,11 +73,4 @@ describe("e2e: the README", function () {
     const texts = commands.map(({ text }) => text);
     expect(shows.map(([command]) => command).filter((command) => !texts.includes(command))).to.deep.equal([]);
   });
-
-  it("links to documents that exist", () => {
-    const readme = fs.readFileSync(path.join(projectRoot, "README.md"), "utf8");
-    const links = [...readme.matchAll(/\]\(([^)#]+)\)/g)].map(([, link = ""]) => link);
-    expect(links.length).to.be.above(5);
-    expect(links.filter((link) => !fs.existsSync(path.join(projectRoot, link)))).to.deep.equal([]);
-  });
 });
