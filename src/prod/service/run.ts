@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import * as v8 from "node:v8";
 import type { Logger } from "pino";
 import { exitCodes } from "../base/exit-codes.ts";
+import { tuneHeapGrowth } from "./heap-growth.ts";
 import { LogFile, logFileVariable } from "./log-file.ts";
 import { makeLogger } from "./logging.ts";
 import { onRotateSignal } from "./rotate-signals.ts";
@@ -40,20 +40,13 @@ const stopTimeoutMsDefault = 10_000;
 const busyMsMax = 500;
 
 /**
- * How much the old generation may grow between two full collections. V8 bases its limit on the live heap,
- * about 20 MiB for a log node. Under load, uncommitted entries fill that several times per second, and full
- * collections took a third of all CPU time. See docs/PERFORMANCE.md.
- */
-const heapGrowthPercent = 400;
-
-/**
  * Runs a service as the main job of this process, until SIGTERM or SIGINT. A second signal exits immediately.
  * @returns the exit code.
  * @throws LogError if the service cannot start.
  */
 export async function runUntilStopped(plan: ServicePlan): Promise<number> {
   const { stopTimeoutMs = stopTimeoutMsDefault } = plan;
-  v8.setFlagsFromString(`--heap-growing-percent=${heapGrowthPercent}`);
+  tuneHeapGrowth();
   // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying
   // the next.
   process.env["RES_OPTIONS"] ??= "timeout:1 attempts:2";

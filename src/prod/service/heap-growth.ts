@@ -1,0 +1,29 @@
+import * as v8 from "node:v8";
+import { mebibyte } from "../../core/base/units.ts";
+
+/**
+ * How much a small heap may grow between two full collections. V8 bases its limit on the live heap, about
+ * 20 MiB for a log node. Under load, uncommitted entries fill that several times per second, and full
+ * collections took a third of all CPU time.
+ */
+const smallHeapGrowthPercent = 400;
+/** Above this size V8's own policy applies: a large znode tree or queue index must not cost five times its size. */
+const smallHeapBytesMax = 160 * mebibyte;
+const checkIntervalMs = 250;
+
+/** The value of V8's `--heap-growing-percent`. 0 lets V8 choose. */
+function heapGrowthPercent(usedBytes: number): number {
+  return usedBytes <= smallHeapBytesMax ? smallHeapGrowthPercent : 0;
+}
+
+/** Adjusts the heap's growth to its size for as long as the process runs. */
+export function tuneHeapGrowth(): void {
+  let current: number | undefined;
+  const adjust = (): void => {
+    const percent = heapGrowthPercent(v8.getHeapStatistics().used_heap_size);
+    if (percent !== current) v8.setFlagsFromString(`--heap-growing-percent=${percent}`);
+    current = percent;
+  };
+  adjust();
+  setInterval(adjust, checkIntervalMs).unref();
+}
