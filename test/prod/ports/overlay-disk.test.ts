@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { DiskFile } from "#core/io/disk";
-import { promised } from "#prod/copy/promised";
+import { promised } from "#prod/base/promised";
 import { OverlayDisk } from "#prod/ports/overlay-disk";
 
 describe("a directory that another process goes on changing", () => {
