@@ -10,7 +10,7 @@ import { ByteWriter } from "#core/base/bytes";
 import { projectRoot } from "../support/sources.ts";
 
 describe("bench @slow", () => {
-  it("tells what there is, and each benchmark its options, with --help", () => {
+  it("lists the benchmarks, and each benchmark's options, with --help", () => {
     const run = (...args: string[]) =>
       spawnSync(process.execPath, [path.join(projectRoot, "dist/bench/main.js"), ...args], {
         encoding: "utf8",
@@ -41,13 +41,13 @@ describe("bench: sim @slow", () => {
     expect(pingPong(3_000)).not.to.equal(pingPong(3_001));
   });
 
-  it("takes eight messages for a proposal, and as many for a whole batch", () => {
+  it("uses eight messages per proposal, and the same number for a whole batch", () => {
     const proposals = 4 * raftBatch;
     expect(raftCore(proposals, false) / proposals).to.be.closeTo(8, 0.5);
     expect(raftCore(proposals, true) / (proposals / raftBatch)).to.be.closeTo(8, 0.5);
   });
 
-  it("says that others used the machine, and what a figure should reach", () => {
+  it("reports other load on the machine, and each figure's target", () => {
     const machine = { processors: 2, node: "v20", loadBefore: 3, loadAfter: 3 };
     const goal = { text: "half of (a)", met: false };
     const row = {
@@ -64,7 +64,7 @@ describe("bench: sim @slow", () => {
     expect(text).to.match(/!! SKIPPED: madsim/);
   });
 
-  it("takes letters and counts, and refuses what is none", () => {
+  it("accepts letters and counts, and refuses invalid ones", () => {
     expect(parseOptions(["--only", "ca"]).only).to.deep.equal(["a", "c"]);
     expect(parseOptions(["--seeds", "3"])).to.include({ checkedSeeds: 3, swarmSeeds: 3, rounds: 5 });
     expect(parseOptions(["--short"])).to.include({ checkedSeeds: 1, swarmSeeds: 1, rounds: 1 });

@@ -7,7 +7,7 @@ import { Load } from "./support/load.ts";
 import { rudeFrames, sayRudely, services } from "./support/rude-frames.ts";
 import { callRudely, methods, rudeMessages } from "./support/rude-grpc.ts";
 
-/** Bytes of no protocol, the same in each run. */
+/** Deterministic bytes that match no protocol. */
 function garbage(bytes: number): Buffer {
   const out = Buffer.alloc(bytes);
   let state = 12_345;
@@ -34,7 +34,7 @@ describe("e2e: bad input", function () {
   const load = new Load();
 
   before(async () => {
-    // Small segments, so that the damaged one is not the one being written.
+    // Small segments, so that the corrupt one is not the active one.
     cluster = await Cluster.create(3, [
       "--segment-bytes",
       "1048576",
@@ -50,7 +50,7 @@ describe("e2e: bad input", function () {
   });
   after(() => cluster.dispose());
 
-  /** A node that must not start: what it says, and its exit code. */
+  /** Starts a node that must refuse to start, and returns its output and exit code. */
   const refusalOf = async (node: Cluster["nodes"][number]): Promise<string> => {
     const error = await cluster.start(node).then(
       () => undefined,
@@ -60,7 +60,7 @@ describe("e2e: bad input", function () {
     return error.message;
   };
 
-  it("garbage and half frames on every port break nothing", async () => {
+  it("garbage and partial frames on every port break nothing", async () => {
     const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
     const before = load.history.acked;
     for (const { port, httpPort } of cluster.nodes) {
@@ -81,7 +81,7 @@ describe("e2e: bad input", function () {
     expect(text).to.match(/quorumlog_connections_refused_total\{reason="garbage"\} [1-9]/);
   });
 
-  it("garbage behind greetings and inside gRPC calls breaks nothing either", async () => {
+  it("garbage after a handshake and inside gRPC calls breaks nothing", async () => {
     const before = load.history.acked;
     const pids = cluster.nodes.map(({ child }) => child?.pid);
     for (const { port } of cluster.nodes) {
@@ -95,7 +95,7 @@ describe("e2e: bad input", function () {
     expect(statuses.map(({ pid }) => pid)).to.have.members(pids);
   });
 
-  it("a second process on one directory is refused, by the first one's pid", async () => {
+  it("a second process on one directory is refused, with the first one's pid", async () => {
     const [first, second] = cluster.nodes as [Cluster["nodes"][number], Cluster["nodes"][number]];
     const [port = 0, httpPort = 0] = [first.port, first.httpPort].map((used) =>
       used < 50_000 ? used + 7_000 : used - 7_000,
@@ -136,7 +136,7 @@ describe("e2e: bad input", function () {
     await cluster.leader(cluster.client());
   });
 
-  it("an empty directory in an old group runs as `wiped`, says so, and takes entries without a vote", async () => {
+  it("a node with an empty directory in an existing group reports `wiped` and replicates as a learner", async () => {
     const client = cluster.client();
     const node = cluster.nodes.find(
       (one) => one.child !== undefined && one.id !== "n0",
@@ -163,7 +163,7 @@ describe("e2e: bad input", function () {
     await eventually("the node ready again", async () => ((await ready()).status === 200 ? true : undefined));
   });
 
-  it("a directory of another cluster keeps its node out, and the node says why", async () => {
+  it("a node with another cluster's directory cannot join, and reports why", async () => {
     const other = await Cluster.create(3);
     const node = cluster.node("n2");
     const aside = `${node.data}.aside`;
@@ -193,7 +193,7 @@ describe("e2e: bad input", function () {
     }
   });
 
-  it("a damaged segment is mended from a peer, and nothing acknowledged is lost", async () => {
+  it("a corrupt segment is repaired from a peer, and no acknowledged entry is lost", async () => {
     const client = cluster.client();
     const node = cluster.node("n1");
     await cluster.kill(node, "SIGTERM");

@@ -8,13 +8,13 @@ describe("e2e: more clients than connectionsMax", function () {
   this.timeout(40_000);
   let cluster: Cluster;
   before(async () => {
-    // One: peers need more, and must have them.
+    // A limit of one: peers need more connections, and must be exempt.
     cluster = await Cluster.create(3, ["--connections-max", "1"]);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
 
-  it("are told why, may come again, are counted, and leave a line in the log; peers go on", async () => {
+  it("are refused with a retryable reason, counted and logged, while peers are unaffected", async () => {
     const first = cluster.client();
     await first.append("of the one that is in");
     for (const { id } of cluster.nodes) await first.status(id);
@@ -35,10 +35,10 @@ describe("e2e: more clients than connectionsMax", function () {
     await second.append("of the next one", { timeoutMs: 10_000 });
   });
 
-  it("a host that does not exist is called that", async () => {
+  it("an unknown host is reported as such", async () => {
     const nowhere = new LogClient({ peers: "n0-no-such-host.invalid:40911", timeoutMs: 1_500 });
     const fault = (await nowhere.append("x").catch((error: unknown) => error)) as LogError;
-    // What stands before the "-" may be the node's id or a part of the host's name; both are tried.
+    // The text before the "-" may be the node id or part of the host name. Both are tried.
     expect(fault.message).to.match(/there is no such host: (n0-)?no-such-host\.invalid /);
     await nowhere.close();
   });

@@ -16,7 +16,7 @@ describe("e2e: bin/dlog-daemon.sh", function () {
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));
 
-  /** A server's configuration. The others of its ensemble are not there. */
+  /** A server's configuration. The rest of its ensemble is not running. */
   async function configuration(): Promise<{ port: number; file: string }> {
     const [port = 0, ...peers] = await freePorts(4);
     const data = path.join(work, "zookeeper");
@@ -29,7 +29,7 @@ describe("e2e: bin/dlog-daemon.sh", function () {
     return { port, file };
   }
 
-  it("runs a server through a link, which answers before the others of its ensemble are there", async () => {
+  it("runs a server through a symlink, and the server responds before the rest of its ensemble is up", async () => {
     fs.symlinkSync(projectRoot, path.join(work, "distributedlog-service"));
     const { port, file } = await configuration();
     const env = { DLOG_PID_DIR: "pids", DLOG_LOG_DIR: path.join(work, "logs") };
@@ -52,7 +52,7 @@ describe("e2e: bin/dlog-daemon.sh", function () {
     expect(broken.stderr).to.contain("zookeeper did not start").and.to.contain("nowhere.conf");
   });
 
-  it("takes variables from conf/dlogenv.sh, where the environment says nothing else", async () => {
+  it("reads variables from conf/dlogenv.sh, unless the environment overrides them", async () => {
     for (const directory of ["bin", "conf"]) fs.mkdirSync(path.join(work, directory));
     fs.copyFileSync(path.join(projectRoot, "bin/dlog-daemon.sh"), path.join(work, "bin/dlog-daemon.sh"));
     fs.symlinkSync(path.join(projectRoot, "dist"), path.join(work, "dist"));

@@ -6,14 +6,17 @@ import { runProgram, Terminal } from "./support/terminal.ts";
 
 /** Commands that are not run here, each with the reason. */
 const leftOut: readonly { readonly command: RegExp; readonly reason: string }[] = [
-  { command: /^npm (ci|test)\b/, reason: ".ci/run runs it; here it would run itself" },
+  { command: /^npm (ci|test)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
       /^npm run soak -- (failover|broker-kills|restart|retention|members|upgrade --from \w+|backpressure|disk-full)$/,
-    reason: "it kills, stops and fills processes of its own, for half a minute even in its short form",
+    reason: "it kills, suspends and overloads its own servers, and takes 30 s even in its short form",
   },
-  { command: /^npm run bench -- broker$/, reason: "its producer is Apache's, which needs java and mvn" },
-  { command: /^npm run bench -- sim --peers$/, reason: "it builds programs of others, for minutes" },
+  { command: /^npm run bench -- broker$/, reason: "it uses Apache's producer, which needs java and mvn" },
+  {
+    command: /^npm run bench -- sim --peers$/,
+    reason: "it builds third-party programs, which takes minutes",
+  },
   {
     command: /^kubectl /,
     reason: "test/prod/kubernetes-document.test.ts reads the manifest; there is no cluster here",
@@ -21,36 +24,36 @@ const leftOut: readonly { readonly command: RegExp; readonly reason: string }[] 
   { command: /^bin\/dlog-daemon\.sh /, reason: "test/e2e/dlog-daemon.test.ts runs it" },
   {
     command: /^node node_modules\/quorumlog\//,
-    reason: "it is for a project that has installed the package; test/e2e/package-check.mjs is one",
+    reason: "it needs a project that has installed the package, as in test/e2e/package-check.mjs",
   },
   { command: /^npm pack$/, reason: "test/e2e/package-check.mjs packs and installs it" },
   { command: /^npx mocha "test\//, reason: "npm test runs it" },
   {
     command: /^bin\/quorumlog recover /,
-    reason: "test/e2e/recover.test.ts runs it on nodes that are stopped",
+    reason: "test/e2e/recover.test.ts runs it on stopped nodes",
   },
   {
     command: /^npm run sim -- --scenario dist\/examples\/hasty-office\.js /,
-    reason: "it ends with 1; test/e2e/ticket-office.test.ts runs it",
+    reason: "it exits with 1; test/e2e/ticket-office.test.ts runs it",
   },
   {
     command: /^npm run sim -- --scenario dist\/examples\/forgetful-store\.js /,
-    reason: "it ends with 1; test/e2e/key-value-store.test.ts runs it",
+    reason: "it exits with 1; test/e2e/key-value-store.test.ts runs it",
   },
   { command: /^\.ci\/run$/, reason: "it runs this test" },
   {
     command: /^npm run mutants( -- --shrink)?$/,
-    reason: "all mutants take many minutes; the README's test runs one",
+    reason: "running all mutants takes many minutes; the README test runs one",
   },
   { command: /^npm run bench -- ledger --fill /, reason: "it writes 15 GiB to the disk" },
-  { command: /^npm run mutants -- --only /, reason: "the README's test runs it with another mutant" },
+  { command: /^npm run mutants -- --only /, reason: "the README test runs it with another mutant" },
   {
     command: /^npm run mutants -- --dir my-mutants/,
-    reason: "test/cli/mutants.test.ts runs it on a folder that exists",
+    reason: "test/cli/mutants/mutants.test.ts runs it on an existing directory",
   },
 ];
 
-/** Documents whose programs and commands run where their services do. */
+/** Documents whose examples are run by the tests that start the services they need. */
 const runElsewhere = [
   "docs/COMMANDS.md", // test/e2e/package-check.mjs
   "docs/INSTALLATION.md", // test/e2e/package-check.mjs
@@ -61,7 +64,9 @@ const runElsewhere = [
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
-/** Benchmarks measure nothing here, and `npm test` runs the soaks' short forms: they must only run. */
+/**
+ * Benchmark results are meaningless here, and `npm test` already runs short soaks. These only have to run.
+ */
 const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- append$/, " --seconds 0.2 --rounds 1 --bytes 1024 --in-flight 256 --alone"],
   [/^npm run bench -- metadata$/, " --seconds 0.2 --servers 1 --in-flight 100 --alone"],

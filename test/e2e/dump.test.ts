@@ -28,7 +28,7 @@ describe("e2e: quorumlog dump", function () {
     const shown = running.stdout.toString().trim().split("\n");
     expect(shown.map((line) => line.replace(/^.* {2}/, ""))).to.deep.equal(texts);
 
-    // An idle log notes what was synced: what is damaged of that is no torn tail.
+    // An idle log writes a sync marker, so corruption before it is not mistaken for a torn tail.
     await sleep(1_000);
     for (const node of cluster.nodes) await cluster.kill(node, "SIGKILL");
     for (const node of lost) fs.rmSync(node.data, { recursive: true });
@@ -63,7 +63,7 @@ describe("e2e: quorumlog dump", function () {
     expect(behind.stdout.toString().trim().split("\n")).to.have.length(32);
   });
 
-  it("makes nothing where no log is", async () => {
+  it("creates nothing at a path that has no log", async () => {
     const none = `${cluster.root}/none`;
     const refused = await quorumlog(["dump", "--data", none]);
     expect([refused.code, fs.existsSync(none)]).to.deep.equal([78, false]);

@@ -16,21 +16,21 @@ const planted = (script: string): string[] => [
   `data:text/javascript,${encodeURIComponent(script)}`,
 ];
 
-/** Throws in a turn of its own, once the program has said what becomes of that. */
+/** Throws in a separate event loop turn, once the program has installed its uncaughtException handler. */
 const fault = `const waits = setInterval(() => {
   if (process.listenerCount("uncaughtException") === 0) return;
   clearInterval(waits);
   throw new Error("planted");
 }, 1);`;
 
-/** Reads of files take half a second each. */
+/** Makes each file read take half a second. */
 const slowReads = `import * as fs from "node:fs";
 import { createRequire, syncBuiltinESMExports } from "node:module";
 const { read } = fs;
 createRequire("file:///")("node:fs").read = (...all) => setTimeout(() => read(...all), 500);
 syncBuiltinESMExports();`;
 
-/** From SIGTERM on, or from the first read of a file, one thread waits for a pipe that nobody writes. */
+/** From SIGTERM or the first file read onwards, one thread blocks on a pipe that has no writer. */
 const hangs = (from: "stop" | "start", pipe: string): string => `import * as fs from "node:fs";
 import { createRequire, syncBuiltinESMExports } from "node:module";
 const host = createRequire("file:///")("node:fs");
@@ -46,10 +46,10 @@ else process.once("SIGTERM", () => {
 });
 syncBuiltinESMExports();`;
 
-describe("e2e: how a process ends", function () {
+describe("e2e: process exit", function () {
   this.timeout(40_000);
 
-  it("by a fault of its own with a code that says nothing else", async () => {
+  it("an internal error has its own exit code", async () => {
     const cases: readonly [code: number, args: readonly string[]][] = [
       [70, ["log", "append", "--data", "x", "--peers", "n0-127.0.0.1:1"]],
       [5, ["sim", "--seeds", "1..500", "--scenario", "failover"]],
@@ -61,7 +61,7 @@ describe("e2e: how a process ends", function () {
     }
   });
 
-  it("not at all, as three nodes, when nobody reads any more what is said of them", async () => {
+  it("three nodes keep running when the reader of their output closes the pipe", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-endings-"));
     const base = await freeBase();
     const args = [program, "start", "--base-port", String(base), "--data", directory];
@@ -91,7 +91,7 @@ describe("e2e: how a process ends", function () {
     fs.rmSync(directory, { recursive: true });
   });
 
-  /** Stops a node of a group of one whose disk hangs. @returns how it ended, and what it said. */
+  /** Stops a single-node group whose disk hangs. @returns its exit status and output. */
   async function stopHanging(from: "stop" | "start", before: readonly string[] = []) {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-endings-"));
     const pipe = path.join(directory, "pipe");
@@ -123,22 +123,22 @@ describe("e2e: how a process ends", function () {
   }
 
   for (const from of ["start", "stop"] as const)
-    it(`a node whose disk hangs from its ${from} on, within stopTimeoutMs`, async () => {
+    it(`a node whose disk hangs from its ${from} onwards exits within stopTimeoutMs`, async () => {
       const { how, said } = await stopHanging(from);
       expect(said).to.contain("not stopped within 500 ms");
       expect(how).to.deep.equal([null, "SIGKILL"]);
     });
 
-  it("the first process of a container too, which no signal of its own can end", async function () {
+  it("so does PID 1 of a container, which cannot kill itself with a signal", async function () {
     const container = ["--pid", "--fork", "--kill-child", "--mount-proc"];
     const can = await run("unshare", [...container, "true"]).catch(() => undefined);
-    if (can?.code !== 0) return skipLoudly(this, "this user cannot make a container");
+    if (can?.code !== 0) return skipLoudly(this, "this user cannot create a container");
     const { how, said } = await stopHanging("stop", ["unshare", ...container]);
     expect(said).to.contain('"pid":1,').and.to.contain("not stopped within 500 ms");
     expect(how).to.deep.equal([null, "SIGSEGV"]);
   });
 
-  it("a node by SIGTERM while it starts, without having started", async () => {
+  it("a node that receives SIGTERM during startup exits without starting", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-endings-"));
     const [port, httpPort] = [await freePort(), await freePort()];
     const args = ["start", "--self-id", "n0", "--peers", `n0-127.0.0.1:${port}`, "--data", directory];

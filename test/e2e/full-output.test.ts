@@ -7,7 +7,7 @@ import { Cluster, program } from "./support/cluster.ts";
 import type { Run } from "./support/run.ts";
 import { quorumlog, run } from "./support/run.ts";
 
-/** Takes every write for one to a disk without room. */
+/** Every write fails as on a full disk. */
 const full = "/dev/full";
 const small = ["sim", "--seed", "1", "--scenario", "failover", "--duration", "2s"];
 
@@ -16,7 +16,7 @@ describe("e2e: output that cannot be written", function () {
   let cluster: Cluster;
 
   before(async function () {
-    if (!fs.existsSync(full)) return skipLoudly(this, `there is no ${full} here`);
+    if (!fs.existsSync(full)) return skipLoudly(this, `this system has no ${full}`);
     cluster = await Cluster.create(1);
     await cluster.startAll();
     await cluster.leader(cluster.client());
@@ -28,7 +28,7 @@ describe("e2e: output that cannot be written", function () {
       env: { QUORUMLOG_PEERS: cluster.peers },
     });
 
-  it("ends with 74 and one line, and what was appended stands", async () => {
+  it("exits with 74 and one line, and the append still takes effect", async () => {
     const appended = await intoFull(["log", "append", "--data", "kept"]);
     const told = /^quorumlog: standard output cannot be written: ENOSPC[^\n]*\n$/;
     expect(appended.stderr).to.match(told);
@@ -50,7 +50,7 @@ describe("e2e: output that cannot be written", function () {
     }
   });
 
-  it("ends with 74 where a file takes a part only", async () => {
+  it("exits with 74 when a file accepts only part of the output", async () => {
     const env = { QUORUMLOG_PEERS: cluster.peers };
     const appended = await quorumlog(["log", "append", "-"], { env, input: "x".repeat(100_000) });
     expect(appended.code, appended.stderr).to.equal(0);
@@ -67,7 +67,7 @@ describe("e2e: output that cannot be written", function () {
     fs.rmSync(path.dirname(file), { recursive: true });
   });
 
-  it("is never taken for a broken safety by whoever asked for a file", async () => {
+  it("is never reported as a safety violation when an output file was requested", async () => {
     for (const option of ["--trace", "--decisions"]) {
       const result = await quorumlog([...small, option, full]);
       expect(result.stderr).to.match(

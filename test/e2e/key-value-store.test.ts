@@ -15,7 +15,7 @@ describe("the example of a replicated program", function () {
     return quorumlog(["sim", ...args], { cwd: projectRoot, timeoutMs: 60_000 });
   };
 
-  it("takes commands on one node and answers on another", async () => {
+  it("accepts commands on one node and serves reads on another", async () => {
     const cwd = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-store-"));
     const file = path.join(projectRoot, "dist/examples/key-value-node.js");
     const nodes = ["n0", "n1", "n2"].map((node) => {
@@ -50,7 +50,7 @@ describe("the example of a replicated program", function () {
     }
   });
 
-  it("holds what it promises in the simulator, and its forgetful copy is found out", async () => {
+  it("passes in the simulator, which catches its forgetful variant", async () => {
     const store = await sim("key-value-rehearsal", "1..1");
     expect(store.code, store.stderr).to.equal(0);
     expect(JSON.parse(store.stdout.toString()).acked).to.be.greaterThan(20);

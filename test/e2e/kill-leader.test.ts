@@ -6,7 +6,9 @@ import { Load } from "./support/load.ts";
 import { quorumlog } from "./support/run.ts";
 
 const kills = 5;
-/** No figure but a sign that it hangs: the times are printed, and other tests run beside this one. */
+/**
+ * Detects a hang and is not a performance target: the times are printed, and other tests run concurrently.
+ */
 const recoveryMsMax = 15_000;
 
 describe("e2e: three processes under load", function () {
@@ -17,7 +19,7 @@ describe("e2e: three processes under load", function () {
   });
   after(() => cluster.dispose());
 
-  it("five kills of the leader lose and double nothing that was acknowledged", async () => {
+  it("five leader kills neither lose nor duplicate an acknowledged entry", async () => {
     await cluster.startAll();
     const client = cluster.client();
     const load = new Load();
@@ -52,13 +54,13 @@ describe("e2e: three processes under load", function () {
     expect(times).to.have.length(kills);
   });
 
-  it("the logs tell of elections and never of an entry, the metrics are those of the manual", async () => {
+  it("the logs record elections but never an entry, and the metrics match the manual", async () => {
     const manual = metricsOfManual();
     for (const { log, httpPort } of cluster.nodes) {
       const lines = fs.readFileSync(log, "utf8").trim().split("\n");
       expect(lines.filter((line) => /"msg":"(leader|follower of n\d) in term|"kind":"role"/.test(line))).to
         .not.be.empty;
-      // Thousands of entries and some twenty elections are behind it.
+      // By now there have been thousands of entries and about twenty elections.
       expect(lines.length, log).to.be.below(600);
       const page = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
       const served = metricsOfPage(page);
@@ -71,7 +73,7 @@ describe("e2e: three processes under load", function () {
     }
   });
 
-  it("a command started at the kill of the leader appends to the next leader", async () => {
+  it("a command started as the leader is killed appends to the next leader", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
     await cluster.kill(leader, "SIGKILL");
@@ -82,7 +84,7 @@ describe("e2e: three processes under load", function () {
     expect(result.ms).to.be.below(recoveryMsMax);
   });
 
-  it("after SIGKILL of all three, everything is there again, and the log goes on", async () => {
+  it("after SIGKILL of all three, every entry is recovered and appends continue", async () => {
     const client = cluster.client();
     const load = new Load();
     const before = await client.readIndex();

@@ -76,14 +76,14 @@ describe("e2e: the library and the service", function () {
     expect(result.stdout.toString().match(/^\d+ entry \d$/gm)).to.have.length(10);
   });
 
-  it("the example ends without a stack trace where its variable is garbage", async () => {
+  it("the example exits without a stack trace when its environment variable is invalid", async () => {
     const example = path.join(projectRoot, "dist/examples/append-and-tail.js");
     const { code, stderr } = await run(process.execPath, [example], { env: { QUORUMLOG_PEERS: "junk" } });
     expect(code).to.equal(1);
     expect(stderr).to.match(/^bad-configuration \(retry: never\): peers is "junk"; allowed: .*\n$/);
   });
 
-  it("makes producers wait when its queue is full, in order, and refuses beyond all bounds", async () => {
+  it("makes producers wait in order when its queue is full, and rejects appends beyond the hard limit", async () => {
     const bytes = new Uint8Array(64 * 1_024);
     const appends = Array.from({ length: 600 }, (_, at) => client.append(at === 0 ? "begin" : bytes));
     const indexes = (await Promise.all(appends)).map(({ index }) => index);
@@ -100,7 +100,7 @@ describe("e2e: the library and the service", function () {
     );
   });
 
-  it("sends what was given, whatever becomes of the caller's buffer", async () => {
+  it("sends the original data even if the caller modifies its buffer", async () => {
     const data = Buffer.from("as it was");
     const appended = client.append(data);
     data.fill(0);
@@ -108,7 +108,7 @@ describe("e2e: the library and the service", function () {
     expect(new TextDecoder().decode(entry.data)).to.equal("as it was");
   });
 
-  it("starts a tail where its options said at the call, whatever becomes of them", async () => {
+  it("starts a tail at the requested index even if the caller modifies the options", async () => {
     const client = cluster.client();
     const options = { from: (await client.append("first")).index, follow: false };
     const tail = client.tail(options);
@@ -118,7 +118,7 @@ describe("e2e: the library and the service", function () {
     expect(texts).to.deep.equal(["first", "second"]);
   });
 
-  it("ends calls at their deadline and at an abort, with codes that say what became of them", async () => {
+  it("rejects calls on deadline and on abort, with codes that identify the outcome", async () => {
     const early = AbortSignal.abort("why not");
     const cancelled = await faultOf(client.append("x", { signal: early }));
     expect([cancelled.code, cancelled.cause]).to.deep.equal(["cancelled", "why not"]);
@@ -136,13 +136,13 @@ describe("e2e: the library and the service", function () {
     expect((await faultOf(nobody.append("x"))).code).to.equal("cancelled");
   });
 
-  it("ends a tail at once, whoever waits for its next entry: a client never runs out of tails", async () => {
+  it("closes a tail immediately even while a read is pending, so a client never runs out of tails", async () => {
     const from = (await client.readIndex()) + 1;
     // One more than a client may have open.
     for (let n = 0; n < 65; n++) {
       const stream = Readable.from(client.tail({ from }));
       stream.on("data", () => undefined).on("error", () => undefined);
-      // A server whose readers leave: in good order, or as their connection breaks.
+      // Like a server whose readers disconnect, either cleanly or with an error.
       setImmediate(() => stream.destroy(n % 2 === 0 ? undefined : new Error("gone")));
       await new Promise((resolve) => stream.once("close", resolve));
     }
@@ -152,7 +152,7 @@ describe("e2e: the library and the service", function () {
     expect((await next).done).to.equal(true);
   });
 
-  it("gives nothing more of a batch to a reader that has given up", async () => {
+  it("delivers no more of a batch to a reader that has aborted", async () => {
     const { indexes } = await client.appendBatch(Array.from({ length: 100 }, (_, n) => `of a batch ${n}`));
     const abort = new AbortController();
     const seen: number[] = [];
@@ -166,7 +166,7 @@ describe("e2e: the library and the service", function () {
     expect(seen).to.deep.equal(indexes.slice(0, 5));
   });
 
-  it("keeps its deadlines and obeys an abort while no node answers, and says whether an append may be in the log", async () => {
+  it("honours deadlines and aborts while no node responds, and reports whether an append may be in the log", async () => {
     const leader = await cluster.leader(client);
     const { index } = await client.append("a session is open");
     for (const node of cluster.nodes) if (node !== leader) node.child?.kill("SIGSTOP");
@@ -177,7 +177,7 @@ describe("e2e: the library and the service", function () {
         faultOf(client.append("perhaps", { timeoutMs: 700 })),
         faultOf(client.append("perhaps too", { timeoutMs: 20_000, signal: abort.signal })),
         faultOf(client.readIndex({ timeoutMs: 700 })),
-        // Whether an entry is there that the node has not seen committed, only a majority can tell.
+        // Only a majority can determine whether an entry beyond the node's commit index exists.
         faultOf(client.get(index + 5, { timeoutMs: 700 })),
       ]);
       setTimeout(() => abort.abort("enough"), 500);
@@ -190,7 +190,7 @@ describe("e2e: the library and the service", function () {
     await client.append("again");
   });
 
-  it("tails on through the death of the leader, each entry once and in order", async () => {
+  it("keeps tailing across a leader crash, delivering each entry once and in order", async () => {
     const from = (await client.readIndex()) + 1;
     const seen: string[] = [];
     const count = 60;
@@ -236,7 +236,8 @@ describe("e2e: the library and the service", function () {
       ]);
       const next = (index as number) + 1;
       expect(answers.map(({ indexes }) => indexes)).to.deep.equal([[next, next + 1], [next + 2]]);
-      // A refused batch takes nothing from those before it: whoever is told nothing appends them again.
+      // A rejected batch must not suppress the responses to earlier ones, or the client would append them
+      // again.
       const told: unknown[] = [];
       const refused = stub.AppendStream().on("data", (answer: object) => told.push(answer));
       for (const data of [["d"], ["e"], []]) refused.write({ data: data.map((text) => Buffer.from(text)) });
@@ -267,7 +268,7 @@ describe("e2e: the library and the service", function () {
   });
 });
 
-/** Writes the requests, if any, and gathers the answers until the other side ends. */
+/** Writes the requests, if any, and collects the responses until the server closes the stream. */
 function streamed(
   stream: Duplex,
   requests: readonly object[] | undefined,

@@ -57,7 +57,7 @@ describe("e2e: quorumlog log", function () {
     expect(lines.map(({ encoding }) => encoding)).to.deep.equal([undefined, "base64", undefined]);
   });
 
-  it("takes an entry of exactly the limit on every path, and refuses one byte more", async () => {
+  it("accepts an entry of exactly the size limit on every path, and rejects one byte more", async () => {
     const whole = randomBytes(entryBodyBytesMax);
     const { index } = jsonOf<{ index: number }>(await log(["append", "-", "--json"], whole));
     expect((await log(["get", "--index", String(index)])).stdout.equals(whole)).to.equal(true);
@@ -66,7 +66,7 @@ describe("e2e: quorumlog log", function () {
     expect(refused.stderr).to.contain("entry-too-large").and.to.contain(String(entryBodyBytesMax));
   });
 
-  it("shows how each node sees itself, and moves leadership", async () => {
+  it("shows each node's own status, and transfers leadership", async () => {
     const before = jsonOf<Status>(await log(["status", "--json"]));
     expect(before.group).to.equal("default");
     const keys = [
@@ -93,7 +93,7 @@ describe("e2e: quorumlog log", function () {
     expect((await log(["status"])).stdout.toString()).to.match(/^group default, leader n\d\nnode +role/);
   });
 
-  it("finds the whole group by the address of one node", async () => {
+  it("discovers the whole group from the address of one node", async () => {
     const { port } = cluster.node("n0");
     const peers = ["--peers", `localhost:${port}`];
     expect((await log(["append", "--data", "found", ...peers])).code).to.equal(0);
@@ -110,7 +110,7 @@ describe("e2e: quorumlog log", function () {
       await stranger.startAll();
       await stranger.leader(stranger.client());
       const peers = [stranger.peers, ...cluster.peers.split(";").slice(1)].join(";");
-      // Whichever answers first says which cluster is meant, and may know a better address for the stray.
+      // The first node to respond determines the cluster, and may know a better address for the stray node.
       const text = (await log(["status", "--peers", peers])).stdout.toString();
       const answered = (of: Cluster): number =>
         text.match(new RegExp(` (${of.nodes.map(({ child }) => child?.pid).join("|")})$`, "gm"))?.length ?? 0;
@@ -122,8 +122,8 @@ describe("e2e: quorumlog log", function () {
     }
   });
 
-  it("has an exit code for each way to fail, and says what to do", async function () {
-    // It starts a process for each.
+  it("has an exit code for each kind of failure, and suggests what to do", async function () {
+    // Each case starts a process.
     this.timeout(90_000);
     const cases: readonly [code: number, args: readonly string[], told: RegExp][] = [
       [64, ["apend"], /did you mean append\?/i],
@@ -172,7 +172,7 @@ describe("e2e: quorumlog log", function () {
     for (let i = 0; i < cases.length; i += 4) await Promise.all(cases.slice(i, i + 4).map(check));
   });
 
-  it("tells a fault as JSON too, on the last line of standard error, when asked", async () => {
+  it("also prints an error as JSON on the last line of standard error with --json", async () => {
     const told = async (...args: readonly string[]): Promise<unknown> => {
       const { stderr } = await log([...args, "--json"]);
       return (JSON.parse(stderr.trimEnd().split("\n").at(-1) ?? "") as { readonly error: unknown }).error;
@@ -188,7 +188,7 @@ describe("e2e: quorumlog log", function () {
     expect((await log(["get", "--index", "99999"])).stderr).to.not.contain("{");
   });
 
-  it("an append that still reads its input ends at the first signal, with the documented code", async () => {
+  it("an append that is still reading its input exits on the first signal, with the documented code", async () => {
     const started = (...input: readonly string[]) => {
       const args = [program, "log", "append", ...input, "--peers", cluster.peers];
       const child = spawn(process.execPath, args, { stdio: ["pipe", "ignore", "ignore"] });
@@ -197,7 +197,7 @@ describe("e2e: quorumlog log", function () {
       return { child, ended };
     };
     const piped = started("-");
-    // More than a pipe holds: once it has left, the command reads.
+    // More than a pipe can buffer: once this write completes, the command is reading.
     await new Promise((resolve) => piped.child.stdin.write(Buffer.alloc(1_000_000), resolve));
     piped.child.kill("SIGINT");
     expect(await piped.ended).to.deep.equal([130, null]);
@@ -208,12 +208,12 @@ describe("e2e: quorumlog log", function () {
     // Opens once the command has opened the other end.
     const writer = await fs.promises.open(fifo, "w");
     named.child.kill("SIGTERM");
-    // By the signal itself, which a shell shows as 143.
+    // Terminated by the signal itself, which a shell shows as 143.
     expect(await named.ended).to.deep.equal([null, "SIGTERM"]);
     await writer.close();
   });
 
-  it("a transfer that fails says what is wrong with the node that was to lead", async () => {
+  it("a failed transfer reports what is wrong with the transferee", async () => {
     const leader = await cluster.leader(cluster.client());
     const still = cluster.nodes.find((node) => node !== leader);
     still?.child?.kill("SIGSTOP");
@@ -223,7 +223,7 @@ describe("e2e: quorumlog log", function () {
     expect(failed.stderr).to.match(new RegExp(`transfer-failed[\\s\\S]*${still?.id} does not respond`));
   });
 
-  it("an append that loses its quorum ends with 75 and says that the outcome is unknown", async function () {
+  it("an append that loses its quorum exits with 75 and reports that the outcome is unknown", async function () {
     this.timeout(40_000);
     const leader = await cluster.leader(cluster.client());
     const only = `${leader.id}-127.0.0.1:${leader.port}`;
@@ -234,7 +234,8 @@ describe("e2e: quorumlog log", function () {
       told += bytes.toString();
     });
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
-    // The command waits for its input; when that comes, the leader still leads and nobody answers it any more.
+    // The command waits for its input. When that arrives, the leader is still in office but no follower
+    // responds.
     await sleep(4_000);
     for (const node of cluster.nodes) if (node !== leader) node.child?.kill("SIGSTOP");
     child.stdin.end("perhaps");

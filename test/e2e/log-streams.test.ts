@@ -63,7 +63,7 @@ describe("e2e: many entries on the command line", function () {
     expect(`${unreadable.code} ${unreadable.stderr}`).to.match(/^66 .*it is a directory/s);
   });
 
-  it("says which line is none, and how many entries were appended before it", async () => {
+  it("reports which line is invalid, and how many entries were appended before it", async () => {
     const good = '{"data":"loaded"}\n'.repeat(300);
     const refused = await log(["load"], `${good}{"data":5}\n`);
     expect([refused.code, refused.stdout.length]).to.deep.equal([66, 0]);
@@ -75,7 +75,7 @@ describe("e2e: many entries on the command line", function () {
     expect(wrong.stderr).to.match(/line 1 is not an entry/);
   });
 
-  it("appends what has come while more may follow, as from a tail that goes on", async () => {
+  it("appends input as it arrives, as from a following tail", async () => {
     const from = (await cluster.client().readIndex()) + 1;
     const env = { ...process.env, QUORUMLOG_PEERS: cluster.peers };
     const child = spawn(process.execPath, [program, "log", "load"], { env });
@@ -91,7 +91,7 @@ describe("e2e: many entries on the command line", function () {
     expect(await exit).to.deep.equal([0, null]);
   });
 
-  it("stores what it was given or nothing: no text that would become another", async () => {
+  it("rejects text that it could not store unchanged", async () => {
     const halfCharacter = await log(["load"], '{"data":"a\\ud800b"}\n');
     expect(`${halfCharacter.code} ${halfCharacter.stderr}`).to.match(/^66 .*line 1 is not an entry/s);
     const latin = await log(["load"], Buffer.from('{"data":"caf\xe9"}\n', "latin1"));
@@ -100,7 +100,7 @@ describe("e2e: many entries on the command line", function () {
     expect(marked.code, marked.stderr).to.equal(0);
   });
 
-  it("begins a tail with the newest entries, and ends it behind so many", async () => {
+  it("starts a tail at the newest entries, and stops after a given count", async () => {
     const { indexes } = await cluster.client().appendBatch(["one", "two", "three"]);
     expect(linesOf(await log(["tail", "--last", "2"])).map((line) => line.slice(-5).trim())).to.deep.equal([
       "two",
@@ -112,12 +112,12 @@ describe("e2e: many entries on the command line", function () {
     const followed = await log(["tail", "--from", String(indexes[0]), "--count", "3", "--follow"]);
     expect([followed.code, linesOf(followed).length]).to.deep.equal([0, 3]);
     expect((await log(["tail", "--from", "1", "--last", "2"])).code).to.equal(64);
-    // As `tail` has them.
+    // The same short options as `tail`.
     const short = await log(["tail", "-n", "2", "--count", "2", "-f"]);
     expect([short.code, linesOf(short).length]).to.deep.equal([0, 2]);
   });
 
-  it("a tail that goes on tells an outage from an idle log", async () => {
+  it("a following tail distinguishes an outage from an idle log", async () => {
     const env = { ...process.env, QUORUMLOG_PEERS: cluster.peers };
     const args = [program, "log", "tail", "--follow", "--last", "1", "--timeout", "3s"];
     const child = spawn(process.execPath, args, { env });
@@ -130,7 +130,7 @@ describe("e2e: many entries on the command line", function () {
     const until = async (text: string): Promise<void> => {
       while (!told.includes(text)) await sleep(50);
     };
-    // It has begun.
+    // The tail has started.
     await once(child.stdout, "data");
     await cluster.kill(node, "SIGKILL");
     await until("the log is unavailable; still waiting: ");
@@ -141,7 +141,7 @@ describe("e2e: many entries on the command line", function () {
     expect(await exit).to.deep.equal([143, null]);
   });
 
-  it("ends at the first signal when nobody reads what it tells", async () => {
+  it("exits on the first signal while its output is not being read", async () => {
     await cluster.client().append("x".repeat(1_000_000));
     const env = { ...process.env, QUORUMLOG_PEERS: cluster.peers };
     const child = spawn(process.execPath, [program, "log", "tail", "--follow", "--last", "1"], { env });

@@ -10,7 +10,7 @@ import { freeBase } from "./support/terminal.ts";
 describe("e2e: a directory that is removed under running nodes", function () {
   this.timeout(60_000);
 
-  it("has them fail within five seconds and say why, acknowledge nothing more, and run on", async () => {
+  it("makes them report the failure within five seconds, stop acknowledging, and keep running", async () => {
     const cluster = await Cluster.create(3);
     try {
       await cluster.startAll();
@@ -42,7 +42,7 @@ describe("e2e: a directory that is removed under running nodes", function () {
     }
   });
 
-  it("is told where three nodes were started, since their logs are gone too", async () => {
+  it("is reported by the parent of three nodes, since their log files are deleted too", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-lost-"));
     const args = [program, "start", "--base-port", String(await freeBase()), "--data", directory];
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });

@@ -11,7 +11,7 @@ interface Members {
   readonly members: readonly { readonly id: string; readonly vote: boolean; readonly directory: string }[];
 }
 
-describe("e2e: members that change", function () {
+describe("e2e: membership changes", function () {
   this.timeout(120_000);
   let cluster: Cluster;
   let client: LogClient;
@@ -37,7 +37,7 @@ describe("e2e: members that change", function () {
     return jsonOf<Members>(ran).members;
   }
 
-  /** Until so many nodes have a vote, none of them by the directory that is lost. */
+  /** Waits until these nodes are voters, none of them with the lost directory id. */
   function votes(ids: readonly string[], lost = ""): Promise<true> {
     return eventually(
       `votes of ${ids.join(", ")}`,
@@ -56,7 +56,7 @@ describe("e2e: members that change", function () {
     expect(read).to.deep.equal(texts);
   }
 
-  it("a node whose directory is lost votes again by itself, so another one may be lost after it", async () => {
+  it("a node that lost its directory becomes a voter again automatically, so the group survives another loss", async () => {
     await append();
     const leader = await cluster.leader(client);
     const [first, second] = cluster.nodes.filter((node) => node !== leader) as [NodeProcess, NodeProcess];
@@ -76,7 +76,7 @@ describe("e2e: members that change", function () {
     await expectAll(client);
   });
 
-  it("says why a node of another group that was added has no vote, and lets it go again", async () => {
+  it("reports why an added node of another group remains a learner, and removes it again", async () => {
     const other = await OneNode.start();
     try {
       await members("add", `n3=127.0.0.1:${other.port}`);
@@ -93,7 +93,7 @@ describe("e2e: members that change", function () {
     await expectAll(client);
   });
 
-  it("three nodes become five and three again, and a client of the first three goes on", async () => {
+  it("three nodes grow to five and shrink to three, and a client of the first three keeps working", async () => {
     await append();
     for (const id of ["n3", "n4"]) {
       const { address, httpPort } = await cluster.join(id);

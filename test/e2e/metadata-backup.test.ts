@@ -17,7 +17,7 @@ describe("e2e: a backup of a metadata server", function () {
   });
   after(() => ensemble.dispose());
 
-  it("is made while the server runs, and has the tree and its sessions", async () => {
+  it("is taken while the server runs, and contains the tree and its sessions", async () => {
     const [server] = ensemble.servers as readonly [ServerProcess];
     const data = path.join(ensemble.root, "data1");
     const backup = path.join(ensemble.root, "backup");
@@ -31,7 +31,7 @@ describe("e2e: a backup of a metadata server", function () {
 
     const restored = await quorumlog(["recover", "--from", backup, "--data", data, "--yes"]);
     expect(restored.code, restored.stderr).to.equal(0);
-    // The session is in the backup: its client goes on, and keeps its ephemeral znode.
+    // The session is in the backup, so its client reconnects and keeps its ephemeral znode.
     const back = new Promise<void>((resolve) => client.once("connected", resolve));
     await ensemble.start(server);
     await back;
@@ -51,7 +51,7 @@ describe("e2e: a metadata server that lost its disk", function () {
   });
   after(() => ensemble.dispose());
 
-  it("counts again, so that another one may be lost after it", async () => {
+  it("becomes a voter again, so the ensemble survives another loss", async () => {
     const leader = await ensemble.leader();
     const [lost, other] = ensemble.servers.filter((server) => server !== leader) as [
       ServerProcess,
@@ -59,7 +59,7 @@ describe("e2e: a metadata server that lost its disk", function () {
     ];
     const client = await connected(`127.0.0.1:${leader.port}`);
     await call<string>((done) => client.create("/kept", Buffer.from("data"), done));
-    // Operators reach the group's log as any other, where the servers listen for each other.
+    // Operators access the group's log like any other, on the servers' peer port.
     const [, peer] = /^server\.1=(\S+):\d+$/m.exec(fs.readFileSync(leader.config, "utf8")) ?? [];
     const operator = new LogClient({ group: "metadata", peers: peer ?? "" });
     const before = (await operator.members()).find(({ node }) => node === `zk${lost.id}`)?.directory;

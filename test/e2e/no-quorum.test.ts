@@ -18,7 +18,7 @@ describe("e2e: one node of three", function () {
   });
   after(() => cluster.dispose());
 
-  it("is told from none: reads and appends end with 75 and name who does not answer", async () => {
+  it("is distinguished from no node: reads and appends exit with 75 and name the unresponsive nodes", async () => {
     for (const args of [
       ["tail"],
       ["tail", "--follow"],
@@ -34,9 +34,9 @@ describe("e2e: one node of three", function () {
     }
   });
 
-  it("shows its status, and every key of the others with null", async () => {
+  it("shows its status, with null for every field of the other nodes", async () => {
     const result = await log("status", "--json");
-    // A report all the same, and a code of its own for scripts.
+    // It still prints a report, and exits with a distinct code for scripts.
     expect(result.code, result.stderr).to.equal(10);
     const { nodes } = jsonOf<{ readonly nodes: readonly Record<string, unknown>[] }>(result);
     const [keys = []] = nodes.map((node) => Object.keys(node));
@@ -46,7 +46,7 @@ describe("e2e: one node of three", function () {
     }
   });
 
-  it("may have moved leadership when a transfer runs out of time: the outcome is unknown", async () => {
+  it("reports an unknown outcome when a transfer times out, since leadership may have moved", async () => {
     const { code, stderr } = await log("transfer", "--to", "n1", "--timeout", "2s");
     expect(code, stderr).to.equal(75);
     expect(stderr).to.contain("outcome-unknown").and.to.contain("quorumlog log status");
@@ -62,7 +62,7 @@ describe("e2e: one node of three", function () {
     ]);
   });
 
-  it("a transfer that was never sent is no such thing", async () => {
+  it("does not report an unknown outcome for a transfer that was never sent", async () => {
     const abort = AbortSignal.abort();
     const early = await cluster
       .client()

@@ -113,7 +113,7 @@ server.start().then(() => server.stop());
 }
 
 async function withCluster(work) {
-  // Without npx between: npm ends by the signal that it passes on, whatever the exit code of its child.
+  // Bypass npx: npm exits with the signal that it forwards, regardless of its child's exit code.
   const program = path.join(folder, "node_modules/.bin/quorumlog");
   const child = spawn(program, ["start", "--base-port", String(basePort)], { cwd: folder });
   let said = "";
@@ -150,7 +150,10 @@ for await (const entry of client.tail({ from: index })) {
 await client.close();
 `;
 
-/** The types as projects find them: nothing is told of Node.js, and the package's own are checked too. */
+/**
+ * Checks the types as a consumer sees them: without Node.js types, and including the package's own
+ * declarations.
+ */
 function checkTypes() {
   const tsc = path.join(root, "node_modules/typescript/bin/tsc");
   const imports = {
@@ -168,7 +171,7 @@ function checkTypes() {
   }
 }
 
-/** Jest with the configuration that docs/CLIENT.md has. */
+/** Runs Jest with the configuration from docs/CLIENT.md. */
 function checkJest() {
   const [, config] = /```js\n(\/\/ jest\.config\.cjs\n[^`]+)```/.exec(
     fs.readFileSync(path.join(root, "docs/CLIENT.md"), "utf8"),
@@ -187,7 +190,10 @@ function checkJest() {
   run("npx jest", "npx", ["jest"], { cwd: where });
 }
 
-/** The package from a repository instead of a file, and a checkout without what only developers need. */
+/**
+ * Installs the package from a repository instead of a tarball, and checks a checkout without development
+ * dependencies.
+ */
 function checkSources() {
   const where = path.join(folder, "from-git");
   fs.mkdirSync(where);

@@ -17,7 +17,7 @@ describe("e2e: clients that pipeline their reads", function () {
   });
   after(() => cluster.dispose());
 
-  it("are all served, depose no leader, and appends go on", async () => {
+  it("are all served without deposing the leader or blocking appends", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
     const body = randomBytes(262_144);

@@ -7,7 +7,7 @@ import { runProgram, Terminal } from "./support/terminal.ts";
 
 const opening = ["npm ci && npm run sim -- --seed 42 --scenario failover", "npm ci && npm test"];
 
-/** What the tour's commands must show; those not named here must only succeed. */
+/** Expected output of the tour's commands. Commands not listed here only have to succeed. */
 const shows: readonly (readonly [command: string, pattern: RegExp])[] = [
   ["bin/quorumlog log append --data hello", /^appended at index 1, term \d+\n$/],
   ["bin/quorumlog log append --file LICENSE --json", /^\{"index":3,"term":\d+\}\n$/],
@@ -37,11 +37,11 @@ describe("e2e: the README", function () {
     const scripts = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8")) as {
       readonly scripts: Readonly<Record<string, string>>;
     };
-    // A signal to npm reaches the program only when no shell stands between them.
+    // A signal to npm reaches the program only if there is no shell between them.
     for (const name of ["sim", "start", "test"]) expect(scripts.scripts[name]).to.match(/&& exec \w/);
   });
 
-  it("the first command runs, once `npm ci` has", async () => {
+  it("the first command runs after `npm ci`", async () => {
     const ran = await terminal.type((opening[0] ?? "").replace("npm ci && ", ""));
     expect(ran?.code, ran?.stderr).to.equal(0);
     expect(ran?.stdout.toString())
@@ -69,7 +69,7 @@ describe("e2e: the README", function () {
     expect(ran.stdout.toString()).to.match(/^\d+ hello from a program\n$/);
   });
 
-  it("shows nothing that this test expects and the README does not have", () => {
+  it("contains every command whose output this test expects", () => {
     const texts = commands.map(({ text }) => text);
     expect(shows.map(([command]) => command).filter((command) => !texts.includes(command))).to.deep.equal([]);
   });

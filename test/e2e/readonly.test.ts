@@ -32,7 +32,7 @@ describe("e2e: read-only nodes", function () {
   });
   after(() => cluster.dispose());
 
-  it("a leader made read-only under load hands over, appends go on, and it comes back", async () => {
+  it("a leader made read-only under load transfers leadership, appends continue, and it can lead again", async () => {
     const load = new Load();
     load.append(cluster.client(), 8, 256);
     const old = await cluster.leader(client);
@@ -54,7 +54,7 @@ describe("e2e: read-only nodes", function () {
 
     const back = await log("readonly", "--node", old.id, "off");
     expect(back.stdout.toString()).to.equal(`${old.id} accepts appends again\n`);
-    // The leader hears of it with the next heartbeat, and refuses until then.
+    // The leader finds out with the next heartbeat, and refuses until then.
     await eventually("leadership given back", async () => {
       const refused = await client.transfer(old.id).catch((error: LogError) => error);
       if (refused !== undefined && refused.code !== "read-only") throw refused;
@@ -62,11 +62,11 @@ describe("e2e: read-only nodes", function () {
     });
     await acknowledged(performance.now());
     await load.stop();
-    // Exactly once, in order, whoever led.
+    // Exactly once and in order, regardless of which node led.
     expect(await load.check(client)).to.be.above(0);
   });
 
-  it("with all of them read-only one leads for reads, and appends fail as read-only", async () => {
+  it("when all are read-only, one leads to serve reads, and appends fail as read-only", async () => {
     const { index } = await client.append("before");
     await Promise.all(cluster.nodes.map(({ id }) => client.setReadOnly(id, true)));
     const error = await client.append("x", { timeoutMs: 1_500 }).catch((thrown: unknown) => thrown);
@@ -85,7 +85,7 @@ describe("e2e: read-only nodes", function () {
     await Promise.all(cluster.nodes.map(({ id }) => client.setReadOnly(id, false)));
   });
 
-  it("a node that starts with readOnly=true follows and serves, and never takes the lead from a writable one", async () => {
+  it("a node started with readOnly=true follows and serves, and never takes leadership from a writable one", async () => {
     const node = cluster.node("n2");
     if ((await cluster.leader(client)) === node) await client.transfer("n0");
     await cluster.kill(node, "SIGTERM");
@@ -98,7 +98,7 @@ describe("e2e: read-only nodes", function () {
     await client.append("others take it");
   });
 
-  it("says which nodes there are when one is named that is not", async () => {
+  it("lists the available nodes when given an unknown one", async () => {
     const wrong = await log("readonly", "--node", "n9", "on");
     expect(wrong.code).to.equal(1);
     expect(wrong.stderr).to.match(/unknown-node[\s\S]*Did you mean n\d\? Available: n0, n1, n2\./);

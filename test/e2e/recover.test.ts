@@ -21,13 +21,13 @@ async function entriesIn(directory: string): Promise<readonly Line[]> {
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Line);
 }
 
-/** Files go as whole segments. */
+/** Retention deletes whole segments. */
 const smallSegments = [
   ...["--segment-bytes", "2097152", "--reserve-bytes", "1048576"],
   ...["--uncommitted-bytes-max", "524288"],
 ];
 
-describe("e2e: a backup of a log whose oldest entries went", function () {
+describe("e2e: a backup of a log whose oldest entries were deleted", function () {
   this.timeout(60_000);
   let cluster: Cluster;
   before(async () => {
@@ -36,7 +36,7 @@ describe("e2e: a backup of a log whose oldest entries went", function () {
   });
   after(() => cluster.dispose());
 
-  it("begins where the log begins, and a node starts with it", async () => {
+  it("begins at the log's first index, and a node can start from it", async () => {
     const client = cluster.client();
     const node = cluster.node("n0");
     const append = (): Promise<unknown> =>
@@ -64,7 +64,7 @@ describe("e2e: a backup of a log whose oldest entries went", function () {
   });
 });
 
-describe("e2e: recovery of a log that is damaged", function () {
+describe("e2e: recovery of a corrupt log", function () {
   this.timeout(60_000);
   let cluster: Cluster;
   before(async () => {
@@ -73,11 +73,11 @@ describe("e2e: recovery of a log that is damaged", function () {
   });
   after(() => cluster.dispose());
 
-  it("loses nothing unless it is told what to lose", async () => {
+  it("discards nothing unless the operator specifies what to discard", async () => {
     const client = cluster.client();
     const node = cluster.node("n0");
     const { indexes } = await client.appendBatch(Array.from({ length: 20 }, (_, at) => `entry ${at}`));
-    // A stop notes what was synced: what is damaged of that is no torn tail.
+    // A clean stop writes a sync marker, so corruption before it is not mistaken for a torn tail.
     await cluster.kill(node, "SIGTERM");
     const segment = `${node.data}/g0/segment-0000000000`;
     const bytes = fs.readFileSync(segment);
@@ -95,7 +95,7 @@ describe("e2e: recovery of a log that is damaged", function () {
     expect(recovered.code, recovered.stderr).to.equal(0);
     expect((await entriesIn(node.data)).map(({ index }) => index)).to.deep.equal(indexes.slice(0, 7));
 
-    // A crash between its last two steps leaves the new log without its name.
+    // A crash between the last two steps leaves the new log under its temporary name.
     fs.renameSync(`${node.data}/g0`, `${node.data}/g0.unfinished`);
     const finished = await recover();
     expect([finished.code, finished.stdout.toString()]).to.deep.equal([
@@ -115,7 +115,7 @@ describe("e2e: quorumlog recover", function () {
   });
   afterEach(() => cluster.dispose());
 
-  /** Starts a node as the only one that its group has. */
+  /** Starts a node as the only member of its group. */
   async function startAlone(node: NodeProcess): Promise<LogClient> {
     const peers = `${node.id}-127.0.0.1:${node.port}`;
     await cluster.start(node, [], ["--peers", peers]);
@@ -124,7 +124,7 @@ describe("e2e: quorumlog recover", function () {
 
   const recover = (...args: string[]): Promise<Run> => quorumlog(["recover", ...args]);
 
-  it("makes a new group out of the longest log that two lost nodes left, with every index", async () => {
+  it("creates a new group from the longest surviving log after two nodes are lost, preserving every index", async () => {
     const client = cluster.client();
     const lagging = cluster.nodes.find(({ id }) => id !== "n0") as NodeProcess;
     await client.appendBatch(["one", "two"]);
@@ -151,7 +151,7 @@ describe("e2e: quorumlog recover", function () {
     );
     expect(await entriesIn(aside?.[1] ?? "")).to.deep.equal(before);
 
-    // The others come back with empty directories, and have their votes again. Nobody lets them in with what they had.
+    // The others rejoin with empty directories and become voters again. They are refused with their old data.
     await cluster.start(kept);
     const renewed = cluster.client();
     const next = await renewed.append("five");
@@ -183,7 +183,7 @@ describe("e2e: quorumlog recover", function () {
     ]);
   });
 
-  it("backs up a node that takes appends meanwhile, and restores all that was acknowledged before", async () => {
+  it("backs up a node under load, and restores every entry acknowledged before the backup", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
     const texts = Array.from({ length: 200 }, (_, at) => `entry ${at}`);

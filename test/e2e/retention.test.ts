@@ -5,13 +5,13 @@ import { Cluster } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 
 const entryBytes = 16_384;
-/** The reserve and what is uncommitted must fit into a segment. */
+/** The reserved space and the uncommitted entries must fit into one segment. */
 const smallSegments = [
   ...["--segment-bytes", "2097152", "--reserve-bytes", "1048576"],
   ...["--uncommitted-bytes-max", "524288"],
 ];
 
-describe("e2e: a log whose oldest entries go", function () {
+describe("e2e: a log whose oldest entries are deleted", function () {
   this.timeout(60_000);
   let cluster: Cluster;
   before(async () => {
@@ -20,7 +20,7 @@ describe("e2e: a log whose oldest entries go", function () {
   });
   after(() => cluster.dispose());
 
-  it("is the same for clients, for dump and for a node that was away", async () => {
+  it("looks the same to clients, to dump and to a node that was down", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
     const away = cluster.nodes.find((node) => node !== leader) as NodeProcess;
@@ -34,7 +34,8 @@ describe("e2e: a log whose oldest entries go", function () {
     await cluster.kill(away, "SIGKILL");
     const indexes = await append(400);
 
-    // No snapshot is there yet: one is taken behind the last entry, and serves since all before it may go.
+    // There is no snapshot yet. One is taken after the last entry, and is usable because every earlier entry
+    // may be deleted.
     const before = String((indexes.at(-1) ?? 0) + 1_000);
     const trimmed = await quorumlog(["log", "trim", "--before", before, "--peers", cluster.peers, "--json"]);
     expect(trimmed.code, trimmed.stderr).to.equal(0);

@@ -10,10 +10,10 @@ import { freeBase } from "./support/terminal.ts";
 const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 const textOf = (file: string): string => (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "");
 
-describe("e2e: what programs that rotate logs send", function () {
+describe("e2e: a log rotation signal", function () {
   this.timeout(40_000);
 
-  it("ends no node that logs to standard error, and opens no port for debuggers", async () => {
+  it("does not terminate a node that logs to standard error, or open a debugger port", async () => {
     const cluster = await Cluster.create(1);
     try {
       const [node] = cluster.nodes;
@@ -33,7 +33,7 @@ describe("e2e: what programs that rotate logs send", function () {
     }
   });
 
-  it("has three nodes open their log files anew, whichever process gets it", async () => {
+  it("makes three nodes reopen their log files, whichever process receives it", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-rotate-"));
     const args = [program, "start", "--base-port", String(await freeBase()), "--data", directory];
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });

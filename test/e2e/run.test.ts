@@ -11,8 +11,8 @@ function isGone(pid: number): boolean {
   }
 }
 
-describe("e2e: a command of a document", () => {
-  it("ends with all that it started when its time is up", async () => {
+describe("e2e: a command from a document", () => {
+  it("is killed with all its child processes when it times out", async () => {
     const script = "sleep 600 & echo $!; wait";
     const { code, stdout } = await run("bash", ["-c", script], { timeoutMs: 1_000, group: true });
     expect(code, "it did not end by itself").to.equal(null);

@@ -8,7 +8,7 @@ import { authoriseByRole, loadConfig, makeLogger, QuorumServer } from "#prod/ser
 import { makeCredentials } from "#prod/tls/credentials";
 import { freePorts } from "../support/free-ports.ts";
 
-describe("e2e: a node within a program", function () {
+describe("e2e: a node embedded in a program", function () {
   this.timeout(30_000);
 
   it("lets the program decide what each client may do", async () => {

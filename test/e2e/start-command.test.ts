@@ -42,7 +42,7 @@ describe("e2e: quorumlog start", function () {
   const start = async (base: number): Promise<void> => {
     said = "";
     complained = "";
-    // As people do, in a process group that a terminal would send its Ctrl-C to.
+    // Start it as a user would, in a process group that a terminal's Ctrl-C would reach.
     const args = [
       "start",
       "--silent",
@@ -86,7 +86,7 @@ describe("e2e: quorumlog start", function () {
       else child.once("exit", (code) => resolve(code));
     });
 
-  it("runs three processes, tells of one that dies and how to start it again, and stops them all at Ctrl-C", async () => {
+  it("runs three processes, reports one that dies and how to restart it, and stops them all on Ctrl-C", async () => {
     const base = await freeBase();
     await start(base);
     expect(new Set(pids).size).to.equal(3);
@@ -128,7 +128,7 @@ describe("e2e: quorumlog start", function () {
   });
 
   for (const signal of ["SIGINT", "SIGTERM"] as const)
-    it(`stops them all when npm alone gets ${signal}`, async () => {
+    it(`stops them all when only npm receives ${signal}`, async () => {
       const base = await freeBase();
       await start(base);
       child?.kill(signal);
@@ -136,7 +136,7 @@ describe("e2e: quorumlog start", function () {
       await expectNothingLeft(base);
     });
 
-  it("a second one on the same data is refused, and writes nothing into the logs of those that run", async () => {
+  it("a second instance on the same data is refused, and does not write to the running nodes' logs", async () => {
     const base = await freeBase();
     await start(base);
     const data = path.join(directory, "data");
@@ -155,7 +155,7 @@ describe("e2e: quorumlog start", function () {
     expect(await ended()).to.equal(0);
   });
 
-  it("leaves no node behind when it is killed itself", async () => {
+  it("leaves no node running when it is killed", async () => {
     const base = await freeBase();
     await start(base);
     process.kill(-(child?.pid ?? 0), "SIGKILL");
@@ -163,8 +163,8 @@ describe("e2e: quorumlog start", function () {
     await expectNothingLeft(base);
   });
 
-  it("tells how long it took until it was usable", () => {
-    // A figure to be read (five seconds are wanted), not a test of it: other tests run beside this one.
+  it("reports how long startup took", () => {
+    // Printed for information (the target is five seconds), not asserted: other tests run concurrently.
     console.log(`      from npm start to three nodes with a leader: ${usableMs.join(", ")} ms`);
     expect(usableMs).to.not.deep.equal([]);
   });
@@ -192,7 +192,7 @@ describe("e2e: quorumlog start", function () {
     await expectNothingLeft(base);
   });
 
-  it("ends with 69 and the port's name when a port is in use, and leaves nothing running", async () => {
+  it("exits with 69 and names the port when one is in use, and leaves nothing running", async () => {
     const base = await freeBase();
     const squatter = net.createServer();
     await new Promise<void>((resolve) => squatter.listen(base + 1, "127.0.0.1", resolve));
@@ -208,7 +208,7 @@ describe("e2e: quorumlog start", function () {
     }
   });
 
-  it("tells a wrong setting of all three nodes once", async () => {
+  it("reports an invalid setting once for all three nodes", async () => {
     const base = String(await freeBase());
     const args = ["start", "--base-port", base, "--election-timeout-ms-min", "1"];
     const { code, stderr } = await quorumlog(args, { cwd: directory });
@@ -224,7 +224,7 @@ describe("e2e: quorumlog start", function () {
     expect(stderr).to.contain('dLegerSelfId is "n9" (variable QUORUMLOG_SELF_ID); allowed: one of the ids');
   });
 
-  it("tells a wrong setting before it loads the server", async () => {
+  it("reports an invalid setting before it loads the server", async () => {
     const loaded = `import { createRequire } from "node:module";
       const files = () => Object.keys(createRequire("file:///").cache);
       process.once("exit", () => process.stdout.write(String(files().filter((name) => /grpc|pino/.test(name)).length)));`;
@@ -233,14 +233,14 @@ describe("e2e: quorumlog start", function () {
       run(process.execPath, [...hook, program, "start", "--self-id", "n0", ...args], { cwd: directory });
     const wrong = await startOf("--log-level", "loud");
     expect([wrong.code, wrong.stdout.toString()], wrong.stderr).to.deep.equal([78, "0"]);
-    // With settings that are right, what the directory says is told by the server.
+    // With valid settings, it is the server that reports a problem with the directory.
     fs.mkdirSync(path.join(directory, "g0"));
     fs.writeFileSync(path.join(directory, "g0/meta"), "x");
     const right = await startOf("--data", directory);
     expect(Number(right.stdout.toString()), right.stderr).to.be.greaterThan(0);
   });
 
-  it("ends with 78, the key and the path where no data can be kept, and says what to do", async () => {
+  it("exits with 78, the key, the path and advice when the data directory is unusable", async () => {
     const file = path.join(directory, "file");
     fs.writeFileSync(file, "x");
     const one = ["--self-id", "n0"];
@@ -257,7 +257,7 @@ describe("e2e: quorumlog start", function () {
       }
   });
 
-  it("an empty place for data is none", async () => {
+  it("refuses an empty data path", async () => {
     for (const args of [[], ["--self-id", "n0"]])
       for (const data of ["", " "]) {
         const result = await quorumlog(["start", ...args, "--data", data], { cwd: directory });
@@ -267,7 +267,7 @@ describe("e2e: quorumlog start", function () {
     expect(fs.readdirSync(directory)).to.deep.equal([]);
   });
 
-  it("a damaged directory ends with 78, its path and what to do", async () => {
+  it("exits with 78, the path and advice when the directory is corrupt", async () => {
     const data = path.join(directory, "n0");
     const port = await freeBase();
     const args = [
@@ -290,7 +290,7 @@ describe("e2e: quorumlog start", function () {
       .and.to.match(/restore the file, or give the node an empty directory/);
   });
 
-  it("refuses what is no port, no option and no key", async () => {
+  it("refuses an invalid port, an unknown option and an unknown key", async () => {
     const refused = async (code: number, args: readonly string[], told: RegExp): Promise<void> => {
       const result = await quorumlog(["start", ...args], { cwd: directory });
       expect(result.code, args.join(" ")).to.equal(code);

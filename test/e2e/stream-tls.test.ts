@@ -58,7 +58,7 @@ describe("e2e: write proxies with TLS", function () {
     fs.rmSync(directory, { recursive: true, force: true });
   });
 
-  it("takes records of clients whose certificate lets them append", async () => {
+  it("accepts records from clients whose certificate allows appends", async () => {
     await using client = new StreamClient({ namespace, tls: tlsOf("writer") });
     await client.create("s");
     const dlsn = await client.append("s", "one");
@@ -68,7 +68,7 @@ describe("e2e: write proxies with TLS", function () {
     }
   });
 
-  it("refuses those of readers, and says why", async () => {
+  it("refuses records from readers, with the reason", async () => {
     await using client = new StreamClient({ namespace, tls: tlsOf("reader") });
     const fault = await client.append("s", "two").catch((error: unknown) => error);
     expect(fault).to.include({ code: "not-authorised", retry: "never" });
@@ -82,7 +82,7 @@ describe("e2e: write proxies with TLS", function () {
     expect(`${fault}`).to.contain("this write proxy uses TLS");
   });
 
-  it("takes the records of a runner that has the certificates of `quorumlog log`", async () => {
+  it("accepts records from a runner that uses the certificates of `quorumlog log`", async () => {
     await using client = new StreamClient({ namespace });
     await client.create("generated");
     const { ca, cert, key } = tlsOf("writer");

@@ -22,7 +22,7 @@ describe("e2e: dlog local, and streams as a library", function () {
 
   before(async () => {
     let port = await freePort();
-    // Others follow up to 3,003 above it.
+    // It also uses ports up to 3,003 above this one.
     while (port > 62_000) port = await freePort();
     local = spawn(process.execPath, [dlog, "local", "--port", `${port}`]);
     local.stdout?.on("data", (bytes: Buffer) => {
@@ -64,13 +64,13 @@ describe("e2e: dlog local, and streams as a library", function () {
       }
     });
 
-  it("names the command that runs the example of ledgers", async () => {
+  it("prints the command that runs the ledger example", async () => {
     const command = /ZK_SERVERS=.*ledger\.js/.exec(said)?.[0] ?? "";
     const { stdout } = await promisify(execFile)("bash", ["-c", command]);
     expect(stdout).to.contain("one two three");
   });
 
-  it("reads from the start, a place, a transaction and the end, and ends with a signal", async () => {
+  it("reads from the start, a position, a transaction id and the end, and stops on an abort signal", async () => {
     await using client = new StreamClient({ namespace });
     expect(await client.create("s")).to.equal(true);
     expect(await client.create("s")).to.equal(false);
@@ -108,7 +108,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(read).to.deep.equal(words);
   });
 
-  it("refuses impossible arguments for good, without failing other appends", async () => {
+  it("rejects invalid arguments as not retryable, without failing other appends", async () => {
     await using client = new StreamClient({ namespace });
     await client.create("args");
     const calls = [
@@ -145,7 +145,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(() => new StreamClient({ namespace: "http://x" })).to.throw("distributedlog://host:port/path");
   });
 
-  it("says what is wrong with its options", async () => {
+  it("reports invalid options", async () => {
     const wrong = [["--port", "80"], ["--dir"], ["--prt", "2181"]];
     const texts = [
       "--port is 80; allowed: 1024 to 62000",
@@ -159,7 +159,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     }
   });
 
-  it("shows the help of each service that is asked for it", async () => {
+  it("prints the help of each service", async () => {
     for (const args of [["bookie"], ["zookeeper"], ["writeproxy"], ["local"]]) {
       const { code, stdout } = await run(process.execPath, [dlog, ...args, "--help"]);
       expect(code, args.join()).to.equal(0);
@@ -167,14 +167,15 @@ describe("e2e: dlog local, and streams as a library", function () {
     }
   });
 
-  it("stops in the middle of its start, and removes its data", async () => {
+  it("stops during startup, and removes its data", async () => {
     let port = await freePort();
     while (port > 62_000) port = await freePort();
     const piped = spawn(process.execPath, [dlog, "local", "--port", `${port}`]);
     const ended = new Promise((resolve) => piped.once("exit", resolve));
     let shown = "";
     for await (const bytes of piped.stdout) {
-      // The metadata server runs, and the cluster is being made in it. A second signal would not wait for anything.
+      // The metadata server is running and the cluster is being created. A second signal would force an
+      // immediate exit.
       if (!shown.includes("process") && String(bytes).includes("process")) piped.kill("SIGINT");
       shown += bytes;
     }
@@ -184,7 +185,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(fs.existsSync(directory)).to.equal(false);
   });
 
-  it("stops without a trace, though nobody reads what it says any more", async () => {
+  it("stops cleanly even though its output pipe is closed", async () => {
     local?.stdout?.destroy();
     const ended = new Promise((resolve) => local?.once("exit", resolve));
     local?.kill("SIGINT");

@@ -11,10 +11,10 @@ interface Sync {
   readonly endedAt: number;
 }
 
-/** What makes bytes durable: a sync, or a write to a file that was opened so that each write is. */
+/** System calls that make bytes durable: a sync, or a write to a file opened for synchronous writes. */
 const calls = "openat,close,fdatasync,pwrite64,pwritev,pwritev2,writev";
 
-/** Calls of one node that made something durable, in seconds since the epoch, from `strace -f -ttt -T`. */
+/** One node's calls that made data durable, in seconds since the epoch, from `strace -f -ttt -T`. */
 function syncsOf(node: string, trace: string): Sync[] {
   const syncs: Sync[] = [];
   const begun = new Map<string, { readonly at: number; readonly call: string }>();
@@ -42,14 +42,14 @@ function syncsOf(node: string, trace: string): Sync[] {
 
 const appends = 40;
 
-describe("e2e: what is acknowledged was synced", function () {
+describe("e2e: acknowledged entries are synced", function () {
   this.timeout(40_000);
   let cluster: Cluster;
   after(() => cluster?.dispose());
 
-  it("at one append in flight, two nodes finish a sync between each append and its acknowledgement", async function () {
+  it("with one append in flight, two nodes finish a sync between each append and its acknowledgement", async function () {
     const works = spawnSync("strace", ["-f", "-e", `trace=${calls}`, "true"]).status === 0;
-    if (!works) skipLoudly(this, "strace is not installed here, or may not trace");
+    if (!works) skipLoudly(this, "strace is not installed, or tracing is not permitted");
     cluster = await Cluster.create(3);
     const traces = new Map(cluster.nodes.map(({ id }) => [id, path.join(cluster.root, `${id}.strace`)]));
     await Promise.all(
@@ -74,7 +74,7 @@ describe("e2e: what is acknowledged was synced", function () {
       await client.append(`entry ${i}`);
       times.push({ begunAt, ackedAt: (performance.timeOrigin + performance.now()) / 1_000 });
     }
-    // strace itself would only let go at a signal: the nodes are stopped, and it ends with them.
+    // A signal would only detach strace. Kill the nodes instead, and it exits with them.
     for (const { pid } of await cluster.statuses(client)) process.kill(pid, "SIGKILL");
     await Promise.all(
       cluster.nodes.map(({ child }) => new Promise((resolve) => child?.once("close", resolve))),
@@ -82,7 +82,7 @@ describe("e2e: what is acknowledged was synced", function () {
     const syncs = [...traces].flatMap(([id, file]) => syncsOf(id, fs.readFileSync(file, "utf8")));
     expect(syncs.length).to.be.above(appends * 2);
     for (const [at, { begunAt, ackedAt }] of times.entries()) {
-      // strace stamps whole microseconds, and the two clocks are read one after the other.
+      // strace's timestamps are whole microseconds, and the two clocks are not read simultaneously.
       const within = syncs.filter((sync) => sync.begunAt > begunAt - 1e-4 && sync.endedAt < ackedAt + 1e-4);
       expect(new Set(within.map(({ node }) => node)).size, `append ${at}`).to.be.at.least(2);
     }

@@ -8,7 +8,7 @@ describe("the example of a service in the simulator", function () {
   const sim = (...args: readonly string[]): Promise<Run> =>
     quorumlog(["sim", ...args], { cwd: projectRoot, timeoutMs: 60_000 });
 
-  it("holds what it promises", async () => {
+  it("satisfies its invariants", async () => {
     const ran = await sim("--scenario", "dist/examples/ticket-office.js", "--seeds", "1..20", "--json");
     expect(ran.code, ran.stderr).to.equal(0);
     const { acked, passed } = JSON.parse(ran.stdout.toString());
@@ -16,7 +16,7 @@ describe("the example of a service in the simulator", function () {
     expect(acked).to.be.greaterThan(1_000);
   });
 
-  it("shows the seeds that find its bug, and how to run one again, with the same end in any process", async () => {
+  it("lists the seeds that find its bug and how to replay one, with the same result in any process", async () => {
     const hasty = ["--scenario", "dist/examples/hasty-office.js"];
     const many = await sim(...hasty, "--seeds", "1..20", "--jobs", "2", "--json");
     expect(many.code, many.stderr).to.equal(1);
@@ -25,7 +25,7 @@ describe("the example of a service in the simulator", function () {
     const one = await sim(...hasty, "--seed", String(failed.seed), "--check-determinism");
     expect(one.code).to.equal(1);
     const story = one.stdout.toString();
-    // There it is a sentence, over several lines.
+    // In the timeline the message is a sentence, wrapped over several lines.
     expect(story.replace(/\s+/g, " ").toLowerCase()).to.contain(failed.violation.message);
     expect(story).to.contain(`--seed ${failed.seed} --scenario dist/examples/hasty-office.js`);
   });

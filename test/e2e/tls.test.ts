@@ -12,7 +12,7 @@ interface Made {
   readonly credentials: readonly { readonly name: string; readonly key: string; readonly made: boolean }[];
 }
 
-describe("e2e: TLS, by the credentials that one command makes", function () {
+describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
   this.timeout(60_000);
   let cluster: Cluster;
   let certs: string;
@@ -58,7 +58,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
   });
   after(() => cluster.dispose());
 
-  it("appends, reads, moves leadership and survives the leader, encrypted", async () => {
+  it("appends, reads, transfers leadership and survives the loss of the leader", async () => {
     const { index } = await client.append("secret");
     const said = await log("reader", "get", "--index", String(index));
     expect(said.stdout.toString(), said.stderr).to.equal("secret");
@@ -72,7 +72,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     await cluster.convergedCrc(client);
   });
 
-  it("an address alone is believed by its certificate, which is for that host", async () => {
+  it("an address without a node id is verified against the host name in the certificate", async () => {
     const { port } = cluster.node("n1");
     const { code, stderr } = await log("writer", "append", "--data", "x", "--peers", `127.0.0.1:${port}`);
     expect(code, stderr).to.equal(0);
@@ -80,7 +80,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     expect(other.stderr).to.match(/not-authorised.*altnames/s);
   });
 
-  it("refuses by name, soon, and with an exit code, whoever may not", async () => {
+  it("refuses an unauthorised client promptly, by name and with an exit code", async () => {
     const cases: readonly [who: string | undefined, args: readonly string[], told: RegExp][] = [
       [
         "reader",
@@ -108,7 +108,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     expect((await log(undefined, "tail", "--tls-cert", file("client-admin"))).code).to.equal(64);
   });
 
-  it("a node that the others do not know says why it is not ready, and goes on when it has its own", async () => {
+  it("a node that its peers do not trust reports why it is not ready, and recovers with the right certificate", async () => {
     const node = cluster.node("n2");
     await cluster.kill(node, "SIGTERM");
     const wrong = await startOnce(node, flagsOf("n1"));
@@ -117,7 +117,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
       /tlsCert is ".*n1\.pem" \(flag --tls-cert\): it belongs to "n1" \(node\), but this is node n2/,
     );
 
-    // Of another authority of the same names: it starts, and nobody believes it.
+    // From another CA with the same names: the node starts, but no peer trusts it.
     const other = path.join(cluster.root, "other");
     await quorumlog(["certs", "--out", other, "--peers", cluster.peers]);
     const flags = flagsOf("n2").map((flag) => flag.replace(certs, other));
@@ -134,7 +134,7 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     await cluster.convergedCrc(client);
   });
 
-  it("a node that joins shows a certificate of the same authority, and needs no other node's name", async () => {
+  it("a joining node presents a certificate from the same CA, and needs no other node's name", async () => {
     const made = await quorumlog(["certs", "--out", certs, "--peers", "n3-127.0.0.1:40914"]);
     expect(made.code, made.stderr).to.equal(0);
     const { address } = await cluster.join("n3", flagsOf("n3"));
@@ -150,13 +150,13 @@ describe("e2e: TLS, by the credentials that one command makes", function () {
     expect((await log("admin", "remove", "n3")).code).to.equal(0);
   });
 
-  it("is told by the library as not-authorised", async () => {
+  it("the library reports a plaintext connection as not-authorised", async () => {
     const plain = cluster.client();
     const error = (await plain.append("x").catch((thrown: unknown) => thrown)) as LogError;
     expect([error.code, error.retry]).to.deep.equal(["not-authorised", "never"]);
   });
 
-  /** A node that is not to start. */
+  /** Runs a node that is expected not to start. */
   function startOnce(node: NodeProcess, flags: readonly string[]): Promise<Run> {
     const [, ...args] = cluster.command(node, flags);
     return run(process.execPath, [program, ...args]);

@@ -10,10 +10,10 @@ import { Ensemble, word } from "./support/ensemble.ts";
 
 const randomFrames = Number(process.env["RANDOM_FRAMES"] ?? 5_000);
 const mebibyte = 1_024 * 1_024;
-/** Types that a client may send at any time, and some that nobody knows. */
+/** Request types that a client may send at any time, and some unknown ones. */
 const types = [...Object.values(operations).filter((type) => type > 0 && type < 100), -10, 20, 104, 107];
 
-/** Whole numbers below `count`, the same in each run. */
+/** Deterministic random integers below `count`. */
 function chance(seed: number): (count: number) => number {
   let state = seed;
   return (count) => {
@@ -36,7 +36,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
   });
   after(() => ensemble.dispose());
 
-  /** @returns the error code; undefined when the connection ended. */
+  /** @returns the error code; undefined if the connection closed. */
   const ask = (
     client: PlainClient,
     type: number,
@@ -46,7 +46,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
   const set = (client: PlainClient, path: string): Promise<number | undefined> =>
     ask(client, operations.setData, (w) => setDataRequest.put(w, { path, data: null, version: -1 }));
 
-  /** The client that behaves is served, on the connection that it has had all along. */
+  /** The well-behaved client is still served, on its original connection. */
   const isUnharmed = async (): Promise<void> => {
     expect(await set(good, "/good")).to.equal(0);
     expect(await word(port, "ruok")).to.equal("imok");
@@ -57,7 +57,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
     return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) * 1_024;
   };
 
-  it("ends connections that begin with a length that no frame has, and forgets halves of frames", async () => {
+  it("closes connections that begin with an invalid frame length, and discards partial frames", async () => {
     const request = { path: "/good", data: null, acl: openAcl, flags: 0 };
     expect(await ask(good, operations.create, (w) => createRequest.put(w, request))).to.equal(0);
     for (const bytes of ["7fffffff", "ffffffff", "00100000", "00000000", "0000002c0000"]) {
@@ -71,7 +71,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
     await isUnharmed();
   });
 
-  it(`answers each of ${randomFrames} random requests, or ends the connection`, async () => {
+  it(`answers each of ${randomFrames} random requests, or closes the connection`, async () => {
     const draw = chance(1);
     let asked = 0;
     let settled = 0;
@@ -91,7 +91,7 @@ describe("e2e: a metadata server and clients that misbehave", function () {
     await isUnharmed();
   });
 
-  it("serves others beside 2,000 connections that say nothing", async () => {
+  it("serves other clients alongside 2,000 idle connections", async () => {
     const before = residentBytes();
     const idle = await Promise.all(
       Array.from(
@@ -109,9 +109,9 @@ describe("e2e: a metadata server and clients that misbehave", function () {
     await isUnharmed();
   });
 
-  it("sends a client away that watches much and reads nothing, and others do not notice", async () => {
+  it("disconnects a client that sets many watches and never reads, without affecting others", async () => {
     const before = residentBytes();
-    // Each event has the path: soon there are more of them than a server keeps for one client.
+    // Each event contains the path, so they soon exceed what a server buffers for one client.
     const path = `/${"long".repeat(25_000)}`;
     const request = { path, data: null, acl: openAcl, flags: 0 };
     expect(await ask(good, operations.create, (w) => createRequest.put(w, request))).to.equal(0);

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { Ensemble, program } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
-describe("e2e: node-zookeeper-client on a server of ours", function () {
+describe("e2e: node-zookeeper-client against a metadata server", function () {
   this.timeout(60_000);
   let ensemble: Ensemble;
   before(async () => {
@@ -14,7 +14,7 @@ describe("e2e: node-zookeeper-client on a server of ours", function () {
   });
   after(() => ensemble.dispose());
 
-  it("creates and reads a znode, which a restart keeps", async () => {
+  it("creates and reads a znode, which survives a restart", async () => {
     const [server] = ensemble.servers;
     if (server === undefined) throw new Error("there is one server");
     const client = await connected(ensemble.hosts);
@@ -31,7 +31,7 @@ describe("e2e: node-zookeeper-client on a server of ours", function () {
     client.close();
   });
 
-  it("a second server at the same port says so, and ends", () => {
+  it("a second server on the same port reports the conflict and exits", () => {
     const config = path.join(ensemble.root, "second.cfg");
     const [server] = ensemble.servers;
     fs.writeFileSync(config, `dataDir=${path.join(ensemble.root, "second")}\nclientPort=${server?.port}\n`);

@@ -8,7 +8,7 @@ function sessionOf(client: Client): string {
   return client.getSessionId().toString("hex");
 }
 
-describe("e2e: three servers of ours and node-zookeeper-client", function () {
+describe("e2e: node-zookeeper-client against three metadata servers", function () {
   this.timeout(120_000);
   let ensemble: Ensemble;
   before(async () => {
@@ -17,10 +17,10 @@ describe("e2e: three servers of ours and node-zookeeper-client", function () {
   });
   after(() => ensemble.dispose());
 
-  it("a killed leader costs no session, no ephemeral node and no acknowledged write", async () => {
+  it("killing the leader loses no session, ephemeral znode or acknowledged write", async () => {
     const leader = await ensemble.leader();
     const others = ensemble.servers.filter((server) => server !== leader);
-    // Each client begins at a server of its own; the first one loses its server, the second one its leader.
+    // Each client starts on a different server. The first loses its server, the second its server's leader.
     const hosts = [leader, ...others].map(({ port }) => `127.0.0.1:${port}`);
     const holder = await connected(hosts[0] as string);
     const writer = await connected(hosts[1] as string);

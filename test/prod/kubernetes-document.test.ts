@@ -29,7 +29,7 @@ interface Container {
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
 }
 
-/** What is used here of the three objects. */
+/** The fields of the three objects that these tests use. */
 interface Manifest {
   readonly kind: string;
   readonly metadata: { readonly name: string };
@@ -79,7 +79,7 @@ describe("docs/OPERATIONS.md: the manifest for Kubernetes", () => {
   });
   after(() => fs.rmSync(directory, { recursive: true }));
 
-  /** As Kubernetes puts variables in, with the secret's files in the test's directory. */
+  /** Expands variables as Kubernetes does, with the secret's files in the test's directory. */
   function podOf(index: number): { args: string[]; environment: Record<string, string> } {
     const environment: Record<string, string> = {};
     const put = (text: string): string =>
@@ -98,7 +98,7 @@ describe("docs/OPERATIONS.md: the manifest for Kubernetes", () => {
     return loadConfig({ environment, flags: request.flags });
   }
 
-  it("starts all nodes at once, and lets them find each other before they are ready", () => {
+  it("starts all nodes in parallel, and lets them find each other before they are ready", () => {
     expect(set.spec.podManagementPolicy).to.equal("Parallel");
     expect(service.spec).to.include({ publishNotReadyAddresses: true, clusterIP: "None" });
     expect(set.spec.serviceName).to.equal(service.metadata.name);
@@ -112,7 +112,7 @@ describe("docs/OPERATIONS.md: the manifest for Kubernetes", () => {
     expect(budget.spec.maxUnavailable).to.be.within(1, Math.ceil(replicas / 2) - 1);
   });
 
-  it("gives each pod a configuration and certificates that a node and a client take", () => {
+  it("gives each pod a configuration and certificates that a node and a client accept", () => {
     const peers = podOf(0).environment["QUORUMLOG_PEERS"] ?? "";
     const command = /certs --out \S+ --peers "([^"]+)"/.exec(
       document.slice(document.indexOf("## Kubernetes")),
@@ -154,7 +154,7 @@ describe("docs/OPERATIONS.md: the manifest for Kubernetes", () => {
     expect(document).to.contain(`kubectl create secret generic ${secret} `);
   });
 
-  it("probes routes that there are: ready is who takes part, alive whoever answers", async () => {
+  it("probes existing routes: readiness requires participating in the group, liveness only a response", async () => {
     const server = new HttpServer({ notReady: () => ["no leader"], metrics: async () => "" });
     const port = await freePort();
     await server.listen({ host: "127.0.0.1", port });

@@ -10,7 +10,7 @@ import { LogClient } from "#prod/client/log-client";
 import { TcpNetwork } from "#prod/service/network";
 import { freePort } from "../support/free-ports.ts";
 
-/** A client that may make an append again asks another node after 3 s. */
+/** A client that can safely retry an append tries another node after 3 s. */
 const lateMs = 3_200;
 const limits = { entryBodyBytesMax: 1_024, appendEntriesMax: 1, appendBytesMax: 1_024, inFlightMax: 1 };
 
@@ -25,7 +25,7 @@ function answerTo(request: ClientRequest): ClientResponse {
 }
 
 describe("an append without a session", () => {
-  it("waits for a busy node as long as its caller does, for it cannot be made again @slow", async () => {
+  it("waits for a busy node until the caller's timeout, because it cannot be retried @slow", async () => {
     const port = await freePort();
     const appends: number[] = [];
     await using client = new LogClient({ peers: `n0-127.0.0.1:${port}`, sessions: false, timeoutMs: 9_000 });

@@ -9,7 +9,7 @@ import { projectRoot } from "../support/sources.ts";
 const read = (name: string): string => fs.readFileSync(path.join(projectRoot, "docs", name), "utf8");
 
 describe("docs/OPERATIONS.md", () => {
-  it("says of every metric whether it is an alarm, and names none that is not there", () => {
+  it("states for every metric whether to alert on it, and names no unknown metric", () => {
     const names = (text: string): string[] => [
       ...new Set([...text.matchAll(/`((?:quorumlog|process)_\w+)/g)].map(([, name = ""]) => name)),
     ];
@@ -18,7 +18,7 @@ describe("docs/OPERATIONS.md", () => {
     expect(names(read("OPERATIONS.md"))).to.have.members(metrics);
   });
 
-  it("shows a configuration for three machines that a node takes, certificates apart", () => {
+  it("shows a three-machine configuration that a node accepts, apart from the certificates", () => {
     const [, shown = ""] = /```properties\n([^`]+)```/.exec(read("OPERATIONS.md")) ?? [];
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-operations-"));
     try {

@@ -11,7 +11,7 @@ describe("the package", () => {
     expect(version).to.equal(packed);
   });
 
-  it("loads no gRPC for a client, which never speaks it @slow", async () => {
+  it("does not load gRPC for a client, which never uses it @slow", async () => {
     const script = `
       import { createRequire } from "node:module";
       await import("quorumlog");

@@ -33,7 +33,7 @@ describe("TLS on a node's port", () => {
   after(() => port.close());
   const client = (role: string): TlsMaterial => authority.material(authority.client(role));
 
-  it("lets clients do what their roles say, and peers speak", async () => {
+  it("admits peers, and lets clients do what their roles allow", async () => {
     for (const [role, frame] of [
       ["read", ping],
       ["append", append],
@@ -49,7 +49,7 @@ describe("TLS on a node's port", () => {
     }
   });
 
-  it("is dialled by sockets that hold no small frame back", async () => {
+  it("is dialled with Nagle's algorithm disabled", async () => {
     const told = new Set<unknown>();
     const original = net.Socket.prototype.setNoDelay;
     net.Socket.prototype.setNoDelay = function (on) {
@@ -64,7 +64,7 @@ describe("TLS on a node's port", () => {
     expect(told.size).to.equal(1);
   });
 
-  it("tells a client that may not what it lacks", async () => {
+  it("reports to an unauthorised client what it lacks", async () => {
     const bad = (holder: ReturnType<Authority["client"]>): TlsMaterial => authority.material(holder);
     const aged = (notBefore: Date, notAfter: Date) => authority.client("admin", { notBefore, notAfter });
     const cases: readonly [
@@ -99,7 +99,7 @@ describe("TLS on a node's port", () => {
       expect(refusalOf(await ask(port.address, "client", frame, material)), name).to.match(told);
   });
 
-  it("ends a connection that is refused once, behind the answer", async () => {
+  it("closes a refused connection once, after the response", async () => {
     const seen: string[] = [];
     const network = new TcpNetwork({
       turns,
@@ -120,7 +120,7 @@ describe("TLS on a node's port", () => {
     expect(seen).to.deep.equal(["opened", "frame", "closed"]);
   });
 
-  it("a port that closes sends what it took before", async () => {
+  it("a closing port flushes the frames it has accepted", async () => {
     const closing = await Port.open(
       authority.material(authority.node("n1")),
       true,
@@ -146,7 +146,7 @@ describe("TLS on a node's port", () => {
     expect([bytes, end]).to.deep.equal([1_200_000, "closed"]);
   });
 
-  it("turns away whoever is no peer", async () => {
+  it("refuses peer connections from anything but a node", async () => {
     const hello = helloOf("n2");
     const cases: readonly [name: string, material: TlsMaterial | undefined, told: RegExp][] = [
       ["a client", client("admin"), /belongs to "alice" \(admin\); peers need the unit node/],
@@ -166,7 +166,7 @@ describe("TLS on a node's port", () => {
     }
   });
 
-  it("a node cannot introduce itself by another's name", async () => {
+  it("a node cannot claim another node's id", async () => {
     const { closed } = await ask(
       port.address,
       "peer-bulk",
@@ -177,7 +177,7 @@ describe("TLS on a node's port", () => {
     expect(port.told.at(-1)).to.equal("peer-bulk: it claims to be n2, but its certificate belongs to n0");
   });
 
-  it("whoever dials looks whom it reached: name, role, host, authority, dates", async () => {
+  it("the dialling side verifies the server: name, role, host, CA and validity dates", async () => {
     const cases: readonly [name: string, own: TlsMaterial, told: RegExp][] = [
       [
         "another node",
@@ -228,7 +228,7 @@ describe("TLS on a node's port", () => {
     }
   });
 
-  it("a port without TLS says so to who speaks it", async () => {
+  it("a port without TLS reports that to a TLS client", async () => {
     const plain = await Port.open(undefined);
     const told = refusalOf(await ask(plain.address, "client", ping, client("read")));
     expect(told).to.match(/does not use TLS: omit tlsCa/);
@@ -236,7 +236,7 @@ describe("TLS on a node's port", () => {
     plain.close();
   });
 
-  it("clients need no certificate where none is asked for; peers do", async () => {
+  it("clients need no certificate when none is required, but peers do", async () => {
     const open = await Port.open(authority.material(authority.node("n1")), false);
     expect(refusalOf(await ask(open.address, "client", append, authority.material()))).to.equal(undefined);
     expect(refusalOf(await ask(open.address, "client", append, client("read")))).to.match(/role append/);
@@ -245,7 +245,7 @@ describe("TLS on a node's port", () => {
     open.close();
   });
 
-  it("asks its hook who may do what, of clients only", async () => {
+  it("calls its authorisation hook for clients only", async () => {
     const asked: [Identity | undefined, Action][] = [];
     const hook: Authorise = (identity, action) => {
       asked.push([identity, action]);
@@ -259,7 +259,7 @@ describe("TLS on a node's port", () => {
     );
     const alice = (role: "read" | "admin"): Identity => ({ name: "alice", roles: [role] });
     expect(asked).to.deep.equal([
-      // To open the connection, then for what is asked on it.
+      // Once to open the connection, then for the request on it.
       [alice("read"), "read"],
       [alice("read"), "admin"],
       [alice("admin"), "read"],
@@ -269,7 +269,7 @@ describe("TLS on a node's port", () => {
     own.close();
   });
 
-  it("speaks TLS 1.3 only, HTTP/1 is told, garbage is dropped", async () => {
+  it("accepts only TLS 1.3, answers HTTP/1 with an explanation, and drops garbage", async () => {
     const [host = "", number] = port.address.split(":");
     const old = await new Promise<string>((resolve) => {
       const socket = tls.connect({
@@ -292,7 +292,7 @@ describe("TLS on a node's port", () => {
       });
     expect(await said("GET / HTTP/1.1\r\n\r\n")).to.match(/^HTTP\/1\.1 400/);
     expect(await said("what is this")).to.equal("");
-    // Half a handshake, then nothing: it is dropped without harm to others.
+    // A stalled partial handshake is dropped without affecting other connections.
     const half = net.connect({ host, port: Number(number) }, () =>
       half.write(Buffer.from([0x16, 0x03, 0x01])),
     );

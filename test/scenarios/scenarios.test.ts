@@ -11,7 +11,7 @@ import { projectRoot } from "../support/sources.ts";
 const quick = ["kill-leader", "metadata", "ledger", "stream-failover", "broker-failover"];
 
 describe("the scenarios", () => {
-  it("have a file, a name of their own and a row in the README each, say what they must come through, and run 60 seconds unless told otherwise", () => {
+  it("each have a file, a unique name and a README row, declare their required situations, and run for 60 seconds by default", () => {
     const readme = fs.readFileSync(path.join(projectRoot, "scenarios/README.md"), "utf8");
     const files = fs.readdirSync(path.join(projectRoot, "scenarios"));
     const names = scenarios.map((scenario) => scenario.name);
@@ -22,22 +22,23 @@ describe("the scenarios", () => {
       const row = readme.split("\n").find((line) => line.startsWith(`| \`${name}\` |`)) ?? "";
       expect(row, name).to.contain(`| ${sizes.join(", ")} |`);
       expect(duration, name).to.equal(60 * second);
-      // They are situations of the log.
+      // Rare situations apply only to the log.
       if (nodes.length === 0) continue;
       expect(reaches, `${name}: rare situations that it is for`).to.not.have.length(0);
     }
   });
 
-  it("are mixed by swarm, which has every disturbance, every fault, danger and partition of any other of the log", () => {
+  it("are combined by swarm, which has every nemesis, fault, danger and partition of every other log scenario", () => {
     const swarm = scenarios.find(({ name }) => name === "swarm");
     if (swarm === undefined) throw new Error("swarm is gone");
-    // Two processes by one name matter where votes move to other directories, and swarm strikes that scenario as it is.
+    // Duplicate processes matter only when votes move to other directories, and swarm runs that scenario
+    // unchanged.
     const lostDisk = swarm.services?.find(({ name }) => name === "lost-disk");
     expect(lostDisk?.disturbances).to.have.property("secondProcess");
     expect([...Object.keys(swarm.disturbances ?? {}), "secondProcess"]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));
-    // Left out, they are all that there are.
+    // If omitted, all kinds are enabled.
     expect(swarm.disturbances?.partition).to.not.have.property("kinds");
     expect(swarm.disturbances?.aimedCrash).to.not.have.property("dangers");
   });
@@ -46,7 +47,7 @@ describe("the scenarios", () => {
     const speed = quick.includes(scenario.name) ? "" : " @slow";
     it(`${scenario.name} passes at every size that it declares, acknowledging appends through its faults${speed}`, function () {
       this.timeout(60_000);
-      // A service draws its sizes by its seed.
+      // A service picks its sizes from its seed.
       const sizes = scenario.nodes.length > 0 ? scenario.nodes.map((nodes) => ({ nodes })) : [{}];
       for (const size of sizes) {
         const { verdict, violation, acked, events, simulatedMicros } = runSeed(scenario, 1, {
@@ -62,7 +63,7 @@ describe("the scenarios", () => {
     });
   }
 
-  it("keep the load up through failovers: an acknowledged append for every 25 events at least @slow", function () {
+  it("sustain the load through failovers: at least one acknowledged append per 25 events @slow", function () {
     this.timeout(60_000);
     const failover = scenarios.find((scenario) => scenario.name === "failover");
     if (failover === undefined) throw new Error("failover is gone");

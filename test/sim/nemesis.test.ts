@@ -44,7 +44,7 @@ const faultsOf = ({ events }: Rehearsed, fault: string) =>
   );
 
 describe("nemesis", () => {
-  it("starts every crashed node again, none of them twice, whatever the turns before the crash", () => {
+  it("restarts every crashed node exactly once, however many turns precede the crash", () => {
     const rehearsed = rehearse((world) => {
       crashNode(world, { min: 100_000, max: 500_000 });
       powerLoss(world, every);
@@ -64,7 +64,7 @@ describe("nemesis", () => {
   });
 
   for (const kind of ["halves", "one-way", "deaf", "ring"] as const satisfies PartitionKind[]) {
-    it(`cuts and heals: ${kind}`, () => {
+    it(`partitions and heals: ${kind}`, () => {
       const last = { min: 200_000, max: 800_000 };
       const rehearsed = rehearse((world) => partition(world, every, { last, kinds: [kind] }));
       const cuts = faultsOf(rehearsed, "cut");
@@ -80,13 +80,13 @@ describe("nemesis", () => {
     });
   }
 
-  it("cuts two nodes apart", () => {
+  it("partitions a two-node group", () => {
     const last = { min: 200_000, max: 800_000 };
     const act = (world: FaultControls): void => partition(world, every, { last, kinds: ["halves"] });
     expect(rehearse(act, 2).result.faults["cut"]).to.be.greaterThan(5);
   });
 
-  it("pauses, slows and clogs for a while, and no longer than the faults last", () => {
+  it("pauses, slows and clogs temporarily, and never beyond the fault phase", () => {
     const rehearsed = rehearse((world) => {
       pause(world, every);
       slowDisk(world, every);
@@ -102,7 +102,7 @@ describe("nemesis", () => {
     }
   });
 
-  it("holds up entries where votes and heartbeats pass, and now and then the other way round", () => {
+  it("delays entries while votes and heartbeats pass, and occasionally the reverse", () => {
     const rehearsed = rehearse((world) => {
       laneLag(world, every);
       firstEntriesLag(world, every);
@@ -113,7 +113,7 @@ describe("nemesis", () => {
     expect(rehearse((world) => laneLag(world, every), 1).result.faults).to.deep.equal({});
   });
 
-  it("empties disks of nodes that are down only, and makes wall clocks jump", () => {
+  it("wipes only the disks of nodes that are down, and makes wall clocks jump", () => {
     const wiped: boolean[] = [];
     const rehearsed = rehearse((world) => {
       const [node] = world.nodes as [NodeId];
@@ -146,7 +146,7 @@ describe("nemesis", () => {
     expect(Math.min(...events)).to.be.within(-5 * second, -3 * second);
   });
 
-  it("damages at most a minority of voters at a time in a recoverable run, and any in an unrestricted one", () => {
+  it("corrupts at most a minority of voters at a time in a recoverable run, and any in an unrestricted one", () => {
     const names: NodeId[] = ["n0", "n1", "n2", "n3", "n4"].map(nodeId);
     const allowed = (kind: "recoverable" | "unrestricted"): number => {
       const budget = new FaultBudget(kind, names.length);
@@ -159,7 +159,7 @@ describe("nemesis", () => {
     expect([n1, n2, n1].map((name) => again.mayCorrupt(name))).to.deep.equal([true, false, true]);
   });
 
-  it("frees the share of a voter that is whole again, and never that of one that lost its disk", () => {
+  it("releases the budget of a repaired voter, but never that of one that lost its disk", () => {
     const whole = new Set<NodeId>();
     const [n0, n1, n2] = ["n0", "n1", "n2"].map(nodeId) as [NodeId, NodeId, NodeId];
     const budget = new FaultBudget("recoverable", 3, (node) => whole.has(node));

@@ -41,7 +41,7 @@ describe("a run", () => {
     expect(watched.traceHash).to.equal(whole.traceHash);
   });
 
-  it("draws the size of the group from what the scenario declares, and obeys the options", () => {
+  it("picks the group size from those that the scenario declares, and obeys the options", () => {
     const sizes = new Set(Array.from({ length: 12 }, (_, seed) => run(seed, { duration: 100_000 }).nodes));
     expect([...sizes].sort()).to.deep.equal([3, 5]);
     const asked = run(1, { nodes: 7, duration: 500_000 });
@@ -49,7 +49,7 @@ describe("a run", () => {
     expect(asked.simulatedMicros).to.be.within(500_000, 1_000_000 + 10_000_000);
   });
 
-  it("puts overrides above what the scenario draws, and refuses unknown ones", () => {
+  it("lets overrides replace the scenario's random settings, and refuses unknown ones", () => {
     const lossless = run(1, { overrides: { "network.loss": "0", "network.latencyMax": "3ms" } });
     expect(lossless.settings["network.loss"]).to.equal(0);
     expect(lossless.settings["network.latencyMax"]).to.equal(3_000);
@@ -71,7 +71,7 @@ describe("a run", () => {
     expect(result.violation).to.include({ checker: "exception", message: "RangeError: toy broken" });
   });
 
-  it("gives promises a turn between two events, and a killed process's disk takes nothing from them", async () => {
+  it("runs promises between two events, and ignores their disk writes once the process is killed", async () => {
     const down = new Set<string>();
     let [written, writtenDead] = [0, 0];
     const createNode: CreateNode = ({ node }, { disk }) => {
@@ -104,7 +104,7 @@ describe("a run", () => {
     expect(writtenDead).to.equal(0);
   });
 
-  it("ends as a workload says that finds a property broken", () => {
+  it("ends with the violation that a workload reports", () => {
     const violation = { checker: "greetings", message: "nobody greets", explanation: "All are silent." };
     const createWorkload: RunOptions["createWorkload"] = (world) => ({
       ...noLoad(world),
@@ -128,7 +128,7 @@ describe("a run", () => {
     expect(result.violation?.message).to.contain("within 10 s of healing");
   });
 
-  it("gives each start of a node a limit of sessions of its own where the knob says so, and else the usual one", () => {
+  it("gives each node start its own session limit if the knob is set, and otherwise the default", () => {
     const asideIn = (spread: string): { readonly node: string; readonly aside: number }[] => {
       const starts: { readonly node: string; readonly aside: number }[] = [];
       const createNode: RunOptions["createNode"] = (spec, ports) => {
@@ -154,7 +154,7 @@ describe("a run", () => {
     expect(new Set(asideIn("0").map(({ aside }) => aside))).to.deep.equal(new Set([0]));
   });
 
-  it("hears nothing of a start from a node that was stopped in good order before it told how that ended", () => {
+  it("ignores the result of a start if the node was stopped cleanly before reporting it", () => {
     const createNode: RunOptions["createNode"] = (spec, ports) => {
       let starting: (error?: Error) => void;
       return {
@@ -175,7 +175,7 @@ describe("a run", () => {
     expect(result.faults["failed-start"]).to.equal(undefined);
   });
 
-  it("turns core's own assertions off for its own length only", () => {
+  it("disables core's assertions only for its own duration", () => {
     const seen: boolean[] = [];
     const createNode: RunOptions["createNode"] = (spec, ports) => {
       seen.push(assertions.enabled);
@@ -186,7 +186,7 @@ describe("a run", () => {
     expect(() => assert(false, "they are on again")).to.throw(AssertionError);
   });
 
-  it("counts each kind of fault and tells it to the trace", () => {
+  it("counts each kind of fault and records it in the trace", () => {
     const events: TimedTraceEvent[] = [];
     const result = run(4, { listener: (event) => events.push(event) });
     const told = (fault: string, detail?: string): number =>
@@ -206,7 +206,7 @@ describe("a run", () => {
 });
 
 describe("decisions", () => {
-  it("replay to the same hash, also when chance would decide otherwise", () => {
+  it("replay to the same hash, even when the random source would decide otherwise", () => {
     for (const seed of [5, 6]) {
       const recorded = run(seed, { decisions: "record" });
       const decisions = recorded.decisions ?? [];
@@ -217,7 +217,7 @@ describe("decisions", () => {
     }
   });
 
-  it("can be taken out one by one: no other one is lost, and none appears", () => {
+  it("can be removed one by one, without losing or adding another", () => {
     const recorded = run(7, { decisions: "record" });
     const decisions = recorded.decisions ?? [];
     const names = decisions.map(({ kind, key }) => `${kind} ${key}`);
@@ -229,14 +229,14 @@ describe("decisions", () => {
         const happened = (replayed.decisions ?? []).map(({ kind, key }) => `${kind} ${key}`);
         expect(happened).to.not.include(names[out]);
         for (const name of happened) expect(names).to.include(name);
-        // What came before the one that was taken out happened just as it did.
+        // Everything before the removed decision happened exactly as before.
         expect((replayed.decisions ?? []).slice(0, out)).to.deep.equal(decisions.slice(0, out));
       }),
       { numRuns: 12 },
     );
   });
 
-  it("leave a calm world when all are taken out", () => {
+  it("leave a fault-free run when all are removed", () => {
     const recorded = run(8, { decisions: "record" });
     const calm = run(8, { decisions: [], settings: recorded.settings, nodes: recorded.nodes });
     expect(calm.faults).to.deep.equal({});
@@ -267,7 +267,7 @@ describe("determinism check", () => {
       return new SimRun(toyScenario, 9, { ...toys, createNode });
     });
     while (!check.advance()) {
-      // Until both are over.
+      // Until both runs have finished.
     }
     const result = check.result();
     expect(result.verdict).to.equal("nondeterminism");

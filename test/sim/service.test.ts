@@ -27,7 +27,7 @@ const beside = (createService: CreateService): Scenario => ({
   },
 });
 
-/** @returns the result, and the machines that each kind of fault struck. */
+/** @returns the result, and the machines that each kind of fault hit. */
 function rehearse(
   scenario: Scenario,
   seed: number,
@@ -45,7 +45,7 @@ function rehearse(
 const ofKind = (kind: string, nodes: readonly string[]): number =>
   nodes.filter((node) => node.replace(/\d+$/, "") === kind).length;
 
-/** What a group of a service's own machines votes on is nobody's log: entries come from their programs alone. */
+/** A group on a service's own machines has no log clients: its entries come only from their programs. */
 const alone: Scenario = {
   ...beside(() => {
     throw new Error("each test brings its own");
@@ -55,8 +55,8 @@ const alone: Scenario = {
   roles: { keeper: 4, metadata: [3, 5] },
 };
 
-describe("a service beside the log", () => {
-  it("is struck as the log is, each within its own budget, and both keep what they acknowledged @slow", () => {
+describe("a service alongside the log", () => {
+  it("gets faults like the log, each within its own budget, and both keep what they acknowledged @slow", () => {
     const wiped = { n: 0, keeper: 0 };
     for (let seed = 1; seed <= 5; seed++) {
       const { result, struck } = rehearse(beside(keepers()), seed);
@@ -74,7 +74,7 @@ describe("a service beside the log", () => {
     expect(wiped.keeper, "emptied disks of keepers").to.be.greaterThan(0);
   }).timeout(60_000);
 
-  it("is found out when it tells what its disks do not have yet @slow", () => {
+  it("is caught when it acknowledges data that is not yet on disk @slow", () => {
     const found = [1, 2, 3, 4, 5, 6].some(
       (seed) => rehearse(beside(keepers({ hasty: true })), seed).result.violation?.checker === "kept",
     );
@@ -83,7 +83,7 @@ describe("a service beside the log", () => {
 });
 
 describe("a service without the log", () => {
-  it("may have Raft groups on its own machines, which all checkers of the log watch @slow", () => {
+  it("may run Raft groups on its own machines, monitored by all the log's checkers @slow", () => {
     const group = groupId("tree");
     const createService: CreateService = (world) => {
       const service = keepers()(world);

@@ -19,12 +19,12 @@ describe("a scenario with services", () => {
     expect(kinds).to.have.members((swarm.services ?? []).map(({ summary }) => summary));
   });
 
-  it("rehearses the log whenever it is asked for nodes", () => {
+  it("simulates the log whenever a node count is given", () => {
     expect(scenarioOf(swarm, 4, 3)).to.equal(swarm);
     expect(new SimRun(swarm, 4, { nodes: 3 }).result().nodes).to.equal(3);
   });
 
-  it("has a disturbance take part in some runs only", () => {
+  it("enables a fault in only some runs", () => {
     const [service] = swarm.services ?? [];
     const crashes = [...Array(64).keys()].map(
       (i) => new SimRun(swarm, 4 * (swarm.services?.length ?? 1) * i),
@@ -36,7 +36,7 @@ describe("a scenario with services", () => {
 });
 
 describe("runSeed", () => {
-  it("refuses a service that works with promises, and names what runs it", () => {
+  it("refuses a service that uses promises, and names the API that can run it", () => {
     const scenario: Scenario = { ...killLeader, budget: "unrestricted", duration: 1_000_000 };
     const createNode: CreateNode = (_spec, { clock }) => ({
       async start(done) {

@@ -14,7 +14,7 @@ import {
 import { SeededRandom } from "#sim/world/random";
 
 describe("fault settings", () => {
-  it("print every value as it is read", () => {
+  it("print every value in a form that parses back", () => {
     fc.assert(
       fc.property(fc.constantFrom(...knobPaths), fc.nat(), (path, draw) => {
         const { unit, max } = knobs[path];
@@ -24,7 +24,7 @@ describe("fault settings", () => {
     );
   });
 
-  it("read times with their units, and nothing without", () => {
+  it("parse durations only with a unit", () => {
     expect(["60s", "250ms", "1.5s", "2m", "1h", "7us"].map(parseMicros)).to.deep.equal([
       60_000_000, 250_000, 1_500_000, 120_000_000, 3_600_000_000, 7,
     ]);
@@ -32,7 +32,7 @@ describe("fault settings", () => {
       expect(parseMicros(text), text).to.equal(undefined);
   });
 
-  it("refuse values outside what is allowed, and say what is", () => {
+  it("refuse values out of range, and report what is allowed", () => {
     expect(parseKnob("network.loss", "1.01")).to.contain("probability from 0 to 1");
     expect(parseKnob("network.loss", "-0.1")).to.contain("probability from 0 to 1");
     expect(parseKnob("network.latencyMax", "5")).to.contain("a time such as");
@@ -67,7 +67,7 @@ describe("fault settings", () => {
     expect(without, "a fault is left out in some runs").to.be.within(20, 90);
   });
 
-  it("are drawn over all powers of two of a scale, in a share of the runs", () => {
+  it("are spread over all powers of two of a range, in a fraction of the runs", () => {
     const ranges = { "network.bufferFrames": { oneIn: 3, low: 2, high: 1_024 } } as const;
     const below = new Map([2, 4, 8, 64, 1_024].map((limit) => [limit, 0]));
     let calm = 0;
@@ -81,7 +81,7 @@ describe("fault settings", () => {
     expect([...below.values()].every((count) => count >= 10)).to.equal(true);
   });
 
-  it("never leave a largest value below its smallest", () => {
+  it("never leave a maximum below its minimum", () => {
     const settings = drawSettings({}, new SeededRandom(1), { "network.latencyMin": 9_000 });
     expect(settings["network.latencyMax"]).to.equal(9_000);
   });

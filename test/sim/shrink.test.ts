@@ -18,7 +18,7 @@ const found: Candidate = {
 };
 const room = { seeds: [1, 2, 3, 4, 5, 6, 7, 8], nodes: [3, 5, 7], rolesMin: { bookie: 3, reader: 1 } };
 
-/** Shrinks by a rule that says when a run fails. */
+/** Shrinks using a predicate that decides whether a run fails. */
 function shrunk(fails: (candidate: Candidate) => boolean, at = 20 * second) {
   const trying = shrink(found, at, room);
   let runs = 0;
@@ -47,13 +47,13 @@ describe("shrinking", () => {
     );
   });
 
-  it("takes the fewest nodes that the scenario allows, one client and calm settings", () => {
+  it("picks the fewest nodes that the scenario allows, one client and fault-free settings", () => {
     const { smallest } = shrunk(({ nodes }) => nodes >= 2);
     expect(smallest.nodes).to.equal(3);
     expect(smallest.settings).to.deep.equal({ ...calmSettings(), "load.clients": 1 });
   });
 
-  it("takes the fewest machines of a service with which it works and the failure shows", () => {
+  it("picks the fewest machines with which a service works and the failure reproduces", () => {
     const { smallest } = shrunk(({ roles }) => (roles.reader ?? 0) >= 2);
     expect(smallest.roles).to.deep.equal({ bookie: 3, reader: 2, clock: 1 });
   });
@@ -67,12 +67,12 @@ describe("shrinking", () => {
     expect(smallest.settings).to.include({ "network.latencyMax": 9_000, "load.clients": 2 });
   });
 
-  it("takes another seed where the first one passes with fewer faults", () => {
+  it("switches to another seed when the first one passes with fewer faults", () => {
     const { smallest } = shrunk(({ seed, decisions }) => decisions.length === 80 || seed === 3);
     expect(smallest).to.include({ seed: 3 }).and.to.have.deep.property("decisions", []);
   });
 
-  it("ends where nothing can go, with what it was given", () => {
+  it("terminates with its input when nothing can be removed", () => {
     const { smallest, runs } = shrunk(
       (candidate) => candidate.decisions.length === 80 && candidate.seed === 7 && candidate.nodes === 5,
     );

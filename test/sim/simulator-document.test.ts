@@ -8,7 +8,7 @@ import { projectRoot } from "../support/sources.ts";
 describe("docs/SIMULATOR.md", () => {
   const document = fs.readFileSync(path.join(projectRoot, "docs/SIMULATOR.md"), "utf8");
 
-  it("has a row for every knob, with its calm value and what it does", () => {
+  it("has a row for every knob, with its fault-free value and what it does", () => {
     for (const name of knobPaths) {
       expect(document).to.contain(
         `| \`${name}\` | ${formatKnob(name, knobs[name].calm)} | ${knobs[name].about} |`,

@@ -9,7 +9,7 @@ describe("bit flips, the short form of the soak @slow", () => {
   const last = makeFlipLog(false);
   const rolled = makeFlipLog(true);
 
-  it("in a segment are harmless, a torn end or damage that mends, as the place of the byte tells", () => {
+  it("in a segment are harmless, a torn tail or repairable corruption, depending on the byte's position", () => {
     const tally = new ChangeTally();
     for (const _ of everyFlip(last, shortSettings, tally));
     expect(tally.failures).to.deep.equal([]);
@@ -24,7 +24,7 @@ describe("bit flips, the short form of the soak @slow", () => {
     expect(tally.mended).to.equal(tally.count("damaged"));
   });
 
-  it("and truncations give no entry that was not written, and take none away unless the directory is refused", () => {
+  it("and truncations never return an unwritten entry, and lose none unless the directory is refused", () => {
     const cut = new ChangeTally();
     for (const _ of everyTruncation(last, shortSettings, cut));
     const damaged = new ChangeTally();
@@ -39,7 +39,7 @@ describe("bit flips, the short form of the soak @slow", () => {
     expect(damaged.mended).to.equal(damaged.count("damaged"));
   });
 
-  it("in a segment that is used again come to the same, whatever stands behind the log's end", () => {
+  it("in a recycled segment have the same outcomes, whatever follows the end of the log", () => {
     const again = makeFlipLog(false, true);
     const flips = new ChangeTally();
     for (const _ of everyFlip(again, { flips: 6, truncations: 0 }, flips));
@@ -57,7 +57,7 @@ describe("bit flips, the short form of the soak @slow", () => {
     expect(cut.count("harmless", "behind")).to.be.greaterThan(2);
   });
 
-  it("are told from a store that gives what was not written", () => {
+  it("detect a store that returns data that was not written", () => {
     const other = { ...last, entries: [...last.entries.slice(0, -1), ...last.entries.slice(0, 1)] };
     const disk = changed(last, { kind: "flip", offset: 65_535, bit: 0 });
     expect(() => classify(other, disk, false)).to.throw(/written/);

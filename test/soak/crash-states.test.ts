@@ -6,7 +6,7 @@ import { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Done } from "#core/base/task";
 import type { DiskFile } from "#core/io/disk";
 
-/** Tells that a file is synced, and does nothing. */
+/** Reports a file as synced without syncing it. */
 class LazyDisk extends MemoryDisk {
   override open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void {
     super.open(path, mode, (error, file) => {
@@ -43,7 +43,7 @@ describe("crash states, the short form of the soak @slow", () => {
     });
   }
 
-  it("fail on a disk that does not sync, and tell where", () => {
+  it("fail on a disk that does not sync, and report where", () => {
     const script = shortScripts.find(({ name }) => name === "an append of 400 bytes behind others");
     expect(script).to.not.equal(undefined);
     const [failure] = explore({ ...(script as CrashScript), disk: () => new LazyDisk() }).failures;

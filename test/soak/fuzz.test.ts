@@ -17,14 +17,14 @@ function fed(decoder: Decoder, from: number, to: number): FuzzTally {
   return tally;
 }
 
-/** What is told of the first input that fails. */
+/** The report for the first input that fails. */
 function firstOf(decoder: Decoder): string | undefined {
   const tally = newTally(decoder.name);
   for (const _ of feed(decoder, { seed, from: 0, to: 5_000 }, tally)) if (tally.failures.length > 0) break;
   return tally.failures[0]?.what;
 }
 
-/** Takes what begins with 1, refuses the rest; `fault` decides about what holds a 7. */
+/** Accepts inputs that begin with 1 and refuses the rest. `fault` handles those that contain a 7. */
 function planted(fault: (input: Uint8Array) => unknown): Decoder {
   return {
     name: "planted",
@@ -48,14 +48,14 @@ describe("fuzzing, the short form of the soak @slow", () => {
       const tally = fed(decoder, 0, inputsShort);
       expect(tally.failures).to.deep.equal([]);
       expect(tally.inputs).to.equal(inputsShort);
-      // Neither all noise nor all as it should be.
+      // The inputs are a mix of valid and invalid.
       expect(tally.values).to.be.greaterThan(100);
       expect(tally.refused).to.be.greaterThan(1_000);
     });
   }
 
-  // No time is measured here: the soak judges its own inputs by it. What takes without end fails by the test's limit.
-  it("takes the largest inputs that cost most for what they are", () => {
+  // No time is measured here, unlike in the soak. An input that never finishes hits the test's timeout.
+  it("handles the largest worst-case inputs", () => {
     const lines = Array.from({ length: 4_000 }, (_, n) => `unknown${n}=1`).join("\n");
     const peers = "n0-127.0.0.1:1;".repeat(60_000);
     const large: readonly (readonly [name: string, input: Uint8Array])[] = [
@@ -77,7 +77,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
     }
   });
 
-  it("makes the same inputs of a seed, others of another, each told by its number", () => {
+  it("generates the same inputs for a seed and others for another, each identified by its number", () => {
     const decoder = decoders[0] as Decoder;
     const [one, again, other] = [1, 1, 2].map((of) => new Inputs(decoder, of));
     const numbers = [0, 7, 999_999];
@@ -87,7 +87,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
     expect(hex(one)).to.not.deep.equal(hex(other));
   });
 
-  it("tells of any other exception, with the input and the command that feeds it again", () => {
+  it("reports any other exception, with the input and the command that replays it", () => {
     const decoder = planted(() => {
       throw new TypeError("x is undefined");
     });
@@ -100,15 +100,15 @@ describe("fuzzing, the short form of the soak @slow", () => {
     expect(fed(decoder, input, input + 1).failures).to.deep.equal([failure]);
   });
 
-  it("tells of a typed error that is not one of the decoder's own", () => {
+  it("reports a typed error that is not one of the decoder's own", () => {
     const decoder = planted(() => {
       throw new LogError("disk-error", "what disk?");
     });
     expect(firstOf(decoder)).to.contain("unexpected LogError disk-error");
   });
 
-  it("tells of a length that is believed before it is checked", () => {
-    // All are kept: a collection in the middle of a measurement must not find what would hide one.
+  it("reports a length that is trusted before it is checked", () => {
+    // Keep every buffer, so that a garbage collection during a measurement cannot hide an allocation.
     const kept: Uint8Array[] = [];
     const decoder = planted((input) => {
       kept.push(new Uint8Array(2 ** 20 + input.length));
@@ -117,7 +117,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
     expect(firstOf(decoder)).to.match(/^allocated \d+ bytes for an input of \d+/);
   });
 
-  it("tells of an input that takes long", () => {
+  it("reports a slow input", () => {
     const decoder = planted(() => {
       for (const until = performance.now() + 220; performance.now() < until; );
       return undefined;

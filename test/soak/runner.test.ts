@@ -32,7 +32,7 @@ function planted(run: (context: SoakContext) => Promise<SoakResult>): Soak {
   };
 }
 
-/** Runs a soak here, with what it writes; `interruptAt` is the step at which the user presses Ctrl-C. */
+/** Runs a soak in this process and captures its output. `interrupt` simulates Ctrl-C. */
 async function ran(
   soak: Soak,
   args: readonly string[],
@@ -59,7 +59,7 @@ async function ran(
 const passes = planted(() => Promise.resolve(result));
 
 describe("the soak runner @slow", () => {
-  it("prints one table and ends with 0 when nothing failed", async () => {
+  it("prints one table and exits with 0 when nothing failed", async () => {
     const { code, stdout, stderr } = await ran(passes, []);
     expect([code, stderr]).to.deep.equal([0, ""]);
     expect(stdout.replace(/in [\d.]+ s/, "in N s").split("\n")).to.deep.equal([
@@ -88,7 +88,7 @@ describe("the soak runner @slow", () => {
     expect(rest).to.deep.equal({ soak: "planted", verdict: "fail", count: 1_239, failures: [failure] });
   });
 
-  it("ends with 1 when anything failed, and tells what, with what, and how to see it again", async () => {
+  it("exits with 1 on any failure, and reports it with its details and replay command", async () => {
     const failures = new Array<typeof failure>(13).fill(failure);
     const { code, stdout } = await ran(
       planted(() => Promise.resolve({ ...result, failures })),
@@ -102,7 +102,7 @@ describe("the soak runner @slow", () => {
     expect(stdout).to.contain("and 3 more");
   });
 
-  it("ends with 64 for an option that is none, or whose value is not allowed", async () => {
+  it("exits with 64 for an unknown option or an invalid value", async () => {
     const reads = planted(({ values }) => {
       integerOption(values, "seed", 1);
       return Promise.resolve(result);
@@ -117,13 +117,13 @@ describe("the soak runner @slow", () => {
     expect((await ran(reads, ["--seed", "9", "--short"])).code).to.equal(0);
   });
 
-  it("tells its usage with --help", async () => {
+  it("prints its usage with --help", async () => {
     const { code, stdout } = await ran(passes, ["--help"]);
     expect(code).to.equal(0);
     expect(stdout).to.match(/^Usage: .*\n\nShows what is planted\.\n\n +--short .*\n +--json .*\n$/);
   });
 
-  it("shows progress on a terminal only: how far, how fast, how long yet", async () => {
+  it("shows progress only on a terminal: position, rate and time remaining", async () => {
     const works = planted(async ({ progress }) => {
       progress.begin("steps", 400);
       for (let step = 0; step <= 100; step += 100) {
@@ -139,7 +139,7 @@ describe("the soak runner @slow", () => {
     );
   });
 
-  it("ends with 130 on Ctrl-C, and tells how far it came", async () => {
+  it("exits with 130 on Ctrl-C, and reports how far it got", async () => {
     const works = planted(async ({ progress }) => {
       progress.begin("steps", 10);
       progress.step(3);
@@ -151,7 +151,7 @@ describe("the soak runner @slow", () => {
     expect(stderr).to.match(/^soak planted: interrupted at steps: 3 of 10 \(30 %\)/);
   });
 
-  it("takes what fails after the user asked to stop as stopped: its processes are gone", async () => {
+  it("treats an error after Ctrl-C as an interruption, since its processes have exited", async () => {
     const cutOff = planted(({ progress }) => {
       progress.begin("steps", 10);
       return Promise.reject(new Error("connection refused"));
@@ -160,7 +160,7 @@ describe("the soak runner @slow", () => {
     expect([code, stderr]).to.deep.equal([130, "soak planted: interrupted at steps: 0 of 10 (0 %), 0/s\n"]);
   });
 
-  it("lets a bug of a soak through", async () => {
+  it("propagates a bug in a soak", async () => {
     const buggy = planted(() => Promise.reject(new TypeError("a bug")));
     let thrown: unknown;
     await ran(buggy, []).catch((error: unknown) => {
@@ -177,7 +177,7 @@ describe("npm run soak @slow", () => {
     return { code: status, stdout, stderr };
   };
 
-  it("refuses a name that is none, and lists those that there are", () => {
+  it("refuses an unknown name, and lists the available ones", () => {
     for (const args of [[], ["crash"]]) {
       const { code, stdout, stderr } = run(...args);
       expect([code, stdout]).to.deep.equal([64, ""]);
@@ -201,14 +201,14 @@ describe("npm run soak @slow", () => {
     // It starts a process for every soak.
   }).timeout(120_000);
 
-  it("lists every soak with what it shows with --help", () => {
+  it("lists every soak and its purpose with --help", () => {
     const { code, stdout } = run("--help");
     expect(code).to.equal(0);
     for (const name of ["bit-flips", "crash-states", "fuzz"])
       expect(stdout).to.match(new RegExp(`^  ${name} +[A-Z].*\\.$`, "m"));
   });
 
-  it("runs a soak in its thread, and gives one JSON object", () => {
+  it("runs a soak in its thread, and prints one JSON object", () => {
     const { code, stdout } = run(
       "fuzz",
       "--decoder",

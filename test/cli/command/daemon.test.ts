@@ -9,7 +9,7 @@ import type { Run } from "../../e2e/support/run.ts";
 import { run } from "../../e2e/support/run.ts";
 import { projectRoot } from "../../support/sources.ts";
 
-/** A service of any name, which does what its first argument says. */
+/** A stand-in for any service, whose behaviour is selected by an argument. */
 const standIn = `const [name, manner, ...rest] = process.argv.slice(2);
 if (manner === "broken") {
   console.error(name + " finds no " + rest.join(" "));
@@ -85,7 +85,7 @@ describe("dlog-daemon", function () {
     expect((await daemon("stop bookie", env)).stdout.toString()).to.contain("no bookie to stop");
   });
 
-  it("leaves a service running that waits for others, and says for what", async () => {
+  it("leaves a service running while it waits for others, and reports what it is waiting for", async () => {
     const started = await daemon("start bookie waiting");
     expect(started.code, started.stderr).to.equal(0);
     const text = "bookie is running, but not serving yet: too few others run\n";
@@ -93,7 +93,7 @@ describe("dlog-daemon", function () {
     expect(lives(pidIn("dlog-bookie-0.pid"))).to.equal(true);
   });
 
-  it("tells several of one kind apart by their ports, those of write proxies too", async () => {
+  it("distinguishes instances of one kind by their ports, including write proxies", async () => {
     const [first, second] = [{ WP_SERVICE_PORT: "4181", SERVICE_PORT: "9" }, { WP_SERVICE_PORT: "4182" }];
     const started = await Promise.all([first, second].map((env) => daemon("start writeproxy well", env)));
     expect(started.map(({ code }) => code)).to.deep.equal([0, 0]);
@@ -106,7 +106,7 @@ describe("dlog-daemon", function () {
     expect(lives(pidIn("dlog-writeproxy-4182.pid"))).to.equal(true);
   });
 
-  it("ends with 1 and the reason when the service does not answer, and leaves nothing behind", async () => {
+  it("exits with 1 and the reason when the service does not respond, and leaves nothing behind", async () => {
     const broken = await daemon("start bookie broken journal directory");
     const reason = "bookie did not start: it exited with exit code 78\nbookie finds no journal directory\n";
     expect([broken.code, broken.stderr]).to.deep.equal([1, reason]);
@@ -122,7 +122,7 @@ describe("dlog-daemon", function () {
     expect((await daemon("restart bookie")).code).to.equal(64);
   });
 
-  it("cares for no pid file that an earlier daemon left, also where another program has its number now @slow", async () => {
+  it("ignores a stale pid file, even if another program now has that pid @slow", async () => {
     const other = spawn("sleep", ["60"]);
     others.push(other);
     const file = path.join(home, "pids/dlog-bookie-0.pid");
@@ -138,7 +138,7 @@ describe("dlog-daemon", function () {
     expect(other.exitCode ?? other.signalCode).to.equal(null);
   });
 
-  it("kills a service that does not stop when it is told to @slow", async () => {
+  it("kills a service that ignores the request to stop @slow", async () => {
     expect((await daemon("start bookie deaf")).code).to.equal(0);
     const pid = pidIn("dlog-bookie-0.pid");
     const env = { DLOG_STOP_TIMEOUT: "1" };

@@ -3,10 +3,10 @@ import { expect } from "chai";
 import { withSlowNotice } from "#cli/command/slow-notice";
 
 describe("a command that waits", () => {
-  it("says so on a terminal", async () => {
+  it("prints a notice on a terminal", async () => {
     const said = await new Promise<string>((resolve) => {
       const to = { isTTY: true, write: resolve };
-      // The call ends only once something was said.
+      // The call ends only once the notice is printed.
       void withSlowNotice(
         () => "waiting",
         () => new Promise<void>(() => undefined),
@@ -16,10 +16,10 @@ describe("a command that waits", () => {
     expect(said).to.equal("waiting\n");
   });
 
-  it("is silent elsewhere, where there is nothing to tell, and once it has ended", async () => {
+  it("is silent without a terminal, without a message, and once it has finished", async () => {
     const said: string[] = [];
     const write = (text: string): number => said.push(text);
-    // Timers of the same length end in the order in which they began.
+    // Timers of equal duration fire in the order in which they were set.
     const late = (): Promise<void> => pause(1);
     await withSlowNotice(() => "waiting", late, { to: { write }, afterMs: 0 });
     await withSlowNotice(() => undefined, late, { to: { isTTY: true, write }, afterMs: 0 });

@@ -8,7 +8,7 @@ import { dlsnText } from "#core/stream/dlsn";
 const formats = ["long", "hex", "uuid"] as const;
 
 describe("options of the shells", () => {
-  it("a ledger id comes back from each of BookKeeper's spellings", () => {
+  it("a ledger id round-trips through each of BookKeeper's formats", () => {
     expect(ledgerIdText(123456789012n, "hex")).to.equal("1cbe991a14");
     expect(ledgerIdText(123456789012n, "uuid")).to.equal("00000000-0000-0000-0000-001cbe991a14");
     fc.assert(
@@ -20,7 +20,7 @@ describe("options of the shells", () => {
       expect(() => ledgerIdOf(bad, "long"), bad).to.throw("-l is");
   });
 
-  it("a place in a stream is read as it is typed, and as it is printed", () => {
+  it("a stream position is parsed both as typed and as printed", () => {
     const place = { segment: 3, entryId: 14, slot: 1 };
     for (const text of ["3,14,1", "3, 14, 1", dlsnText(place)])
       expect(parseDlsn(text, "-dlsn"), text).to.deep.equal(place);
@@ -28,7 +28,7 @@ describe("options of the shells", () => {
       expect(() => parseDlsn(bad, "-dlsn"), bad).to.throw("-dlsn is");
   });
 
-  it("takes short names and long ones, with one dash or two, and refuses others", () => {
+  it("accepts short and long names, with one dash or two, and refuses others", () => {
     const known = [
       { short: "fe", long: "firstEntryId", value: "number", about: "" },
       { short: "m", long: "msg", about: "" },
@@ -41,7 +41,7 @@ describe("options of the shells", () => {
       ]);
       expect(rest).to.deep.equal(["more"]);
     }
-    // Lines that the guide ends in two backslashes, joined by whoever pasted them, and one alone.
+    // Lines that the guide ends with two backslashes: first joined by the user who pasted them, then alone.
     expect(readDashOptions(known, ["\\", "-m", "\\", "more"]).rest).to.deep.equal(["more"]);
     expect(() => readDashOptions(known, ["\\"])).to.throw("this line ends in two backslashes");
     expect(() => readDashOptions(known, ["-x"])).to.throw("unknown option -x");

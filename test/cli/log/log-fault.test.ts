@@ -4,8 +4,8 @@ import type { LogRequest } from "#cli/log/log-options";
 import { nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 
-describe("what `quorumlog log` says of a fault", () => {
-  it("leads on from a group without a leader: to its nodes, and to what helps when they are lost", () => {
+describe("the error messages of `quorumlog log`", () => {
+  it("for a group without a leader, point to its nodes and to recovery if they are lost", () => {
     const common = { peers: "n0-a:1", group: "g", timeoutMs: 1, tls: undefined, json: false };
     const request: LogRequest = { ...common, command: "members" };
     for (const code of ["no-quorum", "not-leader"] as const) {
@@ -14,14 +14,14 @@ describe("what `quorumlog log` says of a fault", () => {
     }
   });
 
-  it("tells whoever interrupts a change of members that it may be under way", () => {
+  it("warn that an interrupted membership change may be in progress", () => {
     const common = { peers: "n0-a:1", group: "g", timeoutMs: 1, tls: undefined, json: false };
     const request: LogRequest = { ...common, command: "remove", node: nodeId("n1") };
     const told = faultText(request, new LogError("cancelled", "cancelled"));
     expect(told).to.contain("may be in progress").and.contain("`quorumlog log members`");
   });
 
-  it("sends no control characters of a server to a terminal, as text or as JSON", () => {
+  it("send no control characters from a server to a terminal, as text or as JSON", () => {
     const common = { peers: "n0-a:1", group: "g", timeoutMs: 1, tls: undefined, json: true };
     const request: LogRequest = { ...common, command: "status" };
     const told = faultText(request, new LogError("not-authorised", "one\nt\u202ewo\u001b[31m"));

@@ -15,7 +15,7 @@ const member = (id: string, directory = id): MemberStatus => ({
   reason: "",
 });
 
-/** What `log remove` says in a group whose leader refuses it. */
+/** The output of `log remove` when the leader refuses it. */
 async function removal(node: string, seen: readonly MemberStatus[]): Promise<{ code: number; told: string }> {
   const common = { peers: "n0-a:1", group: "g", timeoutMs: 1, tls: undefined, json: false };
   const request = { ...common, command: "remove", node } satisfies LogRequest;
@@ -31,13 +31,13 @@ async function removal(node: string, seen: readonly MemberStatus[]): Promise<{ c
 }
 
 describe("quorumlog log remove", () => {
-  it("says of a node that is not there who the members are, and fails", async () => {
+  it("lists the members and fails when given an unknown node", async () => {
     const { code, told } = await removal("n7", [member("n0"), member("n1")]);
     expect(code).to.equal(1);
     expect(told).to.contain("n7 is not a member of the group").and.contain("Available: n0, n1.");
   });
 
-  it("says what can be done instead when a node has to stay", async () => {
+  it("suggests an alternative when a node cannot be removed", async () => {
     const alone = await removal("n0", [member("n0")]);
     expect(alone.told).to.contain("why not").and.contain("first add another node");
     const joining = await removal("n0", [member("n0"), member("n1", "")]);

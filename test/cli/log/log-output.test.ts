@@ -47,7 +47,7 @@ describe("what `quorumlog log` prints", () => {
     expect(escapeControls("tab\tand ünïcode 日本")).to.equal("tab\\tand ünïcode 日本");
   });
 
-  it("shows nodes that answer, nodes that do not, and what keeps one from taking part", () => {
+  it("shows responsive and unresponsive nodes, and why a node cannot participate", () => {
     const table = statusTable({
       group: "g",
       cluster: null,
@@ -67,7 +67,7 @@ describe("what `quorumlog log` prints", () => {
     expect(rows[2]).to.match(/^n2 +unreachable$/);
   });
 
-  it("says what to do once a majority cannot vote, and nothing while one can", () => {
+  it("gives advice only when a majority cannot vote", () => {
     const votes = (id: string): StatusRow => ({ id: nodeId(id), role: "follower", ...healthy });
     const adviceFor = (...nodes: readonly StatusRow[]): string =>
       statusAdvice({ group: "g", cluster: null, leader: null, nodes });

@@ -38,7 +38,7 @@ const harmless = {
   source: "This test.",
 };
 
-describe("the command that tries mutants", function () {
+describe("the mutants command", function () {
   this.timeout(120_000);
   let folder = "";
 
@@ -55,7 +55,7 @@ describe("the command that tries mutants", function () {
     fs.writeFileSync(path.join(folder, `${name}.json`), text);
   }
 
-  it("tells a detection, an edit without effect and edits that are none apart, and leaves the sources as they were @slow", async () => {
+  it("distinguishes a detection, a harmless edit and invalid edits, and leaves the sources unchanged @slow", async () => {
     const before = fs.readFileSync(path.join(projectRoot, harmless.file), "utf8");
     plant("a-bug", {
       file: "src/core/base/quorum.ts",
@@ -101,7 +101,7 @@ describe("the command that tries mutants", function () {
     expect(fs.readFileSync(path.join(projectRoot, harmless.file), "utf8")).to.equal(before);
   });
 
-  it("exits 2 and says what was meant when the command line is wrong @slow", async () => {
+  it("exits 2 with a suggestion when the command line is wrong @slow", async () => {
     plant("a-bug", {});
     const wrong: readonly (readonly [readonly string[], string])[] = [
       [["--sedes", "1"], "--seeds"],

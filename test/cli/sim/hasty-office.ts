@@ -1,7 +1,7 @@
 import * as path from "node:path";
 import { projectRoot } from "../../support/sources.ts";
 
-/** A service that gives tickets out before they are durable. */
+/** A service that issues tickets before they are durable. */
 export const office: string = path.join(projectRoot, "dist/examples/hasty-office.js");
 
 const settings = ["network.loss=0", "network.duplicate=0", "process.powerLoss=1", "nemesis.crashNode=300ms"];

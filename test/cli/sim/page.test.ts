@@ -21,7 +21,7 @@ const program = path.join(projectRoot, "dist/cli/quorumlog.js");
 const node = nodeId("n0");
 const group = groupId("g0");
 
-/** Does what a reader does, and leaves what came of it in the document. */
+/** Acts as a user would, and records the results in the document. */
 const reader = `<script type="module">
 const search = document.querySelector("#search");
 search.value = "power"; search.dispatchEvent(new Event("input"));
@@ -50,7 +50,7 @@ describe("the page of a run", () => {
     return fs.readFileSync(file, "utf8");
   }
 
-  it("stands by itself, and says first what broke, in which seed, of how many, and how to run it again @slow", function () {
+  it("is self-contained, and begins with the violation, the seed, the seed count and the replay command @slow", function () {
     this.timeout(90_000);
     const { seed, options } = crashes;
     const html = pageOf("--scenario", office, "--seeds", `${seed - 1}..${seed}`, ...options);
@@ -63,7 +63,7 @@ describe("the page of a run", () => {
     expect(html.length).to.be.lessThan(1_000_000);
   });
 
-  it("works in a browser: search, and a click that pins an event wherever it stands", function () {
+  it("works in a browser: search, and a click that pins an event wherever it appears", function () {
     this.timeout(90_000);
     const chromium = ["chromium", "google-chrome"].find(
       (name) => spawnSync(name, ["--version"]).status === 0,
@@ -91,7 +91,7 @@ describe("the page of a run", () => {
     expect(did.found).to.be.greaterThan(0);
   });
 
-  it("says that a smaller run may exist when shrinking was stopped early", () => {
+  it("notes that a smaller run may exist when shrinking was stopped early", () => {
     const result = runSeed(killLeader, 1, { duration: 1_000 });
     const run = { result, moments: [], course: new RunTimeline(), histories: [] };
     const violation = { checker: "liveness", message: "no progress", explanation: "", atMicros: 1 };
@@ -105,7 +105,7 @@ describe("the page of a run", () => {
       .and.to.not.contain("The shrunk run");
   });
 
-  it("keeps text as text", () => {
+  it("escapes text", () => {
     const evil = '<img src=x onerror="alert(1)">\u0000';
     const moments: Moment[] = [
       { at: 1, event: { kind: "standing", node, group, standing: "failed", reason: evil } },
@@ -127,7 +127,7 @@ describe("the page of a run", () => {
     }
   });
 
-  it("shortens the oldest of very many events, and says so", () => {
+  it("abbreviates the oldest of very many events, with a note", () => {
     const moments = Array.from({ length: 40_000 }, (_, at): Moment => {
       return { at, event: { kind: "vote", node, group, term: at, candidate: node } };
     });

@@ -5,8 +5,8 @@ import { expect } from "chai";
 import { limitSignal } from "#cli/sim/processor-limit";
 import { projectRoot } from "../../support/sources.ts";
 
-describe("the limit of a mutant's run", () => {
-  /** How a process ends that may compute for half a second, and does this. */
+describe("the CPU limit of a mutant's run", () => {
+  /** How a process that runs this code exits, with a CPU limit of half a second. */
   function ending(run: string): string | number | null {
     const module = pathToFileURL(path.join(projectRoot, "dist/cli/sim/processor-limit.js"));
     const script = `import { limitRuns } from "${module}"; limitRuns(0.5)(); ${run}; process.exit(7);`;
@@ -17,11 +17,11 @@ describe("the limit of a mutant's run", () => {
     return signal ?? status;
   }
 
-  it("ends one that computes for ever", () => {
+  it("kills a run that loops forever", () => {
     expect(ending("for (;;);")).to.equal(limitSignal);
   }).timeout(60_000);
 
-  it("leaves one alone that the machine lets wait", () => {
+  it("spares a run that is only waiting", () => {
     const wait = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500)";
     expect(ending(wait)).to.equal(7);
   }).timeout(60_000);

@@ -17,7 +17,7 @@ describe("quorumlog sim --shrink", () => {
   const run = (...args: readonly string[]) =>
     spawnSync(process.execPath, args, { cwd: directory, encoding: "utf8" });
 
-  it("makes a failing run smaller, and writes what runs it again and a test that fails with it @slow", function () {
+  it("minimizes a failing run, and writes a replay file and a failing test @slow", function () {
     this.timeout(90_000);
     const args = [
       "sim",

@@ -9,7 +9,7 @@ describe("verdicts", () => {
     expect(verdictExitCodes).to.deep.equal({ pass: 0, safety: 1, liveness: 3, nondeterminism: 4, crash: 5 });
   });
 
-  it("of many the most serious wins: safety, crash, nondeterminism, liveness", () => {
+  it("are ranked by severity: safety, crash, nondeterminism, liveness", () => {
     expect(mostSerious([])).to.equal("pass");
     expect(mostSerious(["pass", "liveness", "pass"])).to.equal("liveness");
     expect(mostSerious(["liveness", "nondeterminism"])).to.equal("nondeterminism");
@@ -44,7 +44,7 @@ describe("replay command", () => {
 describe("did you mean", () => {
   const names = ["network.loss", "network.latencyMax", "disk.slow"];
 
-  it("finds a slip of the keyboard, a last part and a beginning, and nothing for something else", () => {
+  it("matches a typo, a last segment and a prefix, and nothing else", () => {
     expect(nearest("netwrok.loss", names)).to.equal("network.loss");
     expect(nearest("loss", names)).to.equal("network.loss");
     expect(nearest("disk", names)).to.equal("disk.slow");
@@ -53,7 +53,7 @@ describe("did you mean", () => {
 });
 
 describe("decision file", () => {
-  it("says what is wrong with it", () => {
+  it("reports what is wrong with it", () => {
     expect(parseDecisionFile("{")).to.match(/not JSON/);
     expect(parseDecisionFile("[]")).to.match(/format/);
     expect(parseDecisionFile('{"format":1}')).to.equal("scenario is missing");
@@ -65,7 +65,7 @@ describe("decision file", () => {
     );
   });
 
-  it("takes a setting that is newer than the file as calm", () => {
+  it("uses the fault-free value for a setting that is newer than the file", () => {
     const text =
       '{"format":1,"scenario":"x","seed":1,"nodes":3,"durationMicros":1,"decisions":[],"settings":{"disk.slow":0.5}}';
     expect(parseDecisionFile(text)).to.have.deep.property("settings", {

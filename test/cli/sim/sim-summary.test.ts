@@ -38,12 +38,12 @@ function summed(seeds: number, change: (seed: number) => Partial<RunResult> = ()
 }
 
 describe("a summary of many seeds", () => {
-  it("tells the median seed, whatever the few that came to nothing or to much", () => {
+  it("reports medians, unaffected by outliers", () => {
     const summary = summed(5, (seed) => ({ acked: [0, 10, 1_000_000, 30, 20][seed - 1] ?? 0 }));
     expect(summary.json(1)).to.deep.include({ medians: { simulatedMs: 61_000, acked: 20, faults: 17 } });
   });
 
-  it("ends with 6 below the floor of the scenario, but not for fewer than 500 seeds", () => {
+  it("exits with 6 below the scenario's floor, but not for fewer than 500 seeds", () => {
     const tame = (seed: number): Partial<RunResult> =>
       seed % 10 < 6 ? { acked: 999, faults: { late: 400 } } : {};
     expect(summed(500).exitCode).to.equal(0);
@@ -54,7 +54,7 @@ describe("a summary of many seeds", () => {
     expect(summed(500, () => ({ simulatedMicros: 59 * second })).exitCode).to.equal(6);
   });
 
-  it("ends with 6 when a situation that the scenario must come through was never reached in 500 seeds", () => {
+  it("exits with 6 when a required situation was never reached in 500 seeds", () => {
     const never = (): Partial<RunResult> => ({ situations: { "two-leaders": 3 } });
     expect(summed(499, never).exitCode).to.equal(0);
     expect(summed(500, never)).to.include({ exitCode: 6 });
@@ -64,7 +64,7 @@ describe("a summary of many seeds", () => {
     });
   });
 
-  it("ends with 6 when a disturbance that took part never found its moment in 500 seeds", () => {
+  it("exits with 6 when an enabled fault was never injected in 500 seeds", () => {
     const settings = { ...calmSettings(), "nemesis.crowd": 5 * second };
     expect(summed(499, () => ({ settings })).exitCode).to.equal(0);
     const idle = summed(500, () => ({ settings }));
@@ -75,7 +75,7 @@ describe("a summary of many seeds", () => {
     ).to.equal(0);
   });
 
-  it("ends with what is broken before anything else", () => {
+  it("gives a violation's exit code precedence", () => {
     expect(summed(500, (seed) => (seed === 7 ? { verdict: "safety", acked: 0 } : {})).exitCode).to.equal(1);
   });
 });

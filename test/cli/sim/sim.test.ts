@@ -32,7 +32,7 @@ describe("quorumlog sim", () => {
   });
   after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
-  it("reports one run on less than a screen: who led, what broke, the verdict and what to type next", () => {
+  it("reports one run in less than a screen: leaders, faults, the verdict and the next command", () => {
     const { code, stdout, stderr } = sim("--seed", "42", ...short);
     expect(code).to.equal(0);
     expect(stderr).to.equal("");
@@ -52,8 +52,8 @@ describe("quorumlog sim", () => {
     expect(Math.max(...lines.map((line) => line.length))).to.be.below(80);
   });
 
-  it("lists the settings in effect with --settings, without the disturbances that take no part", () => {
-    // How wide a column is depends on the longest name of all.
+  it("lists the settings in effect with --settings, without the disabled faults", () => {
+    // The column width depends on the longest name.
     const stdout = sim("--seed", "42", "--settings", ...short).stdout.replace(/ +/g, " ");
     expect(stdout).to.contain("disk.syncMax 1ms").and.to.contain("nemesis.crashLeader 25s");
     expect(stdout).to.not.contain("nemesis.wipe");
@@ -91,7 +91,7 @@ describe("quorumlog sim", () => {
     expect(b).to.deep.equal(a);
   });
 
-  it("sums up many seeds, with the same result in workers @slow", function () {
+  it("summarizes many seeds, with the same result in workers @slow", function () {
     this.timeout(90_000);
     const alone = JSON.parse(sim("--seeds", "1..4", "--json", ...short).stdout);
     const shared = JSON.parse(sim("--seeds", "1..4", "--jobs", "2", "--json", ...short).stdout);
@@ -119,7 +119,7 @@ describe("quorumlog sim", () => {
     expect(new Set(lines.map((line) => line.kind))).to.include("commit");
   });
 
-  it("replays written decisions to the same hash, and without one of them when its line is taken out @slow", () => {
+  it("replays written decisions to the same hash, and omits a decision whose line is deleted @slow", () => {
     const file = path.join(directory, "decisions.json");
     const lossy = ["--scenario", "failover", "--duration", "3s", "--override", "network.loss=0.02", "--json"];
     const recorded = JSON.parse(sim("--seed", "9", "--decisions", file, ...lossy).stdout);
@@ -176,7 +176,7 @@ describe("quorumlog sim", () => {
     ["a word too many", ["failover"], "too many arguments"],
   ];
   for (const [what, args, hint] of wrong) {
-    it(`exits 2 for ${what} and says what was meant`, () => {
+    it(`exits 2 for ${what}, with a hint`, () => {
       const { code, stdout, stderr } = sim(...args);
       expect(stderr).to.contain(hint);
       expect(code).to.equal(2);
@@ -184,7 +184,7 @@ describe("quorumlog sim", () => {
     });
   }
 
-  it("exits 130 soon after Ctrl-C, which comes twice below npm, with workers and without, and tells what it found so far @slow", async () => {
+  it("exits 130 soon after Ctrl-C (sent twice under npm), with or without workers, and reports partial results @slow", async () => {
     const interrupted = async (jobs: string, afterMs: number): Promise<[number | null, string]> => {
       const child = spawn(
         process.execPath,
@@ -202,7 +202,7 @@ describe("quorumlog sim", () => {
     };
     for (const jobs of ["1", "2"]) {
       let [code, stdout] = await interrupted(jobs, 1_500);
-      // On a busy machine it has not begun by then, and the signal ends it as it ends any program.
+      // On a busy machine it has not started by then, and the signal's default action kills it.
       for (let afterMs = 3_000; code === null && afterMs < 15_000; afterMs *= 2)
         [code, stdout] = await interrupted(jobs, afterMs);
       expect(code).to.equal(130);
@@ -211,7 +211,7 @@ describe("quorumlog sim", () => {
     }
   }).timeout(60_000);
 
-  it("ends quietly when its reader has gone", async () => {
+  it("exits quietly when its output pipe is closed", async () => {
     const child = spawn("sh", ["-c", `"${process.execPath}" "${entry}" sim --list | true`], {
       cwd: root,
       stdio: ["ignore", "pipe", "pipe"],
@@ -227,7 +227,7 @@ describe("quorumlog sim", () => {
 });
 
 describe("quorumlog", () => {
-  it("exits 64 for an unknown command, and for none, and says what was meant", () => {
+  it("exits 64 for an unknown or missing command, with a suggestion", () => {
     expect(quorumlog([]).code).to.equal(64);
     const { code, stderr } = quorumlog(["simm"]);
     expect(code).to.equal(64);

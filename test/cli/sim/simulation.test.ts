@@ -12,13 +12,13 @@ const scenario = `export const scenario = {
   workload: { clients: 0, appendsPerSecond: 0, getsPerSecond: 0, readIndexesPerSecond: 0, tails: 0, payloadBytesMin: 0, payloadBytesMax: 0, batchMax: 1 },
 };`;
 const nodes = "export const createNode = () => ({ start: (done) => done(), stop: (done) => done() });";
-/** Clients that do `what` after a second promise has come true. */
+/** Clients that run `what` after a second promise has resolved. */
 const clients = (what: string): string => `export const createWorkload = (world) => ({
   acked: 0, histories: [], waitingFor: () => "", stop() {}, finish: (done) => done(undefined, undefined),
   start() { world.at(1_000, async () => { await undefined; await undefined; ${what} }); },
 });`;
 
-describe("a rehearsal of one's own", () => {
+describe("a user-defined simulation", () => {
   let directory: string;
   before(() => {
     directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-rehearsal-"));
@@ -35,25 +35,25 @@ describe("a rehearsal of one's own", () => {
   const run = async (...parts: readonly string[]): Promise<RunResult | undefined> =>
     simulateSeed(await findSimulation(fileOf(...parts)), 1, { run: {}, checkDeterminism: false });
 
-  it("may rehearse the log in a scenario of one's own", async () => {
+  it("may simulate the log with a custom scenario", async () => {
     const result = await run(scenario);
     expect(result).to.include({ scenario: "own", verdict: "pass", nodes: 1, elections: 1 });
   });
 
-  it("gives services that are written in promises their turns", async () => {
+  it("schedules services that are written with promises", async () => {
     const fail = 'world.fail({ checker: "own", kind: "safety", message: "seen", explanation: "" });';
     const result = await run(scenario, nodes, clients(fail));
     expect(result?.verdict).to.equal("safety");
     expect(result?.violation).to.include({ checker: "own", message: "seen" });
   });
 
-  it("ends with the seed, and not with the process, when nobody catches a rejected promise", async () => {
+  it("fails the seed, not the process, on an unhandled promise rejection", async () => {
     const result = await run(scenario, nodes, clients('throw new Error("lost");'));
     expect(result?.verdict).to.equal("crash");
     expect(result?.violation?.message).to.equal("unhandled promise rejection: lost");
   });
 
-  it("keeps what was broken before, also by clients who are asked last", async () => {
+  it("keeps the first violation, even one that clients report while finishing", async () => {
     const last = clients("").replace(
       "finish: (done) => done(undefined, undefined)",
       'async finish() { await undefined; await undefined; world.fail({ message: "two winners" }); throw new Error("late"); }',
@@ -63,7 +63,7 @@ describe("a rehearsal of one's own", () => {
     expect(result?.violation?.message).to.equal("two winners");
   });
 
-  it("takes CommonJS, and tells where clients threw that could not be made", async () => {
+  it("accepts CommonJS, and reports where creating the workload threw", async () => {
     const file = path.join(directory, "common.cjs");
     const exported = `${scenario.replace("export const", "const")}
       module.exports = { scenario, createWorkload() { throw new Error("no clients today"); } };`;
@@ -74,7 +74,7 @@ describe("a rehearsal of one's own", () => {
     expect(result?.violation?.explanation).to.contain("common.cjs:");
   });
 
-  it("fails when the service ends the process, in a worker and without @slow", async () => {
+  it("fails when the service exits the process, with or without a worker @slow", async () => {
     const file = fileOf(scenario, nodes, clients("process.exit(0);"));
     for (const jobs of ["1", "2"]) {
       const { code, stderr } = await quorumlog([
@@ -91,7 +91,7 @@ describe("a rehearsal of one's own", () => {
     }
   });
 
-  it("writes down its decisions so that they replay from anywhere @slow", async () => {
+  it("writes decisions that replay from any directory @slow", async () => {
     const file = fileOf(scenario.replace("faults: {}", 'faults: { "disk.slow": 0.5 }'));
     const written = path.join(directory, "decisions.json");
     const first = await quorumlog(["sim", "--scenario", file, "--decisions", written, "--json"]);
@@ -126,12 +126,12 @@ describe("a rehearsal of one's own", () => {
     ["a module that throws", 'throw new Error("not today");', "it cannot be loaded: Error: not today"],
   ];
   for (const [what, module, hint] of wrong)
-    it(`refuses ${what}, and says why`, async () => {
+    it(`refuses ${what}, with the reason`, async () => {
       const error = await findSimulation(fileOf(module)).catch((thrown: unknown) => thrown);
       expect(String(error)).to.contain(hint);
     });
 
-  it("says what to do about a file that is missing, not compiled, or uses another copy of the library", async () => {
+  it("gives advice for a file that is missing, not compiled, or uses another copy of the library", async () => {
     const refusal = async (file: string): Promise<string> =>
       String(await findSimulation(file).catch((thrown: unknown) => thrown));
     expect(await refusal("./nowhere.js")).to.contain(": no such file");

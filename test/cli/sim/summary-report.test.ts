@@ -47,7 +47,7 @@ describe("the report of many seeds", () => {
     return summaryReport(summary, args, 1_000);
   }
 
-  it("groups failures by the property, whoever found it, and shows the seed that fails soonest", () => {
+  it("groups failures by property, whichever check found them, and shows the seed that fails soonest", () => {
     const text = report(
       result(1),
       result(2, broken("vote-durability", "n1 voted twice in term 9 of g0", 40)),
@@ -60,7 +60,7 @@ describe("the report of many seeds", () => {
     expect(first).to.contain("also seed 2").and.to.not.contain("--seed 2 ");
   });
 
-  it("says that each seed ran twice, and what to type next when all passed", () => {
+  it("reports that each seed ran twice, and the next command when all passed", () => {
     const text = report(result(1), result(2));
     expect(text).to.contain("2 of 2 passed").and.to.contain("Every seed ran twice");
     expect(text).to.match(/^Next: [^\n]+\n {2}npm run sim -- --seed 1 /m);

@@ -32,7 +32,7 @@ describe("quorumlog certs", () => {
     expect((await certs("--client", "writer=read")).code).to.equal(0);
   });
 
-  it("refuses names given twice, names of others' files, and what is no host", async () => {
+  it("refuses duplicate names, names that collide with other files, and invalid hosts", async () => {
     const wrong: readonly [args: readonly string[], told: RegExp][] = [
       [["--client", "a=read", "--client", "a=admin"], /a is given twice/],
       [["--client", "x=read", "--client", "x-key=admin"], /a client cannot be called x-key/],

@@ -9,7 +9,7 @@ import { projectRoot } from "../../support/sources.ts";
 
 const plan: NodePlan = { id: "n0", port: 1, httpPort: 2, data: "d", peers: "p", log: "l" };
 
-/** A node that says why it cannot start, and leaves only when it is told that this was read. */
+/** A node that reports why it cannot start, and exits only once that report has been acknowledged. */
 const refuses = (code: number): string => `
   process.on("SIGTERM", () => process.exit(1));
   process.on("message", () => process.exit(${code}));
@@ -36,7 +36,7 @@ describe("the nodes of `quorumlog start`", () => {
     }
   });
 
-  it("a node that is gone before it says anything counts with its exit code", async () => {
+  it("a node that exits before reporting anything counts with its exit code", async () => {
     const { node, started } = start("process.stderr.write('no such flag'); process.exit(78)");
     const outcome = [await started];
     expect(outcome).to.deep.equal([{ failed: "exited with code 78" }]);
@@ -44,10 +44,10 @@ describe("the nodes of `quorumlog start`", () => {
     expect(await codeOfFailure([node], outcome)).to.equal(78);
   });
 
-  it("are called as they can be from where one is, never through npx", () => {
+  it("are named as they can be run from the current directory, never through npx", () => {
     expect(commandFrom(projectRoot)).to.equal("bin/quorumlog");
     expect(simulatorFrom(projectRoot)).to.equal("npm run sim --");
-    // A script of the same name in another directory is somebody else's.
+    // A script of the same name in another directory belongs to another project.
     const elsewhere = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-elsewhere-"));
     fs.mkdirSync(path.join(elsewhere, "bin"));
     fs.writeFileSync(path.join(elsewhere, "bin/quorumlog"), "");

@@ -9,20 +9,20 @@ describe("the options of quorumlog start", () => {
     return parsed.flags;
   };
 
-  it("a flag that is true or false may stand alone, before others too", () => {
+  it("a boolean flag needs no value, even before other flags", () => {
     expect(flagsOf("--readonly")).to.deep.equal({ readOnly: "true" });
     expect(flagsOf("--readonly", "--self-id", "n1")).to.deep.equal({ readOnly: "true", dLegerSelfId: "n1" });
     expect(flagsOf("--config", "n1.conf", "--readonly")).to.deep.equal({ readOnly: "true" });
   });
 
-  it("or be given its value", () => {
+  it("a boolean flag may be given a value", () => {
     expect(flagsOf("--readonly", "true")).to.deep.equal({ readOnly: "true" });
     expect(flagsOf("--readonly=false")).to.deep.equal({ readOnly: "false" });
-    // Wrong ones are told by the configuration, which knows what is allowed.
+    // Invalid values are reported by the configuration loader, which knows what is allowed.
     expect(flagsOf("--readonly", "perhaps")).to.deep.equal({ readOnly: "perhaps" });
   });
 
-  it("a variable that says which node it is starts that one, as the flag does", () => {
+  it("a variable that names a node starts that node, as the flag does", () => {
     const single = (args: readonly string[], env: Record<string, string> = {}): boolean | number => {
       const parsed = parseStart(args, env);
       return typeof parsed === "number" ? parsed : parsed.single;
@@ -32,7 +32,7 @@ describe("the options of quorumlog start", () => {
     expect(single(["--self-id", "n1"])).to.equal(true);
     expect(single(["--config", "n1.conf"])).to.equal(true);
     expect(single(["--base-port", "50911"], { QUORUMLOG_SELF_ID: "n1" })).to.equal(64);
-    // Each of three has a certificate of its own.
+    // Each of the three nodes needs its own certificate.
     expect(single(["--tls-cert", "n1.pem"])).to.equal(64);
     expect(single(["--tls-cert", "n1.pem", "--self-id", "n1"])).to.equal(true);
   });

@@ -5,10 +5,10 @@ import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 
-/** Not of the loopback, as far as anybody can tell from its name. */
+/** Not a loopback address. */
 const host = "10.9.8.7";
 
-describe("e2e: brokers beyond one machine", function () {
+describe("e2e: brokers on a non-loopback address", function () {
   this.timeout(300_000);
   let shell: GuideShell;
   const type = async (command: string): Promise<string> => {
@@ -32,7 +32,7 @@ describe("e2e: brokers beyond one machine", function () {
   });
   after(() => shell?.close());
 
-  it("are refused without certificates, unless somebody allows it", async () => {
+  it("refuse to start without certificates, unless allowInsecure is set", async () => {
     await write("plain.conf", broker);
     const { output, code } = await shell.type("sh bin/mqbroker -c plain.conf");
     expect([code, output]).to.deep.equal([78, output]);
@@ -44,7 +44,7 @@ describe("e2e: brokers beyond one machine", function () {
     );
   });
 
-  it("speak TLS at all their ports, and clients need certificates", async function () {
+  it("use TLS on all ports and require client certificates", async function () {
     if (!fs.existsSync(path.join(projectRoot, "node_modules/rocketmq-client-nodejs")))
       skipLoudly(this, "rocketmq-client-nodejs is not installed");
     await type(`sh bin/quorumlog certs --out certs --peers 'n0-${host}:40911' --client admin=admin`);

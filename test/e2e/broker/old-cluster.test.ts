@@ -24,7 +24,7 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
     shell = GuideShell.open();
     writeOldMaster(`${shell.home}/old`);
     await type("cd distributedlog-service");
-    // The recorded messages become older with each day.
+    // The recorded messages age every day, so retention must not delete them.
     await type("for file in conf/dledger/*; do echo fileReservedTime=87600 >> $file; done");
     for (const node of [0, 1, 2]) await type(`mkdir ${store(node)} && cp -r ../old/* ${store(node)}`);
   });
@@ -37,7 +37,7 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
       );
   };
 
-  it("names the node whose copy is missing, and begins nothing without it", async () => {
+  it("names the node whose copy is missing, and does not proceed without it", async () => {
     await type(`rm -r ${store(2)}/*; { nohup sh bin/mqnamesrv > names.log 2>&1 & }`);
     await startBrokers(0, 1);
     await until("cat n0.log", /peer n2 has been unreachable for 3 s/);
@@ -51,10 +51,10 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
     expect(agreement).to.match(/^the commit logs agree: 93 messages/);
   });
 
-  it("gives the old messages and the new ones, through the kill of a leader", async () => {
+  it("delivers old and new messages across a leader kill", async () => {
     await startBrokers(0, 1, 2);
     await until("sh bin/mqadmin clusterList", / 0 +127/);
-    // Ten were new to the readers, and one that they had given back is due by now.
+    // The group had not consumed ten messages, and one that it had sent back for retry is now due.
     await until("sh bin/mqadmin consumerProgress -g order-readers", /^Consume Diff Total: 11$/m);
     const port = / 0 +127\.0\.0\.1:309(\d)1/.exec(await type("sh bin/mqadmin clusterList"))?.[1];
     await type(`kill -9 $(cat n${Number(port) - 1}.pid)`);

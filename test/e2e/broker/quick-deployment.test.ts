@@ -8,7 +8,7 @@ import { GuideShell } from "../support/guide-shell.ts";
 
 const kills = 4;
 
-/** DLedger's "Quick Deployment", command by command. `bin` lies in `distributedlog-service` here. */
+/** DLedger's "Quick Deployment", command by command. Here `bin` is in `distributedlog-service`. */
 describe("e2e: the quick deployment of a broker group", function () {
   this.timeout(300_000);
   let shell: GuideShell | undefined;
@@ -50,7 +50,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     ]);
   });
 
-  it("goes on with another leader, and with every message that it acknowledged", async () => {
+  it("fails over to another leader without losing an acknowledged message", async () => {
     for (const n of [1, 2, 3]) await type(`sh bin/mqadmin sendMessage -t TopicTest -i 0 -p 'message ${n}'`);
     const leader = (await clusterList()).get(0) ?? "";
     await type(`kill -9 $(cat $DLOG_PID_DIR/dlog-mqbroker-${leader.split(":")[1]}.pid)`);
@@ -73,7 +73,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     ]);
   });
 
-  it("serves RocketMQ's own client for Node.js through kills of the leader", async function () {
+  it("serves RocketMQ's Node.js client across leader kills", async function () {
     if (!fs.existsSync(path.join(projectRoot, "node_modules/rocketmq-client-nodejs")))
       skipLoudly(this, "rocketmq-client-nodejs is not installed");
     const program = path.join(projectRoot, "test/e2e/broker/through-kills.mjs");
@@ -84,7 +84,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     const { sent, lost, sends, elections } = JSON.parse(await type("tail -n 1 seen.json"));
     expect(sent).to.be.above(50);
     expect(lost).to.deep.equal([]);
-    // How long each took it says too; that is judged on a quiet machine only.
+    // The program also reports the durations, but they are only meaningful on an idle machine.
     for (const times of [sends, elections]) expect(times).to.have.length(kills);
   });
 

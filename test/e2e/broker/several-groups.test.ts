@@ -44,7 +44,7 @@ describe("e2e: several groups of brokers in one cluster", function () {
   });
   after(() => shell?.close());
 
-  it("share the messages of a topic, and one goes on while another has no leader", async () => {
+  it("share a topic's messages, and one stays available while another has no leader", async () => {
     const program = path.join(projectRoot, "test/e2e/broker/spread.mjs");
     await type(
       `{ HOME=$PWD node ${program} ${count} Both 127.0.0.1:8081 > sent.json 2> complained.txt & echo $! > client.pid; }`,

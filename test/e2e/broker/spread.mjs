@@ -1,5 +1,5 @@
-// Sends messages through an endpoint, one after the other, with RocketMQ's client for Node.js as it is: COUNT TOPIC ENDPOINT [tls].
-// Its last line is JSON: the bodies that were acknowledged, and what went wrong.
+// Sends messages sequentially through a proxy, using RocketMQ's unmodified Node.js client.
+// Arguments: COUNT TOPIC ENDPOINT [tls]. The last line is JSON: the acknowledged bodies and the errors.
 import { setTimeout as pause } from "node:timers/promises";
 import client from "rocketmq-client-nodejs";
 

@@ -1,5 +1,6 @@
-// Sends through an endpoint, receives what was sent and acknowledges it, with RocketMQ's client for Node.js as it is, while one leader
-// after the other is killed and started again: KILLS PID-DIRECTORY CONFIGURATION-DIRECTORY. Its last line is JSON.
+// Sends, receives and acknowledges messages through a proxy, using RocketMQ's unmodified Node.js client,
+// while each successive leader is killed and restarted.
+// Arguments: KILLS PID-DIRECTORY CONFIGURATION-DIRECTORY. The last line is JSON.
 import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
@@ -15,13 +16,15 @@ const sent = new Set();
 const received = new Map();
 let faults = 0;
 let isStopping = false;
-/** Nothing more is sent: what is missing now is lost unless it still comes. */
+/** Sending has finished: a message that does not arrive from now on is lost. */
 let isAllSent = false;
-/** Milliseconds from each kill to the next acknowledged send, and until the name service shows another leader. */
+/**
+ * Milliseconds from each kill to the next acknowledged send, and until the name server reports a new leader.
+ */
 const sends = [];
 const elections = [];
 
-/** Ports by BID, as the name service has them. */
+/** Ports by BID, according to the name server. */
 const names = new RemotingClient();
 const brokers = async () => {
   const { body } = await names.send("127.0.0.1:9876", 106);
@@ -51,7 +54,7 @@ const sending = (async () => {
     try {
       await producer.send({ topic, body: Buffer.from(`message ${n}`) });
       sent.add(`message ${n}`);
-      // One that was begun before the kill may have been acknowledged by the old leader.
+      // A send that started before the kill may have been acknowledged by the old leader.
       if (begunAt >= killedAt) {
         sends.push(Math.round(performance.now() - killedAt));
         killedAt = undefined;
@@ -82,7 +85,7 @@ for (let kill = 0; kill < Number(kills); kill++) {
   await until((now) => ![undefined, port].includes(now.get(0)));
   elections.push(Math.round(performance.now() - at));
   const configuration = `${configurations}/broker-n${(port - 30_911) / 10}.conf`;
-  // By the variable `fast-try.sh stop` knows it as a daemon.
+  // `fast-try.sh stop` recognizes a daemon by this variable.
   const env = { ...process.env, _DLOG_PID_FILE: pidFile };
   const broker = spawn(process.execPath, [program, "mqbroker", "-c", configuration], {
     env,

@@ -120,7 +120,7 @@ describe("e2e: accidents around a bookie", function () {
     await untilPage("metrics", /^quorumlog_bookie_ledgers 2$/m);
   });
 
-  it("acknowledges nothing once its ledger directory is gone, though the journal is still there", () =>
+  it("acknowledges nothing once its ledger directory is deleted, even though the journal remains", () =>
     withClient(async (client) => {
       const ledger = await client.create({ ensembleSize: 1 });
       await ledger.append("before");

@@ -18,7 +18,7 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
     const said = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
     return said?.output.split("path:null\n")[1] ?? "";
   };
-  /** As the guide edits a configuration file. */
+  /** Edits a configuration file as the guide does. */
   const edit = (bookie: number, text: string): Promise<string> =>
     type(`cat >> ${service}/conf/bookie-${bookie}.conf << 'END'\n${text}\nEND`);
 
@@ -30,7 +30,7 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
   });
   after(() => shell?.close());
 
-  it("takes the guide's configuration, its stray line numbers included", async () => {
+  it("accepts the guide's configuration, including its stray line numbers", async () => {
     for (const bookie of bookies) {
       await type(`cp ${service}/conf/bookie.conf.template ${service}/conf/bookie-${bookie}.conf`);
       await edit(bookie, "zkServers=localhost:2181");
@@ -44,7 +44,7 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
         `journalDirectory=/tmp/data/bk-${bookie}/journal\nledgerDirectories=/tmp/data/bk-${bookie}/ledgers\nindexDirectories=/tmp/data/bk-${bookie}/ledgers`,
       );
     }
-    // The session of the one that is killed below ends sooner.
+    // Shorten the session of the bookie that is killed below.
     await edit(2, "zkTimeout=4000");
   });
 
@@ -76,7 +76,7 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
     expect(await zkshell("ls /messaging/bookkeeper/ledgers/available")).to.equal(
       "[127.0.0.1:3181, 127.0.0.1:3182, 127.0.0.1:3183, readonly]\n",
     );
-    // The guide's own configuration gives no reason to warn.
+    // The guide's configuration must not cause a warning.
     expect(await type("cat $DLOG_LOG_DIR/dlog-bookie-*.log")).not.to.contain('"level":40');
   });
 
@@ -105,7 +105,7 @@ Shutdown completed.
     expect(seen).to.equal("[127.0.0.1:3182, 127.0.0.1:3183, readonly]\n[127.0.0.1:3181]\n");
   });
 
-  it("comes back after a kill, and replaces its old registration", async () => {
+  it("restarts after a kill and replaces its old registration", async () => {
     await type("kill -9 $(cat $DLOG_PID_DIR/dlog-bookie-3182.pid)");
     await type(
       `SERVICE_PORT=3182 ./${service}/bin/dlog-daemon.sh start bookie --conf \${DL_HOME}/${service}/conf/bookie-2.conf`,

@@ -4,7 +4,7 @@ import { projectRoot } from "../../support/sources.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
-/** Leaves a ledger open, as a writer does that is killed, and shows its id. */
+/** Leaves a ledger open, as a killed writer would, and prints its id. */
 const openLedger = `
 import { LedgerClient } from "${projectRoot}/dist/prod/index.js";
 const client = new LedgerClient({ ledgersRoot: "/messaging/bookkeeper/ledgers" });
@@ -38,7 +38,7 @@ describe("e2e: bookies that lose their disks", function () {
   });
   after(() => shell?.close());
 
-  it("come back by themselves, with copies of what they had", async () => {
+  it("rejoin automatically, with their entries re-replicated", async () => {
     await bkshell("simpletest -ensemble 3 -writeQuorum 3 -ackQuorum 2 -numEntries 200");
     const ledger = /\d+/.exec(await bkshell("listledgers"))?.[0] ?? "";
     expect(ledger).to.not.equal("");
@@ -53,12 +53,12 @@ describe("e2e: bookies that lose their disks", function () {
     for (const bookie of [1, 3]) await start(bookie);
   });
 
-  it("refuse a disk that another one has taken the place of, also one that an older build wrote", async () => {
+  it("refuse a disk that has since been replaced, even one written by an older build", async () => {
     await stop(2);
     await type("mv /tmp/data/bk-2 /tmp/data/old-2");
     await start(2);
     await stop(2);
-    // Older builds note no birth.
+    // Older builds do not write the `born` file.
     for (const change of ["true", "rm /tmp/data/bk-2/ledgers/born"]) {
       await type(`rm -r /tmp/data/bk-2 && cp -a /tmp/data/old-2 /tmp/data/bk-2 && ${change}`);
       const said = await type(`! ${startCommand(2)}`);
@@ -68,7 +68,7 @@ describe("e2e: bookies that lose their disks", function () {
     await start(2);
   });
 
-  it("say what they wait for when too many are lost, and serve once that is given up", async () => {
+  it("report what they are waiting for when too many are lost, and serve once that data is abandoned", async () => {
     const ledger = (await type(`node --input-type=module -e '${openLedger}'`)).trim();
     for (const bookie of [1, 2]) await stop(bookie);
     await type("rm -r /tmp/data/bk-1 /tmp/data/bk-2");
@@ -88,7 +88,7 @@ describe("e2e: bookies that lose their disks", function () {
     await type(`timeout 30 bash -c 'until ${serve}; do sleep 0.5; done'`);
   });
 
-  it("name one that is lost, once", async () => {
+  it("report a lost bookie once", async () => {
     await bkshell("simpletest -ensemble 3 -writeQuorum 3 -ackQuorum 2 -numEntries 10");
     for (const bookie of [1, 3]) {
       await type(`echo lostBookieRecoveryDelay=1 >> ${conf(bookie)}`);

@@ -14,7 +14,7 @@ await client.append("s1", "one");
 await client.close();
 `;
 
-/** The section "Create Namespace" of DistributedLog's cluster guide, and the streams that it makes. */
+/** The section "Create Namespace" of DistributedLog's cluster guide, and the streams that it creates. */
 describe("e2e: the cluster guide, Create Namespace", function () {
   this.timeout(120_000);
   let shell: GuideShell | undefined;
@@ -42,7 +42,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
   });
   after(() => shell?.close());
 
-  it("binds a namespace with the guide's words", async () => {
+  it("binds a namespace and prints the guide's output", async () => {
     expect(await type(bind("/messaging/bookkeeper/ledgers", namespace, "-c "))).to.equal(
       `No bookkeeper is bound to ${namespace}\nCreated binding on ${namespace}.\n`,
     );
@@ -51,7 +51,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
     );
   });
 
-  it("lets a namespace below inherit the binding, and override it", async () => {
+  it("lets a child namespace inherit or override the binding", async () => {
     const below = `${namespace}/S`;
     expect(await type(bind("/y", below, "-q "))).to.contain('"2":{"str":"/messaging/bookkeeper/ledgers"}');
     expect(await type(bind("/y", below, "-c -f "))).to.contain(`Created binding on ${below}.`);
@@ -63,7 +63,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
     expect(await type(bind("/y", below, "-q "))).to.contain('"2":{"str":"/messaging/bookkeeper/ledgers"}');
   });
 
-  it("makes the guide's streams", async () => {
+  it("creates the guide's streams", async () => {
     const create = `./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`;
     const made = await shell?.pipe(create, ["Y"]);
     const names = Array.from({ length: 11 }, (_, n) => `stream-${n}`);
@@ -72,7 +72,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
     expect(listed.trim().split("\n")).to.have.members([...names, "S"]);
   });
 
-  it("keeps streams below a binding on its bookies, and those below an override on the other ones", async () => {
+  it("stores streams on the bookies of the inherited binding, or on those of an override", async () => {
     const above = "distributedlog://127.0.0.1:2181/elsewhere";
     const clusters = [
       { bookie: 3181, ledgers: "/x/ledgers", bound: above, namespace: `${above}/inherits` },

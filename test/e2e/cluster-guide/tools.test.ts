@@ -7,7 +7,7 @@ const service = "distributedlog-service";
 const path = "/messaging/distributedlog/mynamespace";
 const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
-/** Writes 30 records of 400 bytes, with the transaction ids 1000 to 1029, one after the other. */
+/** Writes 30 records of 400 bytes sequentially, with transaction ids 1000 to 1029. */
 const writer = `
 import { StreamClient } from "${projectRoot}/dist/prod/index.js";
 const client = new StreamClient({ namespace: "${namespace}" });
@@ -16,7 +16,7 @@ for (let n = 0; n < 30; n++)
 await client.close();
 `;
 
-describe("e2e: the tools of streams and ledgers", function () {
+describe("e2e: the stream and ledger tools", function () {
   this.timeout(120_000);
   let shell: GuideShell | undefined;
   const type = async (command: string, code = 0): Promise<string> => {
@@ -73,7 +73,7 @@ describe("e2e: the tools of streams and ledgers", function () {
     expect(await type("cat messages")).to.contain("stream absent");
   });
 
-  it("dumps records from any place, and ends where the stream does", async () => {
+  it("dumps records from any position, and stops at the end of the stream", async () => {
     expect((await records("")).map(({ txid }) => Number(txid) - 1000)).to.deep.equal([...Array(30).keys()]);
     const some = await records("-o 1011 -l 2");
     expect(some.map(({ data }) => data.slice(0, 9))).to.deep.equal(["record 11", "record 12"]);

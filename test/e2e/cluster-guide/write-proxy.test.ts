@@ -36,7 +36,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
     await type(`kill -INT $(cat ${stream}.pid); wait $(cat ${stream}.pid) || { cat ${stream}.err; false; }`);
     return Number(/^(\d+) records acknowledged\n$/.exec(await type(`cat ${stream}.out`))?.[1]);
   };
-  /** What the reader has shown of a stream. */
+  /** The records of a stream that the reader has printed. */
   const read = async (stream: string): Promise<readonly string[]> => {
     const shown = await type("cat read.txt");
     return [...shown.matchAll(/"""\nReceived record DLSN\{(.*?)\} from stream (.*)\n"""\n(record-\d+)\n/g)]
@@ -55,7 +55,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
   });
   after(() => shell?.close());
 
-  it("starts three proxies, which announce themselves", async () => {
+  it("starts three proxies, which register themselves", async () => {
     for (const shard of [1, 2, 3]) await proxy(shard, "start");
     const said = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, [
       `ls ${path}/.write_proxy`,
@@ -64,7 +64,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
     expect(await type("curl -s localhost:20001/ping")).to.equal("pong");
   });
 
-  it("makes streams, writes them at a rate and reads them as they grow", async () => {
+  it("creates streams, writes to them at a set rate and tails them", async () => {
     await shell?.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
     await type(
       `{ ${runner}.MultiReader ${namespace} ${streams} > read.txt 2> complaints.txt & } ; echo $! > reader.pid`,
@@ -101,7 +101,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
     expect([...sent].sort((a, b) => a - b)).to.deep.equal(sent);
   });
 
-  it("says why nothing is written while there are too few bookies", async () => {
+  it("reports why writes are blocked while there are too few bookies", async () => {
     await type(`SERVICE_PORT=3183 ./${service}/bin/dlog-daemon.sh stop bookie`);
     const reason = "3 bookies are needed, but only 2 are writable";
     await startWriter("stream-3");

@@ -43,7 +43,7 @@ WatchedEvent state:SyncConnected type:None path:null
 `);
   });
 
-  it("makes the root of the ledgers, and takes other commands of ZooKeeper's shell", async () => {
+  it("creates the ledgers root, and accepts other ZooKeeper shell commands", async () => {
     const made = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", [
       "create /messaging ''",
       "create /messaging/bookkeeper ''",
@@ -83,7 +83,7 @@ Shutdown completed.
 `);
   });
 
-  it("lets no script wait for ever for a server that is gone", async () => {
+  it("does not leave a script waiting forever for a stopped server", async () => {
     const said = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
     expect(said?.output).to.match(/\nno server responds at localhost:2181\n$/);
     expect(said?.code).to.equal(69);

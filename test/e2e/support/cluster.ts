@@ -13,7 +13,7 @@ export const program: string = path.join(projectRoot, "dist/cli/quorumlog.js");
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Polls until `look` gives something. */
+/** Polls until `look` returns a value. */
 export async function eventually<T>(
   what: string,
   look: () => Promise<T | undefined>,
@@ -42,7 +42,7 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** Real nodes, each a process, on ports and in a directory of their own. */
+/** Real nodes, one process each, with their own ports and directory. */
 export class Cluster {
   readonly root: string;
   readonly nodes: readonly NodeProcess[];
@@ -80,7 +80,7 @@ export class Cluster {
     return found;
   }
 
-  /** How a node of this cluster is started; `wrapper` runs it, as strace does. */
+  /** The arguments that start a node of this cluster. */
   command(node: NodeProcess, more: readonly string[] = []): string[] {
     const own = [
       "--self-id",
@@ -91,14 +91,14 @@ export class Cluster {
       node.data,
       "--http-port",
       String(node.httpPort),
-      // A fifth of a start's processor time goes into the other half of a segment.
+      // Preallocating the other half of a segment would take a fifth of the startup CPU time.
       "--segment-bytes",
       "33554432",
     ];
     return [program, "start", ...own, ...this.flags, ...more];
   }
 
-  /** Rejects with what the node wrote when it ends instead of starting. */
+  /** Rejects with the node's output if it exits instead of starting. */
   async start(
     node: NodeProcess,
     wrapper: readonly string[] = [],
@@ -135,7 +135,7 @@ export class Cluster {
     await Promise.all(this.nodes.map((node) => this.start(node)));
   }
 
-  /** Resolves once the process is gone. */
+  /** Resolves once the process has exited. */
   async kill(node: NodeProcess, signal: NodeJS.Signals): Promise<Exit> {
     const { child } = node;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null)
@@ -174,7 +174,7 @@ export class Cluster {
     return seen.filter((status) => status !== undefined);
   }
 
-  /** The one chain checksum on which all nodes end, once none has more to do. */
+  /** The chain checksum that all nodes agree on once they have caught up. */
   async convergedCrc(client: LogClient): Promise<number> {
     return eventually("one log on every node", async () => {
       const seen = await this.statuses(client);

@@ -9,7 +9,7 @@ export interface ShownCommand {
   readonly line: number;
   /** Without its comment. */
   readonly text: string;
-  /** It is named in a sentence, not shown to be typed. */
+  /** Mentioned in a sentence, not shown in a code block. */
   readonly inProse: boolean;
 }
 
@@ -27,7 +27,7 @@ interface Block {
   readonly lines: readonly string[];
 }
 
-/** What stands in prose and is a command all the same. */
+/** Matches a command in inline code. */
 const inlineCommand =
   /`((?:npm (?:ci|run|start|test|pack)|npx|node(?= )|curl|bin\/quorumlog|\.ci\/run)\b[^`]*)`/g;
 

@@ -19,7 +19,7 @@ export interface ServerProcess {
   child: ChildProcess | undefined;
 }
 
-/** Metadata servers, each a process that runs from a configuration file of ZooKeeper. */
+/** Metadata servers, one process each, started from ZooKeeper configuration files. */
 export class Ensemble {
   readonly root: string;
   readonly servers: readonly ServerProcess[];
@@ -46,7 +46,7 @@ export class Ensemble {
     return new Ensemble(root, servers);
   }
 
-  /** As clients are told. */
+  /** The connection string for clients. */
   get hosts(): string {
     return this.servers.map(({ port }) => `127.0.0.1:${port}`).join(",");
   }
@@ -73,7 +73,7 @@ export class Ensemble {
     await Promise.all(this.servers.map((server) => this.start(server)));
   }
 
-  /** @returns its exit code, or null when the signal ended it. */
+  /** @returns its exit code, or null if the signal terminated it. */
   async kill(server: ServerProcess, signal: NodeJS.Signals): Promise<number | null> {
     const { child } = server;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return null;
@@ -82,7 +82,7 @@ export class Ensemble {
     return await ended;
   }
 
-  /** The server whose `srvr` says that it leads. */
+  /** The server that `srvr` reports as the leader. */
   leader(): Promise<ServerProcess> {
     return eventually("a server leads", async () => {
       for (const server of this.servers)
@@ -97,7 +97,7 @@ export class Ensemble {
   }
 }
 
-/** What a server answers a four-letter word; empty when there is none. */
+/** A server's response to a four-letter word; empty if there is none. */
 export function word(port: number, text: string): Promise<string> {
   return new Promise((resolve) => {
     let answer = "";

@@ -9,12 +9,12 @@ import { projectRoot } from "../../support/sources.ts";
 const commandMsMax = 60_000;
 const service = "./distributedlog-service";
 
-/** Stands behind the output of each command, with its exit code. */
+/** Follows the output of each command, with its exit code. */
 const endMark = "\u0001end";
 
 /**
- * A shell on a machine as the cluster guide expects it: its fixed ports and its directory /tmp/data are this shell's own,
- * and `distributedlog-service` is this project. Its processes end with it.
+ * A shell in the environment that the cluster guide expects: the fixed ports and /tmp/data are private to it,
+ * and `distributedlog-service` is this project. Its processes are killed when it exits.
  */
 export class GuideShell {
   readonly home: string;
@@ -26,7 +26,7 @@ export class GuideShell {
     this.home = home;
     const inside =
       "ip link set lo up && mkdir -p /tmp/data && mount -t tmpfs none /tmp/data && mkdir -p /tmp/rmqstore && mount -t tmpfs none /tmp/rmqstore && exec bash";
-    // With a process namespace of its own whatever a daemon left behind ends with the shell.
+    // In a private PID namespace, leftover daemons are killed with the shell.
     const args = [
       "--net",
       "--mount",
@@ -48,7 +48,7 @@ export class GuideShell {
     });
   }
 
-  /** Why there can be none here; undefined when there can. */
+  /** Why this machine cannot provide such a shell; undefined if it can. */
   static lacks(): string | undefined {
     const tried = spawnSync("unshare", [
       "--net",
@@ -61,7 +61,7 @@ export class GuideShell {
       "lo",
       "up",
     ]);
-    return tried.status === 0 ? undefined : "it needs root, for a network and a /tmp/data of its own";
+    return tried.status === 0 ? undefined : "it needs root, for a private network and /tmp/data";
   }
 
   static open(): GuideShell {
@@ -80,11 +80,12 @@ export class GuideShell {
     return new GuideShell(home);
   }
 
-  /** Types one command. @returns all that it printed, and its exit code. */
+  /** Runs one command. @returns its output and exit code. */
   async type(command: string): Promise<{ readonly output: string; readonly code: number }> {
     this.said = "";
     this.typed += 1;
-    // Into a file: Node.js makes a pipe that it inherits non-blocking, and `cat` then loses what does not fit.
+    // Redirect to a file: Node.js makes an inherited pipe non-blocking, and `cat` then drops whatever does
+    // not fit.
     const file = path.join(this.home, `said-${this.typed}`);
     this.shell.stdin.write(`{ ${command}\n} > ${file} 2>&1 </dev/null; echo "${endMark} $?"\n`);
     const until = performance.now() + commandMsMax;
@@ -98,7 +99,7 @@ export class GuideShell {
     }
   }
 
-  /** Types lines into a program that reads them from a pipe. */
+  /** Pipes lines into a program. */
   async pipe(
     command: string,
     lines: readonly string[],
@@ -141,7 +142,7 @@ export class GuideShell {
       );
     }
     await this.pipe(`BOOKIE_CONF=${conf}/bookie-1.conf ${service}/bin/dlog bkshell metaformat`, ["Y"]);
-    // Side by side: each takes longer to start than to do its work.
+    // In parallel: each command spends more time starting than working.
     const starts = [1, 2, 3].map(
       (n) =>
         `{ BOOKIE_CONF=${conf}/bookie-${n}.conf ${service}/bin/dlog bkshell bookieformat && SERVICE_PORT=318${n} ${service}/bin/dlog-daemon.sh start bookie --conf ${conf}/bookie-${n}.conf; } & started="$started $!"`,

@@ -11,17 +11,20 @@ import { Recorder } from "#sim/history/recorder";
 
 const now = (): number => Math.floor(performance.now() * 1_000);
 
-/** Clients that append, follow and read, and the history of what they asked and were told. */
+/** Clients that append, follow and read, and the history of their requests and responses. */
 export class Load {
   readonly history = new Recorder(groupId("default"));
-  /** How long each writer rests between an answer and its next append. A load that must only go on needs no whole processor. */
+  /**
+   * How long each writer pauses between a response and its next append, so that background load does not use
+   * a whole CPU.
+   */
   restMs = 0;
   private readonly running: Promise<void>[] = [];
   private readonly abort = new AbortController();
   private stopped = false;
   private clients = 0;
 
-  /** Keeps `inFlight` appends of `bytes` under way. */
+  /** Keeps `inFlight` appends of `bytes` in flight. */
   append(client: LogClient, inFlight: number, bytes: number): void {
     const id = this.clients++;
     let count = 0;
@@ -35,7 +38,7 @@ export class Load {
         } catch (error) {
           if (!(error instanceof LogError)) throw error;
           this.history.refused(operation, now(), error);
-          // Its client was closed: it would be told so again at once, for ever.
+          // The client was closed. Retrying would fail immediately, in an endless loop.
           if (error.code === "cancelled") return;
         }
         if (this.restMs > 0) await new Promise((resolve) => setTimeout(resolve, this.restMs));
@@ -64,7 +67,7 @@ export class Load {
     );
   }
 
-  /** Asks again and again for the end of the log and for an entry near it. */
+  /** Repeatedly requests the end of the log and an entry near it. */
   read(client: LogClient): void {
     const id = this.clients++;
     const reader = async (): Promise<void> => {
@@ -96,7 +99,10 @@ export class Load {
     }
   }
 
-  /** When the first append that was begun after `since` (of performance.now) was acknowledged; undefined while none was. */
+  /**
+   * When the first append started after `sinceMs` (from performance.now) was acknowledged; undefined if none
+   * has been.
+   */
   firstAckAfter(sinceMs: number): number | undefined {
     let first: number | undefined;
     for (const operation of operationsSince(this.history, sinceMs * 1_000)) {

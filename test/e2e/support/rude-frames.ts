@@ -11,7 +11,7 @@ function framed(frame: Uint8Array, length = frame.length): Buffer {
   return out;
 }
 
-/** What must not stand behind a greeting, by name. */
+/** Named byte sequences that are invalid after a handshake. */
 export function rudeFrames(garbage: Buffer): readonly (readonly [what: string, bytes: Buffer])[] {
   return [
     ["half a length", garbage.subarray(0, 3)],
@@ -24,7 +24,7 @@ export function rudeFrames(garbage: Buffer): readonly (readonly [what: string, b
   ];
 }
 
-/** Greets, says it, and hangs up soon after. */
+/** Sends the handshake and the bytes, and disconnects shortly afterwards. */
 export function sayRudely(port: number, service: Service, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: "127.0.0.1", port });

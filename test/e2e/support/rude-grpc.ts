@@ -10,7 +10,7 @@ export const methods: readonly string[] = [
   "Log/Nothing",
 ];
 
-/** gRPC's own header before a message: whether it is compressed, and its length. */
+/** Prepends gRPC's message header: the compression flag and the length. */
 function framed(message: Uint8Array, options: { flag?: number; length?: number } = {}): Buffer {
   const out = Buffer.alloc(5 + message.length);
   out[0] = options.flag ?? 0;
@@ -19,7 +19,7 @@ function framed(message: Uint8Array, options: { flag?: number; length?: number }
   return out;
 }
 
-/** What a speaker of gRPC must not send, by name. */
+/** Named messages that a gRPC client must not send. */
 export function rudeMessages(garbage: Buffer): readonly (readonly [what: string, bytes: Buffer])[] {
   return [
     ["half a header", framed(garbage).subarray(0, 3)],
@@ -31,7 +31,7 @@ export function rudeMessages(garbage: Buffer): readonly (readonly [what: string,
   ];
 }
 
-/** Sends bytes as the body of a call, and hangs up soon after. */
+/** Sends bytes as the body of a call, and disconnects shortly afterwards. */
 export function callRudely(port: number, method: string, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const session = http2.connect(`http://127.0.0.1:${port}`);

@@ -13,11 +13,11 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   readonly timeoutMs?: number;
-  /** It starts programs of its own, which must end with it when its time is up. */
+  /** The command starts child processes, which must be killed with it on a timeout. */
   readonly group?: boolean;
 }
 
-/** Runs the compiled command line to its end. */
+/** Runs the compiled command line to completion. */
 export function quorumlog(args: readonly string[], options: RunOptions = {}): Promise<Run> {
   return run(process.execPath, [program, ...args], options);
 }
@@ -53,7 +53,7 @@ export function run(file: string, args: readonly string[], options: RunOptions =
   });
 }
 
-/** Ends a detached process and all that it started, as far as they are still there. */
+/** Kills a detached process and all of its remaining descendants. */
 export function killGroup(leader: number): void {
   try {
     process.kill(-leader, "SIGKILL");

@@ -9,7 +9,7 @@ import { eventually, program } from "./cluster.ts";
 import type { Run } from "./run.ts";
 import { killGroup, run } from "./run.ts";
 
-/** Three free ports in a row, with those 1000 above. */
+/** Three consecutive free ports, and the three 1000 above them. */
 export async function freeBase(): Promise<number> {
   for (;;) {
     const [base = 0, ...more] = await freePorts(3);
@@ -25,17 +25,18 @@ interface Status {
 }
 
 const commandMsMax = 100_000;
-/** Simulated time of a run of the simulator: an example is run to see that it works. */
+/** Simulated duration of each run. An example only has to show that it works. */
 const simulated = "3s";
 
 /**
- * Types the commands of a document: on ports and in a directory of its own, where documents name those of `npm start`,
- * and with fewer seeds and less simulated time. A command that runs until Ctrl-C gets it once it has shown something.
+ * Runs the commands of a document. It substitutes private ports and a private directory for those of `npm
+ * start`, and uses fewer seeds and less simulated time. A command that runs until Ctrl-C is interrupted once
+ * it has printed something.
  */
 export class Terminal {
   readonly directory: string = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-terminal-"));
   private readonly base: number;
-  /** `npm start`, and nodes that were started again beside it. */
+  /** `npm start`, and nodes that were restarted separately. */
   private readonly running: ChildProcess[] = [];
 
   private constructor(base: number) {
@@ -50,7 +51,10 @@ export class Terminal {
     return [0, 1, 2].map((at) => `n${at}-127.0.0.1:${this.base + at}`).join(";");
   }
 
-  /** Runs a command to its end, to its first Ctrl-C, or into the background. @returns undefined in the background. */
+  /**
+   * Runs a command to completion, until Ctrl-C, or in the background. @returns undefined for a background
+   * command.
+   */
   async type(command: string): Promise<Run | undefined> {
     const text = await this.adapt(command);
     if (/^npm start$/.test(command)) {
@@ -75,7 +79,7 @@ export class Terminal {
     return { QUORUMLOG_PEERS: this.peers };
   }
 
-  /** What a document shows, as it is typed here. */
+  /** Adapts a document's command to this terminal. */
   private async adapt(command: string): Promise<string> {
     let text = command
       .replace(/\b4([01])91([1-4])\b/g, (_, kind, digit) =>
@@ -119,7 +123,7 @@ export class Terminal {
   }
 
   private spawn(text: string): { child: ChildProcess; said: () => string; complained: () => string } {
-    // As at a terminal: a process group of its own, which Ctrl-C goes to.
+    // As in a terminal, the command has its own process group, which receives Ctrl-C.
     const child = spawn("bash", ["-c", text], {
       cwd: projectRoot,
       detached: true,
@@ -186,7 +190,7 @@ export class Terminal {
     return { code, stdout: Buffer.from(said()), stderr: complained(), ms: performance.now() - begun };
   }
 
-  /** Ctrl-C in every terminal. @returns the exit codes. */
+  /** Sends Ctrl-C to every running command. @returns the exit codes. */
   async close(): Promise<(number | null)[]> {
     const codes: (number | null)[] = [];
     for (const child of this.running.splice(0)) {

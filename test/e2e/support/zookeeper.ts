@@ -1,7 +1,7 @@
 import type { Client } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
 
-/** Calls a method that tells its outcome to a callback, and gives the first value behind the error. */
+/** Calls a callback-style method, and resolves with the first value after the error argument. */
 export function call<T>(make: (done: (error: unknown, value: T) => void) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     make((error, value) => (error == null ? resolve(value) : reject(error)));

@@ -1,13 +1,13 @@
 import { expect } from "chai";
 import { parseNodes, parsePeers } from "#prod/base/peer-list";
 
-describe("the nodes that a client asks", () => {
+describe("the nodes that a client contacts", () => {
   const shown = (text: string): string | undefined =>
     parseNodes(text)
       ?.map(({ node, address, otherwise }) => `${node}@${address}${otherwise ? `|${otherwise.address}` : ""}`)
       .join(" ");
 
-  it("are peers or addresses alone, with commas, semicolons or spaces between them", () => {
+  it("are peers or plain addresses, separated by commas, semicolons or spaces", () => {
     const both = "n0@127.0.0.1:1 n1@[::1]:2";
     for (const text of [
       "n0-127.0.0.1:1;n1-[::1]:2",
@@ -23,7 +23,7 @@ describe("the nodes that a client asks", () => {
     expect(shown("log-0.log:1,log-1.log:1")).to.equal("@log-0.log:1 @log-1.log:1");
   });
 
-  it("are refused where one of them is none; voters need their ids", () => {
+  it("are refused if one is invalid; voters need their ids", () => {
     for (const text of [
       "",
       ";",

@@ -33,7 +33,7 @@ describe("the configuration of a broker", () => {
     ]);
   });
 
-  it("says what it leaves out, and what does not fit together", () => {
+  it("reports ignored keys and inconsistent settings", () => {
     expect(load(...guide, "flushDiskType=ASYNC_FLUSH", "dLegerGroup=Other").warnings.join("\n"))
       .to.contain("have no effect here: sendMessageThreadPoolNums, flushDiskType")
       .and.to.contain("dLegerGroup is Other");
@@ -45,7 +45,7 @@ describe("the configuration of a broker", () => {
     );
   });
 
-  it("serves others than this machine only when somebody allows it, at each of its ports", () => {
+  it("listens on a non-loopback address only if explicitly allowed, on each of its ports", () => {
     const beyond = "dLegerPeers=n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911";
     expect(() => load(...guide, beyond)).to.throw(/^dLegerPeers is .*Refusing to listen on 10\.0\.0\.1 /);
     expect(() => load(...guide, "brokerIP1=10.0.0.1")).to.throw(

@@ -16,8 +16,8 @@ const topicsOf = (topicName: string): Uint8Array =>
     }),
   );
 
-describe("the routes of an endpoint", () => {
-  it("outlive the name services", async () => {
+describe("the routes of a gRPC proxy", () => {
+  it("outlive the name servers", async () => {
     const service = new NameService();
     let listener: Listener | undefined;
     const address = await new Promise<string>((resolve, reject) => {
@@ -41,7 +41,7 @@ describe("the routes of an endpoint", () => {
       expect(known).to.deep.equal([{ name: "RaftNode00", leader: "127.0.0.1:30911", queues: 4 }]);
       await broker.close();
       listener?.close();
-      // It must not come from the few seconds in which nobody is asked.
+      // The result must not come from the short-lived cache.
       expect(await routes.routes("orders", true)).to.deep.equal(known);
       let fault: unknown;
       await routes.routes("payments").catch((error: unknown) => {

@@ -12,7 +12,7 @@ import { messageOf, messagingService, OwnCluster, receiveOf, validCalls } from "
 
 const ok = 20_000;
 
-describe("RocketMQ's gRPC endpoint", function () {
+describe("RocketMQ's gRPC proxy", function () {
   this.timeout(120_000);
   let cluster: OwnCluster;
   beforeEach(async () => {
@@ -28,7 +28,10 @@ describe("RocketMQ's gRPC endpoint", function () {
     );
 
   describe("with mutated requests", () => {
-    /** A call for a group of brokers that does not exist waits until the endpoint gives up, so calls run side by side. */
+    /**
+     * A call for a broker group that does not exist waits until the proxy gives up, so calls run
+     * concurrently.
+     */
     async function survives(calls: readonly (readonly [string, object])[]): Promise<void> {
       const answered = calls.map(async ([method, request]) => {
         let bytes: Buffer;
@@ -133,7 +136,7 @@ describe("RocketMQ's gRPC endpoint", function () {
     );
   });
 
-  it("makes a dead letter of an undeliverable message at once, so that its queue moves on", async () => {
+  it("dead-letters an undeliverable message immediately, so that its queue advances", async () => {
     sendCompressed(Buffer.alloc(9 * mebibyte), "__SHARDINGKEY\u0001k");
     cluster.broker.send("t", "same group", { __SHARDINGKEY: "k" });
     cluster.broker.send("t", "no group");
@@ -143,7 +146,7 @@ describe("RocketMQ's gRPC endpoint", function () {
     expect(cluster.broker.pull("%DLQ%g")).to.have.length(1);
   });
 
-  it("has a client of brokers that keeps large requests in order, and no caller's buffer", async () => {
+  it("has a broker client that keeps large requests in order and does not retain the caller's buffer", async () => {
     const client = new RemotingClient();
     const body = new Uint8Array(3 * mebibyte);
     const asked = [1, 2, 3, 4].map((n) =>

@@ -11,7 +11,7 @@ import { writeOldMaster } from "../../support/old-master-files.ts";
 
 const firstFile = "commitlog/00000000000000000000";
 
-/** The files that a RocketMQ 5.3.3 master left behind, as people have them. */
+/** Uses the unmodified files of a RocketMQ 5.3.3 master. */
 describe("the store of an old RocketMQ master", () => {
   let home: string;
   let said: string[];
@@ -48,7 +48,7 @@ describe("the store of an old RocketMQ master", () => {
   });
   afterEach(() => fs.rmSync(home, { recursive: true, force: true }));
 
-  it("is taken over once, with topics, positions and delayed messages", async () => {
+  it("is imported once, with topics, consumer offsets and delayed messages", async () => {
     const root = copy("a");
     const { opened, state } = await open(root);
     expect([...state.topics.keys()]).to.have.members([
@@ -69,7 +69,7 @@ describe("the store of an old RocketMQ master", () => {
     expect([...again.state.topics]).to.deep.equal([...state.topics]);
   });
 
-  it("tells copies apart by their messages and their positions @slow", async () => {
+  it("distinguishes copies by their messages and consumer offsets @slow", async () => {
     const [a, b, c] = ["a", "b", "c"].map(copy) as [string, string, string];
     const offsets = path.join(c, "config/consumerOffset.json");
     fs.writeFileSync(offsets, fs.readFileSync(offsets, "utf8").replace("1:15", "1:14"));
@@ -83,7 +83,7 @@ describe("the store of an old RocketMQ master", () => {
     expect([same, next?.[0]?.topic, next?.[1]]).to.deep.equal([87, "Batch", undefined]);
   });
 
-  it("may lack its configuration, or have it damaged", async () => {
+  it("tolerates missing or corrupt configuration files", async () => {
     const root = copy("a");
     const { digest } = (await open(root)).opened;
     fs.writeFileSync(path.join(copy("b"), "config/topics.json"), '{"topicConfigTable":{');
@@ -95,7 +95,7 @@ describe("the store of an old RocketMQ master", () => {
     expect([...state.topics.keys()]).to.include.members(["Orders", "Gone"]);
   });
 
-  it("ends where a crash left half a message, and is refused with a hole", async () => {
+  it("ends where a crash left a partial message, and is refused if it has a hole", async () => {
     const file = path.join(copy("a"), firstFile);
     const bytes = fs.readFileSync(file);
     bytes.fill(0, 23_300, 23_400);
@@ -110,7 +110,7 @@ describe("the store of an old RocketMQ master", () => {
     );
   });
 
-  it("finds a message behind megabytes that were never written, whose first bytes are zeros too", async () => {
+  it("finds a message that starts with zero bytes after megabytes of unwritten space", async () => {
     const file = path.join(copy("a"), firstFile);
     const at = 23_400 + 8 * 1_024 * 1_024 - 3;
     const host = { ip: "127.0.0.1", port: 1 };
@@ -135,9 +135,9 @@ describe("the store of an old RocketMQ master", () => {
     expect(await fault(() => open(store("a")))).to.contain(`at byte 23400 and resumes at byte ${at}`);
   });
 
-  it("goes on with what the broker wrote in DLedger mode", async () => {
+  it("continues with what the broker wrote in DLedger mode", async () => {
     const root = copy("a");
-    // RocketMQ fills up the last file of the master then.
+    // On switching modes, RocketMQ pads the master's last file.
     const master = fs.readFileSync(path.join(root, firstFile));
     const start = master.length;
     master.writeUInt32BE(start - 23_400, 23_400);
@@ -177,7 +177,7 @@ describe("the store of an old RocketMQ master", () => {
     expect((await compareCommitLogs([root, copy("b")], () => undefined)).next?.[0]?.queueOffset).to.equal(17);
   });
 
-  it("belongs to its group from then on, until its messages are too old", async () => {
+  it("belongs to its group from then on, until its messages expire", async () => {
     const root = copy("a");
     const { opened } = await open(root, { retentionMs: 1_000 });
     expect(opened.retainedFrom(Date.now())).to.equal(opened.end);

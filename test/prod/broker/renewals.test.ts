@@ -4,8 +4,8 @@ import { Renewals } from "#prod/broker/renewals";
 const second = 1_000;
 const minute = 60 * second;
 
-describe("messages that push consumers work on", () => {
-  /** A message, and for how long the broker was asked to hold it each time. */
+describe("messages that push consumers are processing", () => {
+  /** A message, and the duration of each renewal requested from the broker. */
   const message = (client: string, answer = true) => {
     const asked: number[] = [];
     const hold = async (ms: number): Promise<boolean> => {
@@ -23,7 +23,7 @@ describe("messages that push consumers work on", () => {
     }
   };
 
-  it("stay with a consumer for as long as it works, but not for ever", async () => {
+  it("stay with a consumer while it is processing them, but not forever", async () => {
     const renewals = new Renewals();
     const { asked, held } = message("a");
     renewals.connected("a");
@@ -39,7 +39,7 @@ describe("messages that push consumers work on", () => {
     expect(asked).to.have.length(length);
   });
 
-  it("are renewed no more once the consumer says what became of them, or somebody else has them", async () => {
+  it("are no longer renewed once the consumer reports a result, or another consumer has them", async () => {
     const renewals = new Renewals();
     const [done, lost] = [message("a"), message("b", false)];
     for (const { held } of [done, lost]) {
@@ -51,7 +51,7 @@ describe("messages that push consumers work on", () => {
     expect([done.asked, lost.asked]).to.deep.equal([[], [minute]]);
   });
 
-  it("go to others soon after their consumer has left, but not when it only connects anew", async () => {
+  it("are redelivered soon after their consumer has left, but not if it merely reconnects", async () => {
     const renewals = new Renewals();
     const [stays, goes, ends] = ["stays", "goes", "ends"].map((client) => message(client));
     for (const one of [stays, goes, ends]) {

@@ -32,10 +32,10 @@ class Log {
   }
 }
 
-describe("appending all that an iterable gives", () => {
+describe("appending all entries of an iterable", () => {
   const texts = Array.from({ length: 5_000 }, (_, at) => `entry ${at}`);
 
-  it("gives each entry's place in order, in batches that nothing overtakes", async () => {
+  it("yields each entry's position in order, with one batch in flight at a time", async () => {
     const log = new Log();
     const seen: number[] = [];
     for await (const { index } of log.all(texts)) {
@@ -67,7 +67,7 @@ describe("appending all that an iterable gives", () => {
     expect([cleaned, log.next, log.underWay]).to.deep.equal([true, next, 0]);
   });
 
-  it("appends at once what a slow source gives, and waits for nobody who ends it", async () => {
+  it("appends a slow source's entries immediately, and closes without waiting for the source", async () => {
     const log = new Log();
     async function* slow(): AsyncGenerator<string> {
       yield "one";
@@ -86,7 +86,7 @@ describe("appending all that an iterable gives", () => {
     expect(await next).to.equal("cancelled");
   });
 
-  it("a fault ends it behind what was appended, and leaves no gap", async () => {
+  it("throws an error only after yielding the appended entries, and leaves no gap", async () => {
     const appended = async (log: Log, source: EntrySource<string>): Promise<string> => {
       let count = 0;
       try {

@@ -3,7 +3,7 @@ import { BackpressureQueue, unlessFull } from "#prod/client/backpressure-queue";
 import { utf8 } from "../../core/ledger/support/golden.ts";
 import { LedgerCluster } from "../../core/ledger/support/ledger-cluster.ts";
 
-describe("the backpressure queue, before a ledger's writer", () => {
+describe("the backpressure queue in front of a ledger's writer", () => {
   function queued() {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client({ pendingAddsMax: 10 }));

@@ -3,11 +3,11 @@ import { LogError } from "#core/base/errors";
 import { checkedTimeoutMs, EntryCopies } from "#prod/client/client-input";
 import { LogClient } from "#prod/client/log-client";
 
-/** What a program without types hands in. */
+/** A value that untyped JavaScript might pass. */
 const anything = (value: unknown): never => value as never;
 
-describe("what programs hand to the library", () => {
-  // Nobody listens there, and nothing is dialled: each call is refused before.
+describe("arguments passed to the library", () => {
+  // Nothing listens there, and no connection is attempted: each call is rejected first.
   const client = new LogClient({ peers: "n0-127.0.0.1:1" });
   after(() => client.close());
 
@@ -38,14 +38,14 @@ describe("what programs hand to the library", () => {
     );
   });
 
-  it("an option that is none is refused, with the one that was meant", () => {
+  it("an unknown option is refused, with a suggestion", () => {
     expect(() => new LogClient(anything({ peer: "n0-127.0.0.1:1" }))).to.throw(
       LogError,
       /^unknown option "peer"\. Did you mean peers\?/,
     );
   });
 
-  it("so is one of a call, and a switch that is no boolean", async () => {
+  it("so is an unknown call option, and a flag that is not a boolean", async () => {
     expect(await faultOf(() => client.append("x", anything({ timeout: 5 })))).to.match(
       /unknown option "timeout"\. Did you mean timeoutMs\?/,
     );
@@ -58,21 +58,21 @@ describe("what programs hand to the library", () => {
     );
   });
 
-  it("what it takes is copied", () => {
+  it("accepted data is copied", () => {
     const buffer = Buffer.from("as it was");
     const copies = new EntryCopies();
     const [first] = copies.ofAll([buffer]);
     buffer.fill(0);
     expect(new TextDecoder().decode(first)).to.equal("as it was");
     expect([...copies.of("é")]).to.deep.equal([0xc3, 0xa9]);
-    // Small and large ones, over the ends of the pieces that they share.
+    // Small and large entries, crossing the boundaries of the buffers that they share.
     const given = Array.from({ length: 200 }, (_, n) => new Uint8Array((n * 977) % 20_000).fill(n));
     const taken = given.map((data) => copies.of(data));
     expect(taken).to.deep.equal(given);
     for (const copy of taken) expect(Object.getPrototypeOf(copy)).to.equal(Uint8Array.prototype);
   });
 
-  it("ids, indexes and times that are none are refused with a code", async () => {
+  it("invalid ids, indexes and timeouts are refused with a code", async () => {
     expect(await faultOf(() => client.transfer("n X"))).to.equal(
       'unknown-node: no node has the id "n X" (allowed: letters, digits, ".", "_")',
     );
@@ -90,7 +90,7 @@ describe("what programs hand to the library", () => {
       expect(await faultOf(async () => new LogClient({ cluster }))).to.match(
         /^bad-configuration: cluster is /,
       );
-    // A timer that is set for longer is over at once.
+    // A timer with a longer delay would fire immediately.
     expect(checkedTimeoutMs(Number.POSITIVE_INFINITY)).to.equal(2 ** 31 - 1);
     for (const timeoutMs of [-1, 0, Number.NaN, anything("1s")]) {
       const told = /^bad-configuration: timeoutMs is .*; it must be above 0/;
@@ -100,7 +100,7 @@ describe("what programs hand to the library", () => {
     expect(await faultOf(async () => new LogClient({ group: "a/b" }))).to.match(/^bad-configuration: group/);
   });
 
-  it("options of another type are refused where they are given, and not in some callback", async () => {
+  it("options of the wrong type are refused at the call, not later in a callback", async () => {
     const wrong: readonly [options: unknown, told: RegExp][] = [
       [null, /^bad-configuration: options is null; allowed: an object/],
       ["n0-a:1", /options is of type String/],
@@ -133,7 +133,7 @@ describe("what programs hand to the library", () => {
     }
   });
 
-  it("text that UTF-8 cannot hold is refused, and not stored as something else", async () => {
+  it("text that UTF-8 cannot encode is refused, not stored altered", async () => {
     for (const text of ["\ud800", "a\udc00b"]) {
       const fault = await faultOf(() => client.append(text));
       expect(fault).to.match(/^bad-configuration: an entry is text with a lone surrogate/);

@@ -8,7 +8,7 @@ const peers = [0, 1, 2].map((at) => ({ node: nodeId(`n${at}`), address: `host:${
 const refused = new LogError("unavailable", "n2 at host:2: connection refused");
 const late = new LogError("timeout", "no answer in time; last: unavailable: ...", { cause: refused });
 
-describe("which nodes answer a client", () => {
+describe("a client's view of node reachability", () => {
   let now: number;
   let reach: Reachability;
   let dialled: Map<string, ConnectionEvents>;
@@ -37,13 +37,13 @@ describe("which nodes answer a client", () => {
   };
   const causeOf = (error: LogError): string | undefined => (error.cause as LogError | undefined)?.code;
 
-  it("is nobody when every node is gone: the error keeps its cause", () => {
+  it("keeps the error's cause when every node is down", () => {
     refuse(0, 1, 2);
     expect(reach.explain(late, 0)).to.equal(late);
     expect(reach.anyHeard).to.equal(false);
   });
 
-  it("is no majority when one answers and two are gone, whichever failed last", () => {
+  it("reports no quorum when one node responds and two are down, whichever failed last", () => {
     answers(0);
     refuse(1, 2);
     const error = reach.explain(late, 50);
@@ -54,19 +54,19 @@ describe("which nodes answer a client", () => {
     expect(reach.anyHeard).to.equal(true);
   });
 
-  it("is nothing to blame a dead minority for", () => {
+  it("does not blame a dead minority", () => {
     answers(0, 1);
     refuse(2);
     const error = reach.explain(late, 50);
     expect([error.code, causeOf(error)]).to.deep.equal(["timeout", undefined]);
   });
 
-  it("is not known of nodes that were not tried to their end", () => {
+  it("draws no conclusion about nodes whose connection attempts have not finished", () => {
     refuse(0, 1);
     expect(causeOf(reach.explain(late, 50))).to.equal(undefined);
   });
 
-  it("is the one node that was asked, where no other could answer", () => {
+  it("considers only the target node when no other could answer", () => {
     refuse(2);
     expect(reach.explain(late, 0, "n2")).to.equal(late);
     expect(causeOf(reach.explain(late, 0, "n1"))).to.equal(undefined);
@@ -74,7 +74,7 @@ describe("which nodes answer a client", () => {
     expect(causeOf(reach.explain(late, 0, "n2"))).to.equal(undefined);
   });
 
-  it("counts what was heard during the call", () => {
+  it("counts responses received during the call", () => {
     answers(0, 1, 2);
     refuse(0, 1, 2);
     now = 200;
@@ -82,7 +82,7 @@ describe("which nodes answer a client", () => {
     expect(causeOf(reach.explain(late, 100))).to.equal(undefined);
   });
 
-  it("leaves other errors alone", () => {
+  it("leaves other errors unchanged", () => {
     refuse(0, 1, 2);
     const other = new LogError("not-leader", "n1 leads");
     expect(reach.explain(other, 0)).to.equal(other);

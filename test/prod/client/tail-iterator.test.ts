@@ -4,7 +4,7 @@ import type { TailEvents } from "#core/client/client";
 import type { LogEntry } from "#core/commitlog/protocol";
 import { TailIterator } from "#prod/client/tail-iterator";
 
-/** The client's tail, by hand. */
+/** A client's tail, driven by the test. */
 class FakeTail {
   readonly said: string[] = [];
   events: TailEvents | undefined;
@@ -32,7 +32,7 @@ async function faultOf(promise: Promise<unknown>): Promise<LogError> {
 }
 
 describe("the iterator of a tail", () => {
-  it("gives batches in order, and pauses the tail while its reader is behind", async () => {
+  it("delivers batches in order, and pauses the tail while its reader lags", async () => {
     const tail = new FakeTail();
     const iterator = new TailIterator(tail.open, always);
     tail.give(0, 1);
@@ -50,7 +50,7 @@ describe("the iterator of a tail", () => {
     expect(await iterator.next()).to.equal(undefined);
   });
 
-  it("ends behind the last index, whichever batch crosses it", async () => {
+  it("ends after the last index, even in the middle of a batch", async () => {
     const tail = new FakeTail();
     const iterator = new TailIterator(tail.open, { ...always, last: 2 });
     tail.give(1, 2, 3);
@@ -58,7 +58,7 @@ describe("the iterator of a tail", () => {
     expect(await iterator.next()).to.equal(undefined);
   });
 
-  it("gives what came before a failure, then throws it", async () => {
+  it("delivers the entries that preceded a failure, then throws it", async () => {
     const tail = new FakeTail();
     const iterator = new TailIterator(tail.open, always);
     tail.give(0);
@@ -67,7 +67,7 @@ describe("the iterator of a tail", () => {
     expect((await faultOf(iterator.next())).code).to.equal("unknown-group");
   });
 
-  it("ends at an abort, also while it waits, and drops what was not read", async () => {
+  it("ends on an abort, even while waiting, and drops unread entries", async () => {
     const tail = new FakeTail();
     const abort = new AbortController();
     const iterator = new TailIterator(tail.open, { ...always, signal: abort.signal });
@@ -79,7 +79,7 @@ describe("the iterator of a tail", () => {
     expect((await faultOf(late.next())).code).to.equal("cancelled");
   });
 
-  it("fails when nothing comes for too long", async () => {
+  it("fails when it is idle for too long", async () => {
     const tail = new FakeTail();
     const iterator = new TailIterator(tail.open, { ...always, idleMsMax: 20 });
     tail.give(0);

@@ -23,7 +23,7 @@ const hour = 3_600_000_000;
 interface Expected {
   readonly honoured: readonly string[];
   readonly table: KeyTable;
-  /** For each honoured key: a line, and the settings that it gives or the words of its refusal. */
+  /** For each honoured key: a line, and the resulting settings or the text of its error. */
   readonly effects: { readonly [line: string]: object | string };
   /** Written down independently of the table, so that moving one of them to the harmless keys fails. */
   readonly unsafe: string;
@@ -34,7 +34,7 @@ interface Expected {
 const tls = { "tlsCert=a": "tlsKey", "tlsKey=a": "tlsCert", "tlsCa=a": "tlsCert" };
 const logging = { "logLevel=WARNING": { logLevel: "warn" } };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
-/** Their effect needs other keys, and is tested with those. */
+/** These only take effect with other keys, and are tested with those. */
 const dependent = ["allowInsecure", "tlsClientAuth", "secureClientPortAddress"];
 
 const servers: { readonly [server in Server]: Expected } = {
@@ -202,7 +202,7 @@ const servers: { readonly [server in Server]: Expected } = {
 const keyOf = (line: string): string => line.split("=")[0] ?? "";
 const example = (name: string): string => name.replace(/\*$/, "Example").replace(/\.N$/, ".1");
 
-/** As people mistype a key: case, a lost letter, two letters swapped, dashes. */
+/** Typical typos: wrong case, a missing letter, two swapped letters, dashes. */
 function misspellings(key: string): readonly string[] {
   const all = [
     key.toLowerCase(),

@@ -7,7 +7,7 @@ import type { ClusterAt } from "#prod/ledger/former-metadata";
 import { withOwnCluster } from "#prod/ledger/former-metadata";
 import { ConfigBench, refusal } from "../support/config-bench.ts";
 
-describe("data in a place that the configuration does not name", () => {
+describe("data in a location that the configuration does not name", () => {
   let bench: ConfigBench;
   beforeEach(() => {
     bench = new ConfigBench();
@@ -27,7 +27,7 @@ describe("data in a place that the configuration does not name", () => {
   const apacheLines = () => [`journalDirectories=${own("journal")}`, `ledgerDirectories=${own("ledgers")}`];
 
   describe("of a bookie", () => {
-    it("goes below the home directory when it is new", () => {
+    it("is stored under the home directory when it is new", () => {
       expect(bookie()).to.include({
         journalDirectory: `${bench.home}/quorumlog/bookie-3181/journal`,
         ledgerDirectory: `${bench.home}/quorumlog/bookie-3181/ledgers`,
@@ -100,7 +100,7 @@ describe("data in a place that the configuration does not name", () => {
 
   describe("in a bookie's metadata", () => {
     const lines = ["metadataServiceUri=zk://new:1/b", "zkServers=old:1", "zkLedgersRootPath=/a"];
-    /** @param ids of the cluster at each list of servers; null for none. Others do not answer. */
+    /** @param ids the cluster id at each server list; null for none. Other servers do not respond. */
     const resolved = async (ids: { readonly [servers: string]: string | null }): Promise<string> => {
       const clusterAt: ClusterAt = async ({ zkServers }) =>
         zkServers in ids ? { id: ids[zkServers] ?? undefined } : "no-answer";
@@ -116,14 +116,14 @@ describe("data in a place that the configuration does not name", () => {
       expect(await resolved({ "new:1": "mine", "old:1": "mine" })).to.equal("new:1/b");
     });
 
-    it("stays at the former place when its cluster is only there", async () => {
+    it("stays at the former location when its cluster is only there", async () => {
       cookie(own("ledgers"), own("journal"));
       expect(await resolved({ "new:1": null, "old:1": "mine" })).to.equal("old:1/a");
       expect(await resolved({ "new:1": "other", "old:1": "mine" })).to.equal("old:1/a");
       expect(await resolved({ "new:1": null, "old:1": "other" })).to.equal("new:1/b");
     });
 
-    it("stops the start, with the lines to add, when one of the two places does not answer", async () => {
+    it("fails startup, with the lines to add, when one of the two locations does not respond", async () => {
       cookie(own("ledgers"), own("journal"));
       const advice = "zkServers=old:1 and zkLedgersRootPath=/a";
       expect(await resolved({ "old:1": "mine" }))
@@ -147,7 +147,7 @@ describe("data in a place that the configuration does not name", () => {
         }),
       );
 
-    it("goes to ~/store when it is new, but not for an empty file or onto RocketMQ's commit log", () => {
+    it("is stored in ~/store when it is new, but not for an empty file or over RocketMQ's commit log", () => {
       expect(broker("brokerName=a").directory).to.equal(`${bench.home}/store`);
       expect(refusal(() => broker("# nothing"))).to.contain("sets no key");
       bench.write(`${bench.home}/store/commitlog/${"0".repeat(20)}`);

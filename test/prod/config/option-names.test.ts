@@ -21,7 +21,7 @@ describe("settings that a log node would ignore", () => {
     expect(make({ retentionHours: 5 })).to.contain("loadConfig");
   });
 
-  it("are refused in a broker's file when they name a retention or a place", () => {
+  it("are refused in a broker's file when they set retention or a location", () => {
     const bench = new ConfigBench();
     const load = (...lines: string[]): string => {
       bench.write(bench.file, lines.join("\n"));

@@ -19,7 +19,7 @@ describe("the log in a directory that a user names", () => {
     }
   };
 
-  it("is found where a node has it, one level below in a service's, or by its own name", () => {
+  it("is found in a node's directory, one level down in a service's, or by its own path", () => {
     put("node/g0", "zookeeper/quorumlog/metadata");
     expect(findLog(path.join(root, "node"))).to.deep.equal({
       root: path.join(root, "node"),
@@ -34,7 +34,7 @@ describe("the log in a directory that a user names", () => {
     });
   });
 
-  it("is none of those that were put aside or not finished", () => {
+  it("is never one that was set aside or is unfinished", () => {
     put("g0.former-20261224T010203", "g0.unfinished");
     expect(findLog(root)).to.equal(undefined);
     expect(findLog(path.join(root, "none"))).to.equal(undefined);
@@ -42,7 +42,7 @@ describe("the log in a directory that a user names", () => {
     expect(findLog(root)?.name).to.equal("g0");
   });
 
-  it("must be named where there are several", () => {
+  it("must be named when there are several", () => {
     put("n0/g0", "n1/g0");
     let fault: unknown;
     try {

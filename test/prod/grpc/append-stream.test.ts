@@ -9,7 +9,7 @@ import type { Appended } from "#core/node/proposals";
 import type { Arrival } from "#prod/grpc/append-stream";
 import { AppendStream } from "#prod/grpc/append-stream";
 
-/** A stream, and a leader that says what the test wants. */
+/** A stream, and a leader whose responses the test controls. */
 class Streamed extends EventEmitter {
   readonly written: object[] = [];
   readonly appends: number[] = [];
@@ -51,7 +51,7 @@ class Streamed extends EventEmitter {
 }
 
 describe("a stream of appends over gRPC", () => {
-  it("appends together what came meanwhile, and answers each message", () => {
+  it("batches messages that arrive during an append, and answers each one", () => {
     const call = new Streamed().arrive(1).arrive(2).arrive(1);
     call.done(undefined, { term: 1, indexes: [5] });
     call.done(undefined, { term: 1, indexes: [6, 7, 8] });
@@ -63,7 +63,7 @@ describe("a stream of appends over gRPC", () => {
     ]);
   });
 
-  it("waits for a leader that has no room, and appends nothing else before", () => {
+  it("retries while the leader's queue is full, and appends nothing else first", () => {
     const call = new Streamed().arrive(2).arrive(1);
     call.done(new LogError("pending-full", "no room"), undefined as never);
     expect(call.appends).to.deep.equal([2]);
@@ -72,7 +72,7 @@ describe("a stream of appends over gRPC", () => {
     expect(call.failed).to.equal(undefined);
   });
 
-  it("appends nothing behind a message that is refused", () => {
+  it("appends nothing after a rejected message", () => {
     const call = new Streamed().arrive(1).arrive(0).arrive(1);
     call.done(undefined, { term: 1, indexes: [5] });
     expect(call.appends).to.deep.equal([1, 0]);

@@ -30,7 +30,7 @@ const frames = fc.array(
 describe("the codec of frame batches", () => {
   const proto = declared();
 
-  it("writes the bytes that the .proto file says", () => {
+  it("writes the bytes that the .proto file specifies", () => {
     fc.assert(
       fc.property(frames, (batch) => {
         expect(Buffer.compare(encodeFrames(batch), proto.encode(batch))).to.equal(0);
@@ -59,7 +59,7 @@ describe("the codec of frame batches", () => {
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           const decoded = decodeFrames(bytes);
-          // What passes is what an encoder could have written, but for overlong lengths.
+          // Anything accepted could have come from an encoder, apart from overlong length encodings.
           expect(decoded.reduce((sum, frame) => sum + frame.length, 0)).to.be.at.most(bytes.length);
         } catch (error) {
           expect(error).to.be.instanceOf(LogError);
@@ -77,7 +77,7 @@ describe("the codec of frame batches", () => {
     expect(() => decodeFrames(frames(65_537))).to.throw(LogError, "more than 65536 frames");
   });
 
-  it("refuses every message cut short, a length beyond the end, and one without end", () => {
+  it("refuses every truncated message, a length past the end, and an unterminated length", () => {
     const whole = encodeFrames([new Uint8Array(300).fill(7)]);
     for (let cut = 1; cut < whole.length; cut++) {
       expect(() => decodeFrames(whole.subarray(0, cut)), `cut at ${cut}`).to.throw(LogError);

@@ -22,7 +22,7 @@ async function until(what: string, holds: () => boolean): Promise<void> {
   }
 }
 
-/** A whole call of one message. */
+/** A complete call with one message. */
 async function whole(
   session: http2.ClientHttp2Session,
   method: string,
@@ -43,7 +43,7 @@ describe("gRPC on a node's port", function () {
   });
   after(() => node.stop());
 
-  /** Calls that others make meanwhile: what a node does in its own time has happened by their end. */
+  /** Makes unrelated calls. By the time they finish, the node has done its pending asynchronous work. */
   const meanwhile = async (): Promise<void> => {
     const session = await connected(node.port);
     for (let n = 0; n < 50; n++)
@@ -51,8 +51,8 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   };
 
-  describe("of what is still coming in", () => {
-    /** Calls until one of them is refused; each is sent `bytes`, and stands still. */
+  describe("with incomplete requests", () => {
+    /** Starts calls until one is refused. Each sends `bytes` and then stalls. */
     const standing = async (method: string, bytes: Uint8Array): Promise<number> => {
       const session = await connected(node.port);
       const calls: RawCall[] = [];
@@ -62,7 +62,7 @@ describe("gRPC on a node's port", function () {
         const call = new RawCall(session, method);
         calls.push(call);
         await call.write(bytes);
-        // The refusal of what the other end had no room for may be on its way.
+        // The server's refusal for lack of buffer space may still be in flight.
         if (calls.length * bytes.length > 47 * mebibyte) await meanwhile();
       }
       expect(refused()?.stream.rstCode).to.equal(enhanceYourCalm);
@@ -79,9 +79,9 @@ describe("gRPC on a node's port", function () {
       ["messages whose call is not ended", "Append", appendOf(new Uint8Array(4 * mebibyte))],
       ["half a batch of a stream", "AppendStream", framed(new Uint8Array(4 * mebibyte - 1), 4 * mebibyte)],
     ] as const)
-      it(`keeps 48 MiB for all calls together: ${what} @slow`, async () => {
+      it(`buffers 48 MiB for all calls together: ${what} @slow`, async () => {
         expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
-        // What was kept for the connection that is gone is there again.
+        // The closed connection's budget is available again.
         expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
         const session = await connected(node.port);
         const { status } = await whole(session, "Append", appendOf(new Uint8Array(2 * mebibyte)));
@@ -89,7 +89,7 @@ describe("gRPC on a node's port", function () {
         session.destroy();
       });
 
-    it("takes no compressed messages, which could become large", async () => {
+    it("refuses compressed messages, which could expand", async () => {
       const session = await connected(node.port);
       const { status, headers } = await whole(session, "Append", appendOf(Buffer.from("x")), {
         "grpc-encoding": "gzip",
@@ -99,7 +99,7 @@ describe("gRPC on a node's port", function () {
     });
   });
 
-  it("survives calls that are taken back in the packet that makes them", async () => {
+  it("survives calls that are cancelled in the packet that starts them", async () => {
     const authority = new Authority();
     const secured = await Port.open(authority.material(authority.node("n1")));
     const calls: readonly [port: number, path: string, header: string[]][] = [
@@ -120,13 +120,13 @@ describe("gRPC on a node's port", function () {
     secured.close();
   });
 
-  it("refuses who shows no certificate at the headers, and ends the connection", async () => {
+  it("refuses a client without a certificate on its headers, and closes the connection", async () => {
     const authority = new Authority();
     const port = await Port.open(authority.material(authority.node("n1")));
     const session = await connected(Number(port.address.split(":")[1]), { ca: authority.certificate });
     const gone = new Promise<void>((resolve) => session.once("close", () => resolve()));
     const call = new RawCall(session, "Append");
-    // It neither ends its message nor its call.
+    // The client finishes neither its message nor its call.
     await call.write(framed(new Uint8Array(1_000), 4 * mebibyte));
     await call.closed;
     expect([call.status, call.headers["quorumlog-code"]]).to.deep.equal([permissionDenied, "not-authorised"]);
@@ -136,7 +136,7 @@ describe("gRPC on a node's port", function () {
     port.close();
   });
 
-  it("tells at the headers which role a client lacks, and goes on with its other calls", async () => {
+  it("reports a missing role on the headers, and keeps serving the client's other calls", async () => {
     const authority = new Authority();
     const port = await Port.open(authority.material(authority.node("n1")));
     const { certificate: cert, key } = authority.client("read");
@@ -155,7 +155,7 @@ describe("gRPC on a node's port", function () {
     port.close();
   });
 
-  it("fetches no more for readers that take nothing, and all of it once they do @slow", async () => {
+  it("stops fetching for stalled readers, and delivers everything once they resume @slow", async () => {
     const setup = await connected(node.port);
     expect((await whole(setup, "Append", appendOf(new Uint8Array(4 * mebibyte)))).status).to.equal("0");
     const index = node.status.lastIndex;
@@ -168,7 +168,7 @@ describe("gRPC on a node's port", function () {
     const answered = (): number => [...calls, ...tails].filter((call) => call.answered).length;
     await until("a first answer", () => answered() > 0);
     await meanwhile();
-    // 4 MiB fill the connection; four more may have been under way.
+    // 4 MiB fill the connection; four more reads may have been in flight.
     expect(answered()).to.be.within(1, 5);
     session.setLocalWindowSize(64 * mebibyte);
     session.settings({ initialWindowSize: 8 * mebibyte });
@@ -178,7 +178,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("leaves no tail waiting whose deadline was over before it was whole", async () => {
+  it("leaves no tail waiting whose deadline passed before its request was complete", async () => {
     const session = await connected(node.port);
     for (let n = 0; n < 20; n++) {
       const call = new RawCall(session, "Tail", { "grpc-timeout": "1m" });
@@ -192,7 +192,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("refuses a batch of more entries than a frame may have before it makes them", async () => {
+  it("refuses a batch with more entries than a frame allows before allocating them", async () => {
     const session = await connected(node.port);
     // Two bytes are an empty entry.
     const entries = Buffer.from([0x12, 0]);
@@ -210,7 +210,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("appends nothing behind a batch that failed", async () => {
+  it("appends nothing after a failed batch", async () => {
     const session = await connected(node.port);
     const before = node.status.lastIndex;
     const unknown = framed(Buffer.from([0x0a, 1, 0x78, 0x12, 1, 0x79]));
@@ -228,7 +228,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("answers the health check of gRPC's own tools", async () => {
+  it("answers the standard gRPC health check", async () => {
     const client = new Client(`127.0.0.1:${node.port}`, credentials.createInsecure());
     const check = (service: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
@@ -245,7 +245,7 @@ describe("gRPC on a node's port", function () {
     client.close();
   });
 
-  it("appends once what is sent twice in a session", async () => {
+  it("deduplicates an append that is sent twice in a session", async () => {
     const session = await connected(node.port);
     const opened = await whole(session, "OpenSession", framed(new Uint8Array()));
     expect(opened.status).to.equal("0");
@@ -262,7 +262,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("does not answer a name that is as long as a message with all of it", async () => {
+  it("does not echo a message-sized name in full in an error", async () => {
     const session = await connected(node.port);
     const name = Buffer.alloc(4 * mebibyte, "g");
     const length = Buffer.from([0x0a, 0x80, 0x80, 0x80, 0x02]);
@@ -272,7 +272,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("gives the place of a tail back when it is cancelled", async () => {
+  it("releases a tail's slot when it is cancelled", async () => {
     const session = await connected(node.port);
     const call = new RawCall(session, "Tail");
     call.stream.end(tailOf(node.status.lastIndex + 100, true));
@@ -283,7 +283,7 @@ describe("gRPC on a node's port", function () {
     session.destroy();
   });
 
-  it("holds connections to their limit, and tells who is one too many", async () => {
+  it("enforces the connection limit, and gives the excess client the reason", async () => {
     const sessions = await Promise.all(Array.from({ length: 9 }, () => connected(node.port)));
     expect(await node.metric("quorumlog_client_connections")).to.equal("9");
     const surplus = await connected(node.port);

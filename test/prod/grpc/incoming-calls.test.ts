@@ -5,7 +5,7 @@ import { framed } from "../support/raw-calls.ts";
 
 const budgetBytes = 100_000;
 
-/** A budget, the calls that share it, and a clock that the test moves. */
+/** A budget, the calls that share it, and a clock that the test advances. */
 class Bench {
   readonly budget = new IncomingBudget(budgetBytes);
   now = 0;
@@ -19,8 +19,8 @@ class Bench {
   }
 }
 
-describe("what calls have sent and nobody has taken", () => {
-  it("counts from the first byte until somebody takes its message, however it is cut", () => {
+describe("the budget for unconsumed request bytes", () => {
+  it("counts a message from its first byte until it is consumed, however it is split", () => {
     for (const size of [1, 3, 7, 1_000]) {
       const bench = new Bench();
       const call = bench.begin();
@@ -43,7 +43,7 @@ describe("what calls have sent and nobody has taken", () => {
     }
   });
 
-  it("counts many empty messages, and many empty pieces, as the burden that they are", () => {
+  it("charges for the overhead of many empty messages or empty chunks", () => {
     const messages = new Bench();
     const call = messages.begin();
     expect(call.take(Buffer.concat(Array.from({ length: 1_000 }, () => framed(new Uint8Array()))))).to.equal(
@@ -57,7 +57,7 @@ describe("what calls have sent and nobody has taken", () => {
     expect(taken).to.be.below(budgetBytes / 200);
   });
 
-  it("ends the call that asks for more than there is, and gives back what it had", () => {
+  it("ends the call that exceeds it, and releases that call's bytes", () => {
     const bench = new Bench();
     const [first, second] = [bench.begin(), bench.begin()];
     first.take(framed(new Uint8Array(60_000), 90_000));
@@ -70,7 +70,7 @@ describe("what calls have sent and nobody has taken", () => {
     expect([bench.budget.available, bench.calls.size]).to.deep.equal([budgetBytes, 0]);
   });
 
-  it("takes from the budget that it is a part of, and leaves the rest to others", () => {
+  it("draws on its parent budget, and leaves the rest to others", () => {
     const whole = new IncomingBudget(100);
     const part = new IncomingBudget(40, whole);
     expect([part.take(41), part.take(30), whole.take(70), part.take(1)]).to.deep.equal([
@@ -83,7 +83,7 @@ describe("what calls have sent and nobody has taken", () => {
     expect([part.available, whole.available]).to.deep.equal([40, 30]);
   });
 
-  it("ends calls that hold something and of which nobody could take anything for long", () => {
+  it("ends calls that hold bytes and have made no progress for a long time", () => {
     const bench = new Bench();
     const [idle, half, whole, flowing] = [bench.begin(), bench.begin(), bench.begin(), bench.begin()];
     half.take(framed(new Uint8Array(5), 10));
@@ -104,7 +104,7 @@ describe("what calls have sent and nobody has taken", () => {
     expect(bench.budget.available).to.equal(budgetBytes);
   });
 
-  it("are forgotten on a call that goes on, though the next message always waits when one is taken", () => {
+  it("forgets consumed messages of a long-lived call, even if another message is always waiting", () => {
     const call = new Bench().begin();
     const message = framed(new Uint8Array(3));
     call.take(message);

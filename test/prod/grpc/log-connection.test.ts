@@ -6,7 +6,7 @@ import { LogConnection } from "#prod/grpc/log-connection";
 
 const mebibyte = 1_024 * 1_024;
 
-describe("a connection of gRPC", () => {
+describe("a gRPC connection", () => {
   let turns: (() => void)[];
   let unsent: number;
   let closed: number;
@@ -25,7 +25,7 @@ describe("a connection of gRPC", () => {
     });
   });
 
-  it("fetches nothing while too much of what was answered is not taken", () => {
+  it("fetches nothing while too many response bytes are unsent", () => {
     const begun: number[] = [];
     const ask = (n: number): void =>
       connection.gate.admit((loaded) => {
@@ -47,7 +47,7 @@ describe("a connection of gRPC", () => {
     expect([begun.length, closed]).to.deep.equal([2, 1]);
   });
 
-  it("counts what it reads against the turn of all", () => {
+  it("counts its reads against the shared per-turn budget", () => {
     connection.read(
       () => undefined,
       () => mebibyte,
@@ -62,7 +62,7 @@ describe("a connection of gRPC", () => {
     expect(begun).to.deep.equal(["in a later turn"]);
   });
 
-  it("refuses reads beyond a bound until others are answered", () => {
+  it("refuses reads beyond a limit until earlier ones complete", () => {
     const read = () =>
       connection.read(
         () => undefined,

@@ -13,7 +13,7 @@ import { LogService } from "#prod/grpc/log-service";
 
 const nothing: Omit<TailResponse, "next"> = { commitIndex: 6, entries: [] };
 
-/** A tail of the only group that follows from index 7, whose node says what the test wants. */
+/** A tail that follows the only group from index 7, on a node whose responses the test controls. */
 class Followed extends EventEmitter {
   readonly request = { group: "", from: 7, follow: true };
   readonly written: object[] = [];
@@ -76,7 +76,7 @@ class Followed extends EventEmitter {
     return this;
   }
 
-  /** Its pause is over, `later` after the refusal. */
+  /** Ends its pause, `later` after the refusal. */
   again(later: number): this {
     this.now += later;
     const { paused } = this;
@@ -92,8 +92,8 @@ class Followed extends EventEmitter {
   }
 }
 
-describe("a tail that follows over gRPC", () => {
-  it("lives through an election, and through the next one some time later", async () => {
+describe("a following tail over gRPC", () => {
+  it("survives an election, and another one later", async () => {
     const call = new Followed();
     call.refuse("unavailable").again(1 * second);
     await call.answer(8);
@@ -109,7 +109,7 @@ describe("a tail that follows over gRPC", () => {
     expect(call.froms).to.deep.equal([7, 7, 8, 8, 8, 9]);
   });
 
-  it("ends as UNAVAILABLE when the node hears of nothing new for some seconds", () => {
+  it("ends with UNAVAILABLE when the node stays unavailable for several seconds", () => {
     const call = new Followed();
     call
       .refuse("unavailable")
@@ -122,12 +122,12 @@ describe("a tail that follows over gRPC", () => {
     expect(call.written).to.deep.equal([]);
   });
 
-  it("ends at once for any other reason", () => {
+  it("ends immediately on any other error", () => {
     expect(new Followed().refuse("stopping").ended?.code).to.equal(status.UNAVAILABLE);
     expect(new Followed().refuse("pending-full").ended?.code).to.equal(status.RESOURCE_EXHAUSTED);
   });
 
-  it("asks nothing more once it is cancelled", () => {
+  it("sends no more requests once it is cancelled", () => {
     const call = new Followed().refuse("unavailable");
     call.emit("cancelled");
     call.again(1 * second);

@@ -26,7 +26,7 @@ class Echo extends Program<unknown, unknown> {
   }
 }
 
-describe("a log node that is sent wrong requests", function () {
+describe("a log node that receives invalid requests", function () {
   this.timeout(60_000);
   const errorsLogged: string[] = [];
   let directory = "";
@@ -80,7 +80,7 @@ describe("a log node that is sent wrong requests", function () {
       AppendStream: protoFields({ 1: group, 2: "1" }),
       OpenSession: protoFields({ 1: group }),
       Get: protoFields({ 1: group, 2: 2n }),
-      // `follow` is left out, because with it a valid call never ends.
+      // `follow` is omitted, because with it a valid call never ends.
       Tail: protoFields({ 1: group, 2: 0n }),
       ReadIndex: protoFields({ 1: group }),
       Status: protoFields({ 1: group }),

@@ -48,7 +48,7 @@ describe("unsent responses of a gRPC connection", function () {
     }
   });
 
-  it("are limited to 64 MiB on RocketMQ's endpoint, until their calls are cancelled", async () => {
+  it("are limited to 64 MiB on RocketMQ's gRPC proxy, until their calls are cancelled", async () => {
     const cluster = await new OwnCluster().start();
     ends.push(() => cluster.stop());
     const session = await connected(Number(cluster.addresses.endpoint.split(":")[1]));

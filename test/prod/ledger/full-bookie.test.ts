@@ -10,7 +10,7 @@ import { run } from "../../e2e/support/run.ts";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 
-/** Room for a segment of the journal, the next one and little more. */
+/** Space for one journal segment, the next one, and little more. */
 const mebibytes = 160;
 const entry = new Uint8Array(256 * 1_024).fill(65);
 const password = "secret";
@@ -24,7 +24,7 @@ describe("a bookie whose disk is full @slow", function () {
 
   before(async function () {
     const refused = disk.mount(mebibytes);
-    if (refused !== undefined) skipLoudly(this, `this user may not mount a small disk: ${refused}`);
+    if (refused !== undefined) skipLoudly(this, `this user cannot mount a small disk: ${refused}`);
     cluster = await LocalCluster.start(directory);
     client = new LedgerClient({ zkServers: cluster.servers, ledgersRoot: "/messaging/bookkeeper/ledgers" });
   });
@@ -48,18 +48,18 @@ describe("a bookie whose disk is full @slow", function () {
       .filter((line) => line.includes("read-only")).length;
   };
 
-  it("takes no new entries, serves reads and recoveries, and takes entries again once there is room", async () => {
+  it("refuses new entries, serves reads and recoveries, and accepts entries again once there is space", async () => {
     const all = { ensembleSize: 3, writeQuorumSize: 3, password };
     const open = await client.create({ ...all, ackQuorumSize: 3 });
     for (let n = 0; n < 3; n++) await open.append(`${n}`);
     const large = await client.create({ ...all, ackQuorumSize: 2 });
-    // The two others go on.
+    // The other two keep accepting entries.
     for (let n = 0; n < 2 * mebibytes && (await readOnlyBookies()) === 0; n += 16)
       await Promise.all(Array.from({ length: 64 }, () => large.append(entry)));
     expect(await readOnlyBookies()).to.equal(1);
     await large.close();
 
-    // Nobody is left to take the place of the full one: the recovery needs it.
+    // No spare bookie can replace the full one, so the recovery needs it.
     const recovered = await client.open(open.ledgerId, { password });
     const read: string[] = [];
     for await (const { data } of recovered.read()) read.push(Buffer.from(data).toString());

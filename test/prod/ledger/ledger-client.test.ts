@@ -24,7 +24,7 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   return error instanceof LedgerFault ? error.code : `no LedgerFault: ${String(error)}`;
 }
 
-describe("LedgerClient, on bookies and metadata of our own", function () {
+describe("LedgerClient, against quorumlog's bookies and metadata server", function () {
   this.timeout(60_000);
   let work: string;
   let ensemble: Ensemble;
@@ -77,7 +77,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     expect(stdout.toString()).contain("entry 2: three\nclosed after entry 2, 11 bytes: one two three\n");
   });
 
-  it("appends many at once, and reads them back in order @slow", async () => {
+  it("appends many entries concurrently, and reads them back in order @slow", async () => {
     const ledger = await client.create({ customMetadata: { of: "a test" } });
     const count = 2_000;
     const ids = await Promise.all(Array.from({ length: count }, (_, i) => ledger.append(`e${i}`)));
@@ -97,7 +97,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     expect(await codeOf(read.get(count))).equal("no-such-entry");
   });
 
-  it("takes an entry of the largest size, and none above", async () => {
+  it("accepts an entry of the maximum size, and none larger", async () => {
     const ledger = await client.create();
     const largest = new Uint8Array(5_253_120).fill(7);
     expect(await ledger.append(largest)).equal(0);
@@ -159,7 +159,7 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     }
   });
 
-  it("ends a tail that is left, and one whose client is closed", async () => {
+  it("ends a tail when its loop exits or its client is closed", async () => {
     const ledger = await client.create();
     await ledger.append("one");
     const other = new LedgerClient({ zkServers });
@@ -174,12 +174,12 @@ describe("LedgerClient, on bookies and metadata of our own", function () {
     expect(await waiting).equal("client-closed");
     expect(await codeOf(abandoned.append("x"))).equal("client-closed");
     expect(await codeOf(other.create())).equal("client-closed");
-    // Nobody shut this writer out.
+    // This writer was not fenced.
     expect(await ledger.append("two")).equal(1);
     await ledger.close();
   });
 
-  it("says what is wrong with an argument, before anything is sent", async () => {
+  it("reports an invalid argument before anything is sent", async () => {
     const wrong = (make: () => unknown) => codeOf((async () => make())());
     const given = [
       () => client.create({ ensembleSize: 2, writeQuorumSize: 3 }),

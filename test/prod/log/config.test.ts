@@ -54,13 +54,13 @@ describe("configuration", () => {
     }
   });
 
-  it("a path has no quotes around it and no home before it: only a shell knows them", () => {
+  it("refuses a quoted path or a leading ~, which only a shell interprets", () => {
     for (const value of ['"data/n0"', "'data/n0'", "~/data", "~"])
       expect(problems({ file: file(`dLegerSelfId=n0\nstorePathRootDir=${value}\n`) })).to.have.length(1);
     expect(problems({ file: file("dLegerSelfId=n0\nstorePathRootDir=data/~n0\n") })).to.deep.equal([]);
   });
 
-  it("a path that a file's escapes would change is refused, and named with its backslash", () => {
+  it("refuses a path that escape sequences would change, and shows it with its backslashes", () => {
     const written = ["C:\\data\\n0", "D:\\quorumlog\\n0", "data\\\\n0\\tmp"];
     for (const key of ["storePathRootDir", "tlsCa"])
       for (const value of written) {
@@ -70,19 +70,19 @@ describe("configuration", () => {
       }
     const config = load({ file: file("dLegerSelfId=n0\nstorePathRootDir=C\\:\\\\d\\u00e4ta\\ 1\n") });
     expect(config.dataDirectory).to.equal("C:\\däta 1");
-    // What a flag sets is what no line holds.
+    // A flag overrides the line, so its escapes do not matter.
     const wrong = file("dLegerSelfId=n0\nstorePathRootDir=C:\\data\n");
     expect(load({ file: wrong, flags: { storePathRootDir: "data" } }).dataDirectory).to.equal("data");
     for (const value of ["data\nn0", "data/\u200en0"])
       expect(problems({ flags: { ...good, storePathRootDir: value } })).to.have.length(1);
   });
 
-  it("takes words in any case, as other programs write them", () => {
+  it("accepts keyword values in any case", () => {
     const config = load({ file: file("dLegerSelfId=n0\nreadOnly=TRUE\nlogLevel=Warn\n") });
     expect([config.node.readOnly, config.logLevel]).to.deep.equal([true, "warn"]);
   });
 
-  it("a number is digits within its range, and nothing that a language would read as one", () => {
+  it("accepts only digits within range as a number, and no other numeric syntax", () => {
     const port = (httpPort: string): readonly string[] => problems({ flags: { ...good, httpPort } });
     expect(port("00080")).to.deep.equal([]);
     for (const text of ["", "0", "65536", "1e3", "0x50", "+80", "80.0", "8 0", "12345678901234567"])
@@ -91,13 +91,13 @@ describe("configuration", () => {
       expect(problems({ flags: { ...good, readOnly: text } }), text).to.have.length(1);
   });
 
-  it("a comment behind a path is no part of its name", () => {
+  it("refuses a comment after a path", () => {
     const told = problems({ file: file("dLegerSelfId=n0\nstorePathRootDir=data/n0 # the first\n") });
     expect(told).to.have.length(1);
     expect(told[0]).to.contain("a comment must be on its own line");
   });
 
-  it("reads a file as its editor wrote it: UTF-8 with or without a mark, Latin-1 line by line; UTF-16 is refused by name", () => {
+  it("reads UTF-8 with or without a BOM, and Latin-1 line by line, but refuses UTF-16 by name", () => {
     const text = "# größer\ndLegerSelfId=n0\r\nstorePathRootDir=däta/n0\n";
     const latin1 = Buffer.from(text, "latin1");
     const mixed = Buffer.concat([Buffer.from("# größer\n", "latin1"), Buffer.from(text)]);
@@ -112,7 +112,7 @@ describe("configuration", () => {
     expect(problems({ file: file(Buffer.alloc(64)) })[0]).to.match(/it is not a text file$/);
   });
 
-  it("takes no setting from an empty variable, nor from what a container is told of services", () => {
+  it("ignores empty variables and the service variables injected into a container", () => {
     const environment = {
       QUORUMLOG_HTTP_PORT: "tcp://10.0.0.7:80",
       QUORUMLOG_HTTP_PORT_80_TCP_ADDR: "10.0.0.7",
@@ -130,7 +130,7 @@ describe("configuration", () => {
     expect(own).to.deep.equal({ QUORUMLOG_GROUP: "one", PATH: "" });
   });
 
-  it("a variable wins over the file, a flag over both, and each value remembers where it came from", () => {
+  it("lets a variable override the file and a flag override both, and records each value's origin", () => {
     const from = file("dLegerSelfId=n0\nhttpPort=5000\nlogLevel=warn\nstopTimeoutMs=700\n");
     const environment = { QUORUMLOG_HTTP_PORT: "5001", QUORUMLOG_LOG_LEVEL: "error" };
     const config = load({ file: from, environment, flags: { httpPort: "5002" } });
@@ -142,7 +142,7 @@ describe("configuration", () => {
     expect(origin("segmentBytes")).to.equal("default");
   });
 
-  it("names key, value, origin and what is allowed, for every value that is wrong, all at once", () => {
+  it("reports the key, value, origin and allowed values for every invalid value together", () => {
     const from = file("dLegerSelfId=n0\n\n# a comment\nhttpPort=abc\nsegmentBytes=12\n");
     const told = problems({
       file: from,
@@ -159,7 +159,7 @@ describe("configuration", () => {
     expect(all).to.contain('bootstrap is "maybe" (flag --bootstrap); allowed: true or false');
   });
 
-  it("refuses what no key allows, each with its own message", () => {
+  it("refuses an invalid value for every key, each with its own message", () => {
     for (const key of configKeys) {
       const told = problems({ flags: { ...good, [key.key]: "\u0000 no" } }).join("\n");
       expect(told, key.key).to.contain(`${key.key} is "\\u0000 no" (flag --${key.flag}); allowed: `);
@@ -177,7 +177,7 @@ describe("configuration", () => {
     expect(loadConfig({ file: file("dLegerSelfId=n2\n") }).node.self).to.equal("n2");
   });
 
-  it("refuses an unknown key and says which one was probably meant", () => {
+  it("refuses an unknown key and suggests the closest one", () => {
     const told = problems({
       file: file("dLegerSelfId=n0\ndLegerPeer=n0-127.0.0.1:1\nhttp_port=1\nzzzzzzzzzz=1\n"),
     });
@@ -186,7 +186,7 @@ describe("configuration", () => {
     expect(told[2]).to.match(/unknown key zzzzzzzzzz \(.*:4\)$/);
   });
 
-  it("tells the first fifty unknown keys of another program's file, and how many more there are", () => {
+  it("reports the first fifty unknown keys of another program's file, and how many more there are", () => {
     const lines = Array.from({ length: 53 }, (_, n) => `unknown${n}=1\n`).join("");
     const told = problems({ file: file(`httpPort=no\n${lines}`) });
     expect(told.filter((line) => line.startsWith("unknown key "))).to.have.length(50);
@@ -195,7 +195,7 @@ describe("configuration", () => {
     expect(told.join("\n")).to.contain('httpPort is "no"');
   });
 
-  it("takes no voters from the clients' variable, and says so where nothing else names them", () => {
+  it("does not read voters from the clients' variable, and warns if nothing else sets them", () => {
     const environment = { QUORUMLOG_PEERS: "n1-127.0.0.1:50001" };
     const { node, warnings } = load({ flags: good, environment });
     expect(node.groups[0]?.peers).to.have.length(3);
@@ -207,7 +207,7 @@ describe("configuration", () => {
     expect(load({ flags: named, environment }).warnings).to.deep.equal([]);
   });
 
-  it("names stray lines, keys of a broker and unknown variables, and goes on", () => {
+  it("warns about stray lines, broker keys and unknown variables, and continues", () => {
     const from = file(
       "dLegerSelfId=n2\n185 codahaleStatsHttpPort=9001\nlonely\nbrokerName = RaftNode00\nlogLevel=warn\nlogLevel=info\n",
     );
@@ -222,7 +222,7 @@ describe("configuration", () => {
     expect(all).to.contain("unknown variable QUORUMLOG_HTTP_PROT; did you mean QUORUMLOG_HTTP_PORT?");
   });
 
-  it("reads a file as RocketMQ's brokers have it", () => {
+  it("reads a RocketMQ broker's file", () => {
     const { node } = load({
       file: file(
         "brokerClusterName = RaftCluster\nbrokerName=RaftNode00\nlistenPort=30911\nnamesrvAddr=127.0.0.1:9876\n" +
@@ -240,7 +240,7 @@ describe("configuration", () => {
     ]);
   });
 
-  it("checks what belongs together", () => {
+  it("checks related settings for consistency", () => {
     const one = (flags: Record<string, string>): string =>
       problems({ flags: { ...good, ...flags } }).join("\n");
     expect(one({ dLegerSelfId: "n7" })).to.contain(
@@ -264,7 +264,7 @@ describe("configuration", () => {
     expect(problems({})[0]).to.contain("dLegerSelfId is not set");
   });
 
-  it("listens beyond this machine only when told that nothing protects it, and warns", () => {
+  it("listens on a non-loopback address without TLS only with allowInsecure, and warns", () => {
     const peers = "n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911";
     const flags = { ...good, dLegerPeers: peers };
     expect(problems({ flags }).join()).to.contain(
@@ -276,7 +276,7 @@ describe("configuration", () => {
     );
   });
 
-  it("listens elsewhere than its peers dial, as behind a published port, under the same rule", () => {
+  it("can listen on another address than its peers dial, as behind a published port, under the same rule", () => {
     const flags = { ...good, dLegerPeers: "n0-a.example:1;n1-b.example:40911;n2-c.example:1" };
     const listening = (listenHost: string): string =>
       load({ flags: { ...flags, listenHost, allowInsecure: "true" } }).node.listen;
@@ -287,13 +287,13 @@ describe("configuration", () => {
     );
   });
 
-  it("says that a file is not there", () => {
+  it("reports a missing file", () => {
     expect(problems({ file: path.join(directory, "none.conf"), flags: good })[0]).to.match(
       /cannot read .*none\.conf: there is no such file/,
     );
   });
 
-  it("names the lines that set nothing when something else is missing", () => {
+  it("lists the lines that set nothing when a required key is missing", () => {
     const told = problems({ file: file("d\u0007LegerSelfId n0\n") });
     expect(told[0]).to.contain("dLegerSelfId is not set");
     expect(told[1]).to.match(/node\.conf:1 sets nothing and is ignored: d\\u0007Leger/);
@@ -302,7 +302,7 @@ describe("configuration", () => {
     expect(many.at(-1)).to.match(/node\.conf: 490 more lines set nothing/);
   });
 
-  it("reads regular files of a few bytes and nothing without end", () => {
+  it("reads only small regular files, never an endless device", () => {
     for (const endless of ["/dev/zero", "/dev/stdin"])
       expect(problems({ file: endless, flags: good })[0]).to.match(/cannot read .*it is not a regular file/);
     const large = file("#".repeat(70_000));
@@ -325,7 +325,7 @@ describe("configuration", () => {
     expect([heartbeatInterval, tailWaitMax]).to.deep.equal([100_000, 7_000]);
   });
 
-  it("is documented: every key once, with its default, what is allowed and what it is for", () => {
+  it("is documented: every key once, with its default, allowed values and purpose", () => {
     const manual = fs.readFileSync(path.join(projectRoot, "docs/CONFIGURATION.md"), "utf8");
     const [ofNode = "", ofLimits = ""] = manual.split("## Times and limits");
     const rowsOf = (text: string): string[] =>
@@ -338,7 +338,7 @@ describe("configuration", () => {
         continue;
       }
       expected.limits.push(`| \`${key}\` | ${usual} | ${allowed} | ${doc} |`);
-      // The manual says how both follow from the key.
+      // The manual explains how both are derived from the key.
       const words = key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       expect([flag, env]).to.deep.equal([words, `QUORUMLOG_${words.replaceAll("-", "_").toUpperCase()}`]);
     }

@@ -11,7 +11,7 @@ import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-expo
 import { makeCredentials } from "#prod/tls/credentials";
 import { freePorts } from "../../support/free-ports.ts";
 
-/** Tickets of a theatre: each seat goes to one person. */
+/** Theatre tickets: each seat is sold to one person. */
 class Seats extends Program<{ readonly seat: string; readonly person: string }, number> {
   readonly sold = this.map<string>("sold");
 
@@ -37,7 +37,7 @@ class Group<P extends Application> {
   private readonly application: () => P;
   private readonly tls: boolean;
 
-  /** @param tls whether nodes show each other certificates, and let no client in. */
+  /** @param tls whether nodes authenticate each other with certificates and admit no client. */
   constructor(ports: readonly number[], application: () => P, tls = false) {
     this.tls = tls;
     this.ports = ports;
@@ -81,7 +81,7 @@ class Group<P extends Application> {
   }
 }
 
-/** What another language gets: the outcome of one append over gRPC. */
+/** What a client in another language receives: the outcome of one append over gRPC. */
 function outcomeByGrpc(address: string, data: string): Promise<Uint8Array> {
   const Log = makeClientConstructor(loadLogService(), "Log");
   const client = new Log(address, credentials.createInsecure());
@@ -97,7 +97,7 @@ function outcomeByGrpc(address: string, data: string): Promise<Uint8Array> {
 describe("a program on three servers", function () {
   this.timeout(60_000);
 
-  it("answers commands and questions on every node, and goes on without its leader @slow", async () => {
+  it("serves commands and queries on every node, and survives the loss of its leader @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats());
     const log = new LogClient({ peers: group.peers });
     try {
@@ -135,7 +135,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("is reached from every node where only nodes have certificates @slow", async () => {
+  it("is reachable from every node when only nodes have certificates @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats(), true);
     try {
       await Promise.all([0, 1, 2].map((i) => group.start(i)));
@@ -147,7 +147,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("is given up in time in a group that never begins, and told whom it waited for @slow", async () => {
+  it("times out in a group that never forms, and names the nodes it waited for @slow", async () => {
     const group = new Group(await freePorts(6), () => new Seats());
     try {
       const alone = await group.start(0);
@@ -171,7 +171,7 @@ describe("a program on three servers", function () {
     }
   });
 
-  it("may speak bytes, and has its node stop at a command that it does not survive @slow", async () => {
+  it("can use raw bytes, and stops its node when a command throws @slow", async () => {
     const counted: Application = {
       apply: ({ body }: Command) => {
         if (body.length === 0) throw new RangeError("nothing to count");

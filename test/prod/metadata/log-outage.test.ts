@@ -4,7 +4,7 @@ import type { SessionState } from "#core/io/metadata";
 import { logMetadataOutage } from "#prod/metadata/log-outage";
 
 describe("the log of a service without metadata servers", () => {
-  it("tells a silence that lasts, once, and its end", async () => {
+  it("reports a lasting outage once, and its end", async () => {
     const lines: string[] = [];
     const tell = (line: string): void => void lines.push(line);
     let say: (state: SessionState) => void = () => undefined;

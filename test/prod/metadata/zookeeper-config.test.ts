@@ -23,7 +23,7 @@ describe("ZooKeeper's configuration", () => {
     return loadZookeeperConfig(file);
   }
 
-  it("takes a file as people have it, and names once what has no meaning here", () => {
+  it("accepts a typical file, and lists the keys that have no effect once", () => {
     const config = load(
       [
         "# The number of milliseconds of each tick",
@@ -67,11 +67,11 @@ describe("ZooKeeper's configuration", () => {
     ["a secure port without certificates", ["secureClientPort=2281"], undefined, "tlsCert"],
     ["two servers", threeServers().slice(1), "2", "there are 2 server.N lines"],
   ] as const)
-    it(`refuses ${what}, and says what is allowed`, () => {
+    it(`refuses ${what}, and reports what is allowed`, () => {
       expect(() => load(lines, myid)).to.throw(problem);
     });
 
-  it("lets others reach the server when somebody says so, with a warning", () => {
+  it("listens on a non-loopback address with allowInsecure, and warns", () => {
     const config = load(["clientPortAddress=0.0.0.0", "allowInsecure=true"]);
     expect(config.listeners[0]?.address).to.equal("0.0.0.0:2181");
     expect(config.warnings.join()).to.contain("without encryption");

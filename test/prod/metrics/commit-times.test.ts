@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { CommitTimes } from "#prod/metrics/commit-times";
 
-describe("the time that appends take", () => {
+describe("commit latency", () => {
   let now = 0;
   let times: CommitTimes;
 
@@ -10,7 +10,7 @@ describe("the time that appends take", () => {
     times = new CommitTimes(() => now);
   });
 
-  it("goes from the leader's log to the commit, apart for each append", () => {
+  it("is measured from the leader's append to the commit, separately for each append", () => {
     times.roleChanged(true);
     times.appended(3);
     now = 10;
@@ -23,7 +23,7 @@ describe("the time that appends take", () => {
     expect([times.seconds.count, times.seconds.sum]).to.deep.equal([2, 0.13]);
   });
 
-  it("is told by leaders only, and not of what a deposed one left", () => {
+  it("is recorded only by leaders, and not for the entries of a deposed leader", () => {
     times.appended(1);
     times.committed(1);
     times.roleChanged(true);
@@ -33,7 +33,7 @@ describe("the time that appends take", () => {
     expect(times.seconds.count).to.equal(0);
   });
 
-  it("counts each append once while some always wait", () => {
+  it("counts each append once while others are always pending", () => {
     times.roleChanged(true);
     for (let index = 0; index < 10_000; index += 1) {
       times.appended(index);

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { LoopDelay } from "#prod/metrics/loop-delay";
 
-/** What the host measured, in nanoseconds, without waiting for it. */
+/** A fake of the host's histogram, in nanoseconds, so that tests need not wait. */
 class Measured {
   values: number[] = [];
   enable = () => true;
@@ -18,7 +18,7 @@ class Measured {
   }
 }
 
-describe("the delay of the event loop", () => {
+describe("the event loop delay", () => {
   const made: Measured[] = [];
   let delay: LoopDelay;
   beforeEach(() => {
@@ -34,7 +34,7 @@ describe("the delay of the event loop", () => {
     for (const one of made) for (let at = 0; at < times; at++) one.values.push(ms * 1e6);
   };
 
-  it("is nothing while the loop is idle: the time between two looks is none", () => {
+  it("is zero while the loop is idle: the sampling interval does not count", () => {
     expect([delay.p99Seconds, delay.maxSeconds]).to.deep.equal([0, 0]);
     measure(19.5);
     expect([delay.p99Seconds, delay.maxSeconds]).to.deep.equal([0, 0]);
@@ -42,7 +42,7 @@ describe("the delay of the event loop", () => {
     expect(delay.p99Seconds).to.be.closeTo(0.001, 1e-9);
   });
 
-  it("tells of one long stall to everybody who asks, for a minute at least", () => {
+  it("reports a single long stall to every reader for at least a minute", () => {
     measure(21, 5_000);
     measure(920);
     for (let asked = 0; asked < 3; asked++) expect(delay.maxSeconds).to.be.closeTo(0.9, 1e-9);

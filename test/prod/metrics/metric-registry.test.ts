@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { DurationHistogram } from "#prod/metrics/counters";
 import { MetricRegistry } from "#prod/metrics/metric-registry";
 
-describe("the page for Prometheus", () => {
-  it("asks each metric anew, and writes its help, its type and a line for each value", async () => {
+describe("the Prometheus page", () => {
+  it("collects each metric on every scrape, and writes its help, its type and a line for each value", async () => {
     const registry = new MetricRegistry();
     let asked = 0;
     registry.gauge("connections", "Open ones", [], (add) => add(++asked));

@@ -62,7 +62,7 @@ describe("the system clock", () => {
     expect(time.monotonic()).to.be.at.least(at + 3_000);
   });
 
-  it("delivers input that was pending when a timer fell due before the timer", async () => {
+  it("delivers pending input before a timer that is due", async () => {
     const time = clock();
     const order: string[] = [];
     const server = net.createServer();
@@ -77,7 +77,7 @@ describe("the system clock", () => {
         resolve();
       });
     });
-    // The heartbeat lies unread in the socket while a stall passes the election timeout.
+    // The heartbeat is unread in the socket while a stall outlasts the election timeout.
     leader.end("heartbeat");
     const until = performance.now() + 30;
     while (performance.now() < until);
@@ -87,7 +87,7 @@ describe("the system clock", () => {
     expect(order[0]).to.equal("input");
   });
 
-  it("calls `soon` at the end of what is pending, never inside the call", async () => {
+  it("runs `soon` callbacks after pending work, never synchronously", async () => {
     const time = clock();
     const order: string[] = [];
     const done = new Promise<void>((resolve) =>
@@ -102,7 +102,7 @@ describe("the system clock", () => {
     expect(order).to.deep.equal(["after the call", "tick", "soon"]);
   });
 
-  it("forgets cancelled timers, so that a timer re-armed for ever holds no memory", () => {
+  it("drops cancelled timers, so that re-arming a timer forever leaks no memory", () => {
     const time = clock();
     const far = time.monotonic() + 3_600_000_000;
     const last = time.at(far, () => undefined);

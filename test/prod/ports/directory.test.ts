@@ -22,27 +22,27 @@ describe("a directory of the user's choosing", () => {
     }
   };
 
-  it("is made with its parents, and may be there already", () => {
+  it("is created with its parents, and may already exist", () => {
     const wanted = path.join(root, "a/b/c");
     makeDirectories(wanted);
     makeDirectories(wanted);
     expect(fs.statSync(wanted).isDirectory()).to.equal(true);
   });
 
-  it("is refused where a file stands, or above it", () => {
+  it("is refused if it or one of its parents is a file", () => {
     const file = path.join(root, "file");
     fs.writeFileSync(file, "x");
     expect(codeOf(file)).to.equal("EEXIST");
     expect(codeOf(path.join(file, "a/b"))).to.equal("EEXIST");
   });
 
-  it("is refused at once where the file system makes nothing: Node's own `recursive` never ends there", function () {
-    if (process.platform !== "linux") skipLoudly(this, "only Linux has a /proc");
+  it("is refused immediately where nothing can be created, where Node's `recursive` loops forever", function () {
+    if (process.platform !== "linux") skipLoudly(this, "it needs Linux's /proc");
     expect(codeOf("/proc/nope")).to.equal("ENOENT");
     expect(codeOf("/proc/nope/further/down")).to.equal("ENOENT");
   });
 
-  it("is a fault of the configuration that names key, path, origin and what to do, unless the disk is at fault", () => {
+  it("fails as a configuration error with the key, path, origin and advice, unless the disk is at fault", () => {
     const setting = { value: "/proc/nope", origin: "flag --data" };
     const error = (code: string): NodeJS.ErrnoException =>
       Object.assign(new Error(`${code}: as the host says`), { code, path: "/proc/nope" });

@@ -49,7 +49,7 @@ describe("the file disk", () => {
   });
   afterEach(() => fs.rmSync(path.dirname(root), { recursive: true, force: true }));
 
-  it("keeps what is in the log from other users of the machine", async () => {
+  it("makes the log inaccessible to other users of the machine", async () => {
     await settle<DiskFile>((done) => disk.open("g0/deep/a", "new", done));
     const modes = ["", "g0", "g0/deep", "g0/deep/a"].map(
       (name) => fs.statSync(path.join(root, name)).mode & 0o777,
@@ -57,7 +57,7 @@ describe("the file disk", () => {
     expect(modes).to.deep.equal([0o700, 0o700, 0o700, 0o600]);
   });
 
-  it("lets go of whoever waited for a file, while the file is open", async () => {
+  it("does not retain the open callback while the file is open", async () => {
     disk.watch(() => undefined);
     const opening = (name: string): Promise<readonly [DiskFile, WeakRef<object>]> => {
       const inHand = { entries: new Uint8Array(1_000) };
@@ -70,14 +70,14 @@ describe("the file disk", () => {
       });
     };
     const [file, held] = await opening("g0/a");
-    // A weak reference holds on to the end of the turn in which it was made.
+    // A weak reference keeps its target alive until the end of the turn that created it.
     await new Promise((resolve) => setTimeout(resolve, 10));
     collectGarbage();
     expect(held.deref()).to.equal(undefined);
     await settle<void>((done) => file.close(done));
   });
 
-  it("writes several parts behind each other and reads them back, short only at the end of the file", async () => {
+  it("writes several buffers consecutively and reads them back, with a short read only at the end of the file", async () => {
     const file = await settle<DiskFile>((done) => disk.open("g0/a", "new", done));
     const parts = Array.from({ length: 1_500 }, (_, i) => bytes(`${i};`));
     await settle<void>((done) => file.write(3, [...parts, new Uint8Array(0)], done));
@@ -87,7 +87,7 @@ describe("the file disk", () => {
     expect(await settle<number>((done) => file.size(done))).to.equal(whole.length + 3);
     const read = await settle<Uint8Array>((done) => file.read(whole.length - 7, 100, done));
     expect(Buffer.from(read).toString()).to.equal(whole.slice(-10));
-    // A Buffer's `slice` would share memory, on which core does not reckon.
+    // A Buffer's `slice` would share memory, which core does not expect.
     expect(Object.getPrototypeOf(read)).to.equal(Uint8Array.prototype);
     expect((await settle<Uint8Array>((done) => file.read(99_999, 5, done))).length).to.equal(0);
     await settle<void>((done) => file.truncate(4, done));
@@ -95,13 +95,13 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("finishes a write that the host takes in pieces", async () => {
+  it("completes a write that the OS performs only partially", async () => {
     const whole = path.join(root, "pieces");
     const fd = fs.openSync(whole, "wx+");
     const host = createRequire(import.meta.url)("node:fs") as { writev: unknown };
     const original = host.writev;
     let calls = 0;
-    // Takes at most five bytes a call, as a host may.
+    // Writes at most five bytes per call, as the OS may.
     const pieces = (
       at: number,
       parts: Uint8Array[],
@@ -132,7 +132,7 @@ describe("the file disk", () => {
     }
   });
 
-  it("reads at two places at a time, however slow: writes find a thread", async () => {
+  it("runs at most two reads at a time, however slow, so that writes find a free thread", async () => {
     const file = await settle<DiskFile>((done) => disk.open("g0/slow", "new", done));
     await settle<void>((done) => file.write(0, [bytes("0123456789")], done));
     const host = createRequire(import.meta.url)("node:fs") as { read: typeof fs.read };
@@ -158,7 +158,7 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("waits for a descriptor where clients have taken them all, until the node stops", async () => {
+  it("waits for a file descriptor when clients have used them all, until the node stops", async () => {
     const host = createRequire(import.meta.url)("node:fs") as { open: typeof fs.open };
     const original = host.open;
     let missing = 3;
@@ -189,18 +189,18 @@ describe("the file disk", () => {
     }
   });
 
-  it("writes what is durable at once, also where the file cannot be opened for that", async () => {
+  it("makes a synced write durable even if the file cannot be reopened for synchronous writes", async () => {
     const name = path.join(root, "g0/durable");
     const moved = `${name}.moved`;
     const file = await settle<DiskFile>((done) => disk.open("g0/durable", "new", done));
-    // The first two find it not opened yet.
+    // The first two writes happen before it has been reopened.
     await Promise.all([
       settle<void>((done) => file.writeSynced(0, [bytes("abc")], done)),
       settle<void>((done) => file.writeSynced(3, [bytes("def")], done)),
     ]);
     await settle<void>((done) => file.writeSynced(4, [bytes("XYZ")], done));
     expect(text(name)).to.equal("abcdXYZ");
-    // Another file of that name is not written in place of this one.
+    // Another file with the same name must not be written instead of this one.
     const other = await settle<DiskFile>((done) => disk.open("g0/durable", "existing", done));
     fs.renameSync(name, moved);
     fs.writeFileSync(name, "other");
@@ -211,7 +211,7 @@ describe("the file disk", () => {
     for (const open of [file, other]) await settle<void>((done) => open.close(done));
   });
 
-  it("names faults: missing, exists, and what it cannot name is io", async () => {
+  it("classifies faults as missing, exists, or otherwise io", async () => {
     const open = (name: string, mode: "existing" | "new") =>
       faultOf(settle<DiskFile>((done) => disk.open(name, mode, done)));
     expect(await open("g0/none", "existing")).to.equal("missing");
@@ -224,7 +224,7 @@ describe("the file disk", () => {
     expect(await faultOf(settle<void>((done) => disk.makeDirectory("g0/there", done)))).to.equal("exists");
   });
 
-  it("tells a full disk from a broken one, and the file stays usable", async function () {
+  it("distinguishes a full disk from a broken one, and the file stays usable", async function () {
     if (!fs.existsSync("/dev/full")) skipLoudly(this, "this system has no /dev/full");
     const fd = fs.openSync("/dev/full", "r+");
     const turns = new Turns();
@@ -235,7 +235,7 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("takes a quota that is used up for a full disk, and the file stays usable", async () => {
+  it("treats an exhausted quota as a full disk, and the file stays usable", async () => {
     const file = await settle<DiskFile>((done) => disk.open("g0/quota", "new", done));
     const refused = await withoutQuota(async () => [
       await faultOf(settle<void>((done) => file.write(0, [bytes("x")], done))),
@@ -248,7 +248,7 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("notices a directory that was replaced by a copy, or is gone for another reason", async () => {
+  it("detects a directory that was replaced by a copy or removed", async () => {
     for (const replace of [true, false]) {
       const lost = new Promise<DiskFault>((resolve) => disk.watch(resolve));
       const file = await settle<DiskFile>((done) => disk.open(`g0/${replace}`, "new", done));
@@ -273,7 +273,7 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("lists names by code unit, without those of its lock", async () => {
+  it("lists names in code unit order, without its lock files", async () => {
     const own = ["quorumlog-0123456789abcdef.lock", "quorumlog-0123456789abcdef.lock.new", "quorumlog.lock"];
     for (const name of ["b", "B", "a", "é", ...own]) fs.writeFileSync(path.join(root, name), "");
     expect(await settle<readonly string[]>((done) => disk.list("", done))).to.deep.equal([

@@ -10,7 +10,7 @@ import { DiskFault } from "#core/io/disk";
 import { checkUnlocked, lockDirectory } from "#prod/ports/lock";
 import { skipLoudly } from "../../support/skip.ts";
 
-/** A network, processes and a host name of its own, as a container has. */
+/** Private network, PID and host name namespaces, as in a container. */
 const container = ["unshare", "-r", "-n", "-u", "-p", "-f", "--kill-child", "--mount-proc"];
 
 describe("the lock of a directory", () => {
@@ -33,7 +33,7 @@ describe("the lock of a directory", () => {
     await once(child, "exit");
   };
 
-  /** Locks the directory in another process and waits for what it says: `held`, or why not. */
+  /** Locks the directory in another process and waits for its output: `held`, or the reason for failure. */
   const hold = async (prefix: readonly string[] = []): Promise<{ child: ChildProcess; said: string }> => {
     const script = path.join(import.meta.dirname, "../support/hold-lock.ts");
     const [command = "", ...rest] = [...prefix, process.execPath, ...process.execArgv, script, root];
@@ -52,7 +52,7 @@ describe("the lock of a directory", () => {
     return error as DiskFault;
   };
 
-  it("is refused to a second one in the process, and free again once released", async () => {
+  it("is refused to a second caller in the same process, and free again once released", async () => {
     const first = await lockDirectory(root);
     expect((await refusal()).message).to.match(new RegExp(`in use by process ${process.pid}$`));
     await first.release();
@@ -75,9 +75,9 @@ describe("the lock of a directory", () => {
     expect((await refusal()).message).to.contain("a process that does not respond");
   });
 
-  it("is refused in another container, where the holder's pid and network are not to be seen @slow", async function () {
+  it("is refused in another container, where the holder's pid and network are not visible @slow", async function () {
     if (spawnSync(container[0] as string, [...container.slice(1), "true"]).status !== 0)
-      skipLoudly(this, "this user may not make namespaces here");
+      skipLoudly(this, "this user cannot create namespaces");
     const mine = await lockDirectory(root);
     const { said } = await hold(container);
     expect(said).to.contain(`in use by process ${process.pid}`);
@@ -86,7 +86,7 @@ describe("the lock of a directory", () => {
     await refusal();
   });
 
-  it("is one process's of many that ask at the same time @slow", async () => {
+  it("is granted to exactly one of many concurrent contenders @slow", async () => {
     for (let round = 0; round < 5; round += 1) {
       const answers = await Promise.allSettled(Array.from({ length: 8 }, () => lockDirectory(root)));
       const held = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
@@ -111,7 +111,7 @@ describe("the lock of a directory", () => {
     expect([...claims]).to.have.length(1);
   });
 
-  it("is seen by a process that only reads, as long as somebody holds it @slow", async () => {
+  it("is visible to a read-only process for as long as it is held @slow", async () => {
     await checkUnlocked(root);
     const { child } = await hold();
     const held = await checkUnlocked(root).catch((error: DiskFault) => error);
@@ -122,7 +122,7 @@ describe("the lock of a directory", () => {
     expect(fs.readdirSync(root)).to.deep.equal(names);
   });
 
-  it("is let go while somebody who asked has not hung up", async () => {
+  it("can be released while a contender is still connected", async () => {
     const lock = await lockDirectory(root);
     const [name = ""] = fs.readdirSync(root);
     const link = path.join(os.tmpdir(), `quorumlog-${process.pid}.asks`);
@@ -134,7 +134,7 @@ describe("the lock of a directory", () => {
     fs.rmSync(link);
   });
 
-  it("takes no notice of what dead processes and older builds left", async () => {
+  it("ignores files left by dead processes and older builds", async () => {
     const socket = path.join(root, "quorumlog-0123456789abcdef.lock");
     const short = path.relative("", os.tmpdir());
     const at = path.join(short, `quorumlog-${process.pid}.socket`);

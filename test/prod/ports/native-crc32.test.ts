@@ -6,7 +6,7 @@ import { useNativeCrc32 } from "#prod/ports/native-crc32";
 describe("the host's CRC32", () => {
   after(() => provideCrc32(undefined));
 
-  it("gives the numbers of core's own, for every part of any bytes", () => {
+  it("matches core's implementation for any range of any bytes", () => {
     const parts = fc.record({
       bytes: fc.uint8Array({ maxLength: 2_000, size: "max" }),
       from: fc.nat(300),

@@ -6,7 +6,7 @@ import type { DiskFile } from "#core/io/disk";
 import { promised } from "#prod/base/promised";
 import { OverlayDisk } from "#prod/ports/overlay-disk";
 
-describe("a directory that another process goes on changing", () => {
+describe("a directory that another process keeps changing", () => {
   let root: string;
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-held-"));
@@ -14,7 +14,7 @@ describe("a directory that another process goes on changing", () => {
   });
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
-  it("is read as it was when it was held: bytes, lengths and names", async () => {
+  it("is read as it was when it was frozen: bytes, lengths and names", async () => {
     const file = path.join(root, "g0/one");
     const before = Buffer.alloc(200_000);
     before.write("first", 0);

@@ -2,8 +2,8 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { HostRandom } from "#prod/ports/random";
 
-describe("production's chance", () => {
-  it("gives the same number for the same seed, stream and key, whatever was drawn between", () => {
+describe("the production random source", () => {
+  it("returns the same number for the same seed, stream and key, regardless of other draws", () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 16, maxLength: 16 }),
@@ -22,7 +22,7 @@ describe("production's chance", () => {
     );
   });
 
-  it("differs between seeds, streams and keys, those above 32 bits too", () => {
+  it("differs between seeds, streams and keys, including keys above 32 bits", () => {
     const one = new HostRandom();
     const seen = new Set<number>();
     for (let key = 0; key < 1_000; key++) {
@@ -34,7 +34,7 @@ describe("production's chance", () => {
     expect(seen.size).to.be.above(3_980);
   });
 
-  it("spreads evenly", () => {
+  it("is uniformly distributed", () => {
     const random = new HostRandom();
     const counts = new Array<number>(16).fill(0);
     const draws = 16_000;

@@ -3,11 +3,11 @@ import { createRequire, syncBuiltinESMExports } from "node:module";
 import { expect } from "chai";
 import { DescriptorReserve } from "#prod/service/descriptor-reserve";
 
-describe("the descriptors that are held for the health pages", () => {
+describe("the file descriptors reserved for the health pages", () => {
   const host = createRequire(import.meta.url)("node:fs") as { openSync: unknown; closeSync: unknown };
   const { openSync, closeSync } = host as typeof fs;
   const open = new Set<number>();
-  /** How many this process may have. */
+  /** This process's descriptor limit. */
   let max = 0;
   before(() => {
     let next = 0;
@@ -24,7 +24,7 @@ describe("the descriptors that are held for the health pages", () => {
     syncBuiltinESMExports();
   });
 
-  it("are let go before the last free one is taken, told of, and held again when there are plenty", () => {
+  it("are released and reported before descriptors run out, and reserved again when plenty are free", () => {
     const told: boolean[] = [];
     const reserve = new DescriptorReserve((starved) => told.push(starved));
     const others = (count: number): void => {
@@ -39,7 +39,7 @@ describe("the descriptors that are held for the health pages", () => {
     expect([open.size, reserve.isStarved]).to.deep.equal([held, false]);
     others(100 - held - 1);
     expect([open.size, reserve.isStarved]).to.deep.equal([0, true]);
-    // What was let go makes no end of it.
+    // The released descriptors alone do not end the shortage.
     others(100 - held - 2);
     expect([open.size, reserve.isStarved]).to.deep.equal([0, true]);
     others(0);

@@ -13,11 +13,11 @@ const silent: ConnectionEvents = {
   closed: () => undefined,
 };
 
-describe("the ports of this machine", () => {
+describe("the host's ports", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-ports-"));
   after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
-  it("carry a service: a frame comes over the network, and stands on the disk", async () => {
+  it("can run a service: a frame arrives over the network and is written to disk", async () => {
     const address = `127.0.0.1:${await freePort()}`;
     const { disk, network } = hostPorts(directory);
     let listener: Listener | undefined;

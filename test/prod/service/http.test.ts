@@ -100,7 +100,7 @@ describe("health and metrics over HTTP", () => {
   const get = (page: string, init: RequestInit = {}): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}${page}`, { ...init, headers: { connection: "close" } });
 
-  it("answers /ping with pong and /healthz while the process lives", async () => {
+  it("answers /ping with pong, and /healthz while the process is running", async () => {
     expect(await (await get("/ping")).text()).to.equal("pong");
     expect((await get("/healthz")).status).to.equal(200);
   });
@@ -116,7 +116,7 @@ describe("health and metrics over HTTP", () => {
     expect(await ready.json()).to.deep.equal({ ready: true, reasons: [] });
   });
 
-  it("counts what the trace told", async () => {
+  it("counts trace events", async () => {
     const text = await (await get("/metrics")).text();
     for (const line of [
       'quorumlog_role{group="g",role="leader"} 1',
@@ -140,7 +140,7 @@ describe("health and metrics over HTTP", () => {
     expect(Number(/^quorumlog_disk_free_bytes (.*)$/m.exec(text)?.[1])).to.be.greaterThan(0);
   });
 
-  it("tells no end of a certificate where there is none: 0 would be an alarm", async () => {
+  it("reports no certificate expiry without a certificate, since 0 would trigger an alert", async () => {
     const plain = metricsOf();
     const text = await plain.registry.metrics();
     plain.close();
@@ -164,7 +164,7 @@ describe("health and metrics over HTTP", () => {
     expect(long.status).to.be.oneOf([400, 431]);
   });
 
-  it("survives garbage and half a request", async () => {
+  it("survives garbage and a partial request", async () => {
     for (const bytes of ["\0\x01\x02garbage\r\n\r\n", "GET /pi"]) {
       await new Promise<void>((resolve) => {
         const socket = net.connect(port, "127.0.0.1", () => socket.write(bytes));
@@ -177,7 +177,7 @@ describe("health and metrics over HTTP", () => {
     expect(await (await get("/ping")).text()).to.equal("pong");
   });
 
-  it("answers however many connections never finish asking: the oldest of them go", async () => {
+  it("responds however many connections never finish their request, by closing the oldest", async () => {
     const sockets = Array.from({ length: 300 }, () => net.connect(port, "127.0.0.1"));
     const [first] = sockets as [net.Socket];
     const ended = new Promise((resolve) => first.once("close", resolve));
@@ -188,7 +188,7 @@ describe("health and metrics over HTTP", () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  it("looks for headers that are late every second, not every half minute", () => {
+  it("checks for late headers every second, not every 30 seconds", () => {
     const { server: inner } = server as unknown as { server: { connectionsCheckingInterval: number } };
     expect(inner.connectionsCheckingInterval).to.equal(1_000);
   });
@@ -200,7 +200,7 @@ describe("health and metrics over HTTP", () => {
     expect(String(error)).to.contain(`127.0.0.1:${port}: another process is listening there`);
   });
 
-  it("is HTTPS with a certificate, for whoever trusts its authority", async () => {
+  it("serves HTTPS when it has a certificate, to clients that trust its CA", async () => {
     const authority = new Authority();
     const pages = { notReady: () => [], metrics: async () => "" };
     const secure = new HttpServer(pages, authority.material(authority.node("n1")));

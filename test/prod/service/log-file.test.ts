@@ -12,7 +12,7 @@ describe("a node's log file", () => {
   afterEach(() => fs.rmSync(path.dirname(file), { recursive: true, force: true }));
   const text = (name = file): string => fs.readFileSync(name, "utf8");
 
-  it("is left alone until it is opened, and then has what was said before", () => {
+  it("is untouched until it is opened, and then receives the earlier lines", () => {
     fs.writeFileSync(file, "of another\n");
     const log = new LogFile(file);
     log.write("early\n");
@@ -30,17 +30,17 @@ describe("a node's log file", () => {
     expect(fs.readdirSync(path.dirname(file))).to.have.members(["n0.log", "n0.log.1"]);
   });
 
-  it("goes on after an attempt to begin a new one had no room for it", () => {
+  it("recovers after a rotation that failed for lack of disk space", () => {
     const log = new LogFile(file, 10);
     log.open();
     log.write("of the old one\n");
-    // The old one got its other name, and that was all.
+    // The old file was renamed, but no new one was created.
     fs.renameSync(file, `${file}.1`);
     log.write("of the new one\n");
     expect([text(`${file}.1`), text()]).to.deep.equal(["of the old one\n", "of the new one\n"]);
   });
 
-  it("goes on in a new one of its name when somebody moved it away", () => {
+  it("continues in a new file of the same name after it was moved away", () => {
     const log = new LogFile(file, 20);
     log.reopen();
     log.write("before\n");
@@ -55,7 +55,7 @@ describe("a node's log file", () => {
     log.write("nowhere\n");
   });
 
-  it("does not end its node when it takes nothing", () => {
+  it("does not stop its node when writes fail", () => {
     const log = new LogFile(file, 10);
     log.open();
     fs.rmSync(path.dirname(file), { recursive: true });

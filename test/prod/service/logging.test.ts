@@ -8,7 +8,7 @@ import { fanOut, makeLogger, TraceLog } from "#prod/service/logging";
 
 const at = { node: nodeId("n0"), group: groupId("g") };
 
-describe("the log made from the trace", () => {
+describe("the log derived from the trace", () => {
   let file: string;
   beforeEach(() => {
     file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-log-")), "log");
@@ -48,7 +48,7 @@ describe("the log made from the trace", () => {
     ]);
   });
 
-  it("names the client that was disconnected, on one line whatever it calls itself", () => {
+  it("names a disconnected client on one line, whatever its name contains", () => {
     const [line] = linesOf([
       { kind: "client", ...at, name: "a\n", change: "unread", reason: "5 bytes of answers" },
     ]);
@@ -101,7 +101,7 @@ describe("the log made from the trace", () => {
       expect([line["node"], line["group"], line["pid"]]).to.deep.equal(["n0", "g", process.pid]);
   });
 
-  it("has none for an entry and what belongs to it", () => {
+  it("has no line for per-entry events", () => {
     const lines = linesOf(
       [
         { kind: "append", ...at, term: 1, entries: [] },
@@ -118,7 +118,7 @@ describe("the log made from the trace", () => {
     expect(lines).to.deep.equal([]);
   });
 
-  it("does not repeat a refusal a thousand times a second", () => {
+  it("rate-limits repeated refusals", () => {
     const refusal: TraceEvent = { kind: "refuse", ...at, code: "pending-full", peer: "" };
     const peer: TraceEvent = {
       kind: "peer",
@@ -134,7 +134,7 @@ describe("the log made from the trace", () => {
     expect(lines).to.have.length(2);
   });
 
-  it("does not repeat that it asks for pre-votes, until something else became of it", () => {
+  it("logs repeated pre-vote rounds once, until the role changes", () => {
     const role = (name: "pre-candidate" | "follower", term: number): TraceEvent => ({
       kind: "role",
       ...at,

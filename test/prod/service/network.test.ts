@@ -54,7 +54,7 @@ describe("the network", () => {
   });
   after(() => listener.close());
 
-  /** A dialled connection that counts what comes back. */
+  /** A dialled connection that records the frames it receives. */
   const dial = (): { frames: Uint8Array[]; closed: string[]; connection: Connection } => {
     const frames: Uint8Array[] = [];
     const closed: string[] = [];
@@ -74,7 +74,7 @@ describe("the network", () => {
     connection.close();
   };
 
-  it("tells a host name that does not resolve from a process that is gone", async () => {
+  it("distinguishes a host name that does not resolve from a dead process", async () => {
     const closed: string[] = [];
     network.connect("no-such-host.invalid:40911", "client", {
       opened: () => undefined,
@@ -86,7 +86,7 @@ describe("the network", () => {
     expect(closed).to.deep.equal(["no-host"]);
   });
 
-  it("raised the flow-control window of gRPC", async () => {
+  it("raises gRPC's flow-control window", async () => {
     const session = http2.connect(`http://127.0.0.1:${port}`);
     const { initialWindowSize } = await new Promise<http2.Settings>((resolve) =>
       session.once("remoteSettings", resolve),
@@ -126,7 +126,7 @@ describe("the network", () => {
       setTimeout(() => socket.destroy(), 150);
     });
 
-  it("survives garbage, half a preface, a preface with garbage behind it, and nothing at all", async () => {
+  it("survives garbage, a partial preface, a preface followed by garbage, and no data", async () => {
     const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     const garbage = Buffer.from(Array.from({ length: 4_096 }, (_, i) => (i * 37) & 255));
     await Promise.all([
@@ -142,7 +142,7 @@ describe("the network", () => {
     await works();
   });
 
-  it("takes a preface that comes byte by byte", async () => {
+  it("accepts a preface that arrives byte by byte", async () => {
     const socket = net.connect(port, "127.0.0.1");
     await new Promise((resolve) => socket.once("connect", resolve));
     const answered = new Promise<Buffer>((resolve) => socket.once("data", resolve));
@@ -158,7 +158,7 @@ describe("the network", () => {
   const greeting = (version: number, service: number): Buffer =>
     Buffer.from([0x51, 0x4c, 0x4f, 0x47, version, service, 0, 0]);
 
-  it("takes a greeting that comes byte by byte, with a frame behind it", async () => {
+  it("accepts a greeting that arrives byte by byte, followed by a frame", async () => {
     const socket = net.connect(port, "127.0.0.1");
     let answer = Buffer.alloc(0);
     socket.on("data", (data) => {
@@ -174,12 +174,12 @@ describe("the network", () => {
     socket.destroy();
   });
 
-  it("says what it does not understand of a greeting", async () => {
+  it("reports an unknown version or service in a greeting", async () => {
     expect(await raw(greeting(9, 3))).to.contain("version 9, but this node speaks version 1");
     expect(await raw(greeting(1, 9))).to.contain("a service that this node does not know");
   });
 
-  it("breaks a connection with a frame above the largest size before it takes any of it", async () => {
+  it("closes a connection on an oversized frame before buffering any of it", async () => {
     const before = echoed.length;
     const answer = await raw(Buffer.concat([greeting(1, 3), Buffer.from([0x7f, 0xff, 0xff, 0xff, 1, 2])]));
     expect(echoed.length).to.equal(before + 1);
@@ -187,10 +187,10 @@ describe("the network", () => {
     await works();
   });
 
-  it("keeps room for the frames of other nodes, however many clients leave theirs half sent @slow", async () => {
+  it("reserves memory for peers' frames, however many clients leave theirs partly sent @slow", async () => {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(frameBytesMax);
-    // As much as makes a node keep memory for the whole frame.
+    // Enough to make a node allocate memory for the whole frame.
     const half = Buffer.concat([greeting(1, 3), Buffer.from([0, 0, 0, 1, 7]), length]);
     const clients: net.Socket[] = [];
     let closed = 0;
@@ -219,7 +219,7 @@ describe("the network", () => {
     for (const client of clients) client.destroy();
   });
 
-  it("tells a process that is gone from one that took its leave", async () => {
+  it("distinguishes a dead process from a graceful close", async () => {
     const ends: string[] = [];
     const server = net.createServer((socket) => {
       socket.write(greeting(1, 0));
@@ -242,7 +242,7 @@ describe("the network", () => {
     server.close();
   });
 
-  it("hangs up on whoever took his leave and stays", async () => {
+  it("disconnects a client that signals a close but keeps its socket open", async () => {
     const socket = net.connect({ host: "127.0.0.1", port, allowHalfOpen: true });
     const ended = new Promise<void>((resolve) => socket.once("end", resolve));
     socket.resume();
@@ -251,7 +251,7 @@ describe("the network", () => {
     socket.destroy();
   });
 
-  it("welcomes nobody whom the node closes at once, and says why", async () => {
+  it("sends a reason instead of a welcome when the node closes a connection immediately", async () => {
     const turnedAway: string[] = [];
     const full = "it has one already";
     const strict = new TcpNetwork({ turns, full, refused: (reason) => turnedAway.push(reason) });
@@ -301,7 +301,7 @@ describe("the network", () => {
     closing.close();
   });
 
-  it("ends with protocol where somebody else answers", async () => {
+  it("closes with reason protocol when another kind of server responds", async () => {
     const server = net.createServer((socket) => socket.end("HTTP/1.1 200 OK\r\n\r\n"));
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port: there } = server.address() as net.AddressInfo;
@@ -317,7 +317,7 @@ describe("the network", () => {
     server.close();
   });
 
-  it("tells whoever speaks HTTP/1 what this port is", async () => {
+  it("explains to an HTTP/1 client what this port is", async () => {
     const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
       http.get({ host: "127.0.0.1", port, path: "/metrics" }, resolve).on("error", reject);
     });
@@ -333,7 +333,7 @@ describe("the network", () => {
     expect(refused).to.include("http1");
   });
 
-  it("serves one more client beside a thousand idle connections", async function () {
+  it("serves another client alongside a thousand idle connections", async function () {
     this.timeout(15_000);
     const idle = await Promise.all(
       Array.from(

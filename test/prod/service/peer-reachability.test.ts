@@ -3,7 +3,7 @@ import { nodeId } from "#core/base/brand";
 import type { Connection, ConnectionEvents, Network } from "#core/io/network";
 import { PeerReachability } from "#prod/service/peer-reachability";
 
-describe("which peers a node reaches", () => {
+describe("a node's view of peer reachability", () => {
   const address = "10.0.0.2:40911";
   const ignored: ConnectionEvents = {
     opened: () => undefined,
@@ -41,7 +41,7 @@ describe("which peers a node reaches", () => {
   });
 
   const connected = (): readonly boolean[] => [...reach.peers()].map((peer) => peer.connected);
-  /** Dials as a node does, once a second, and is refused. */
+  /** Dials once per second, as a node does, and is refused. */
   const refuse = (seconds: number): void => {
     for (let second = 0; second < seconds; second += 1) {
       network.connect(address, "peer-control", ignored);
@@ -50,7 +50,7 @@ describe("which peers a node reaches", () => {
     }
   };
 
-  it("tells once of a peer that stays away, and once of its return", () => {
+  it("logs once when a peer stays unreachable, and once when it returns", () => {
     refuse(10);
     expect(connected()).to.deep.equal([false]);
     expect(lines).to.deep.equal(["warn peer n1 has been unreachable for 3 s: refused"]);
@@ -60,7 +60,7 @@ describe("which peers a node reaches", () => {
     expect(lines.at(-1)).to.equal("info peer n1 is reachable again");
   });
 
-  it("leaves no line of one that restarts", () => {
+  it("logs nothing for a peer that restarts quickly", () => {
     network.connect(address, "peer-control", ignored);
     events.opened();
     now = 60_000;
@@ -72,7 +72,7 @@ describe("which peers a node reaches", () => {
     expect([connected(), lines]).to.deep.equal([[true], []]);
   });
 
-  it("knows the peers that the group has now", () => {
+  it("tracks the group's current peers", () => {
     network.connect(address, "peer-control", ignored);
     events.opened();
     const before = peers;
@@ -85,7 +85,7 @@ describe("which peers a node reaches", () => {
     expect(connected()).to.deep.equal([true]);
   });
 
-  it("counts a peer as away that the node gave up because it was silent", () => {
+  it("counts a peer as unreachable when the node closed its silent connection", () => {
     const connection = network.connect(address, "peer-control", ignored);
     events.opened();
     connection.close();

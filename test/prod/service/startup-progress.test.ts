@@ -3,8 +3,8 @@ import { groupId } from "#core/base/brand";
 import type { GroupStatus, Opening } from "#core/node/status";
 import { progressText, withStartupProgress } from "#prod/service/startup-progress";
 
-describe("what a node says while it starts", () => {
-  it("is how much of its log it has read, in a unit that fits the whole", () => {
+describe("a node's startup progress", () => {
+  it("shows how much of its log it has read, in a unit that suits the total", () => {
     const mib = 2 ** 20;
     expect(progressText({ readBytes: 0, bytes: 0 })).to.equal("it is opening its log");
     expect(progressText({ readBytes: 32 * mib, bytes: 128 * mib })).to.equal(
@@ -15,7 +15,7 @@ describe("what a node says while it starts", () => {
     );
   });
 
-  it("goes to its log while it reads, and not before it has the directory nor afterwards", async () => {
+  it("is logged while it reads, not before it has the directory and not afterwards", async () => {
     const said: string[] = [];
     const info = (_: unknown, text?: string): number => said.push(text ?? "");
     let opening: Opening | undefined = { readBytes: 0, bytes: 0 };

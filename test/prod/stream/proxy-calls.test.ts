@@ -77,7 +77,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
       const { code, messages } = await rawCall(client, path, [
         operation === "record" ? protoField(1, bytes) : bytes,
       ]);
-      // grpc-js gives INTERNAL for a message that cannot be decoded.
+      // grpc-js returns INTERNAL for a message that cannot be decoded.
       expect(code).to.be.oneOf([status.OK, status.INTERNAL]);
       if (code !== status.OK || operation !== "record") return;
       const outcomes = messages.flatMap(decodeResults).map(({ outcome }) => outcome);
@@ -112,7 +112,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     expect(outcomes.at(-1)).to.have.nested.property("fault.code", "bad-arguments");
   });
 
-  it("answers in order a message with more records than may be open @slow", async () => {
+  it("answers in order a message with more records than may be pending @slow", async () => {
     const writes = Array.from({ length: 60_000 }, (_, id) => write(id, ""));
     const { code, messages } = await rawCall(client, path, [
       encodeWrites(writes),

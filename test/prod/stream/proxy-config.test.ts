@@ -19,7 +19,7 @@ describe("the configuration of a write proxy", () => {
   };
   const retentionOf = (text: string): Retention => load(text).streams.retention;
 
-  it("says how long segments stay: 72 hours, another time, or until the application truncates them", () => {
+  it("sets segment retention: 72 hours, another duration, or until the application truncates them", () => {
     const hour = 3_600_000_000;
     expect(retentionOf("")).to.deep.equal({ span: 72 * hour, truncatedOnly: false });
     expect(retentionOf("logSegmentRetentionHours=5")).to.deep.equal({ span: 5 * hour, truncatedOnly: false });
@@ -29,7 +29,7 @@ describe("the configuration of a write proxy", () => {
     expect(() => retentionOf("logSegmentRetentionHours=-2")).to.throw("logSegmentRetentionHours");
   });
 
-  it("lets others than this machine in only with TLS, or where somebody allows it", () => {
+  it("listens on a non-loopback address only with TLS or allowInsecure", () => {
     expect(() => load("listenHost=0.0.0.0")).to.throw(/^listenHost is .*Refusing to listen on 0\.0\.0\.0 /);
     expect(load("listenHost=0.0.0.0\nallowInsecure=true").warnings.join()).to.contain("without encryption");
     expect(() => load("tlsCert=a.pem")).to.throw("tlsKey is not set, since tlsCert is given");

@@ -30,7 +30,7 @@ const outcome: fc.Arbitrary<ProxyOutcome> = fc.oneof(
 );
 
 describe("messages of write proxies", () => {
-  it("are those of streams.proto, both ways", () => {
+  it("match streams.proto in both directions", () => {
     fc.assert(
       fc.property(fc.array(write), fc.array(fc.record({ id: number, outcome })), (writes, answers) => {
         const request = Write.requestDeserialize(encodeWrites(writes)) as { records: { txid?: string }[] };
@@ -45,7 +45,7 @@ describe("messages of write proxies", () => {
     );
   });
 
-  it("end in an error where they are cut off or something else", () => {
+  it("fail to decode with a typed error when truncated or malformed", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         for (const decode of [decodeWrites, decodeResults])

@@ -4,7 +4,7 @@ import { ProxyReadiness } from "#prod/stream/proxy-readiness";
 import { NodeCluster, root } from "../../core/ledger/support/node-cluster.ts";
 
 describe("the readiness of a write proxy", () => {
-  it("ends without metadata or without an ack quorum of bookies", () => {
+  it("is lost without metadata or without an ack quorum of bookies", () => {
     const cluster = new NodeCluster(3);
     const { session, clock } = cluster;
     const readiness = new ProxyReadiness({ clock, metadata: session, ledgerMetadata: session, root }, 2);

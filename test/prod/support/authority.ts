@@ -17,12 +17,12 @@ export const yesterday = new Date(Date.now() - 24 * hour);
 export const tomorrow = new Date(Date.now() + 24 * hour);
 export const future = new Date(Date.now() + 48 * hour);
 
-/** Signs certificates of every kind, good and bad. */
+/** A CA that signs valid and invalid certificates of every kind. */
 export class Authority {
   readonly certificate: string;
   private readonly privateKey: KeyObject;
 
-  /** @param above signed this one; without it, it signed itself. */
+  /** @param above the CA that signed this one; without it, this one is self-signed. */
   constructor(name = "authority", dates: Partial<CertificatePlan> = {}, above?: Authority) {
     const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
     this.privateKey = privateKey;
@@ -72,7 +72,7 @@ function pemOf(key: KeyObject): string {
   return key.export({ type: "pkcs8", format: "pem" }).toString();
 }
 
-/** Puts both files into a directory. */
+/** Writes both files to a directory. */
 export function save(
   directory: string,
   name: string,

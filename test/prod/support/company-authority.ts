@@ -1,6 +1,6 @@
 import type { Holder } from "./authority.ts";
 
-/** Authorities as OpenSSL makes them, with a name for their keys (subjectKeyIdentifier) that follows from nothing. */
+/** CAs as OpenSSL creates them, with a subjectKeyIdentifier that cannot be derived from the key. */
 export const companyAuthority: Holder = {
   certificate: `-----BEGIN CERTIFICATE-----
 MIIB6TCCAXCgAwIBAgIUUT8zNBu9d7rabeQ/oXhe3Dj3nGIwCgYIKoZIzj0EAwIw
@@ -25,7 +25,7 @@ uQJ+i/8pEFowSz+Cresg/ZsWuAzJ5yFVvs49Y6zcPv6g917+1lDzIcE=
 `,
 };
 
-/** Its key is of a type that signs nothing here: Ed25519. */
+/** Has an Ed25519 key, which quorumlog cannot sign with. */
 export const modernAuthority: Holder = {
   certificate: `-----BEGIN CERTIFICATE-----
 MIIBbTCCAR+gAwIBAgIUPE/oenl3/GT2s26yXU8GkWH6bAMwBQYDK2VwMDExEDAO

@@ -21,7 +21,7 @@ export class ConfigBench {
   readonly temporary = path.join(this.root, "tmp");
   environment: Environment = {};
 
-  /** The least that each server needs. */
+  /** The minimum configuration of each server. */
   private readonly base: { readonly [server in Server]?: readonly string[] } = {
     metadata: [`dataDir=${this.root}/zk`],
     bookie: [

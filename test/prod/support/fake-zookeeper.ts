@@ -18,13 +18,13 @@ const noStat = {
   pzxid: 1n,
 };
 
-/** A server that answers every request with a node's stat, or as badly as a test wants it. */
+/** A server that answers every request with a znode's stat, or misbehaves as a test directs. */
 export class FakeZookeeper {
-  /** What clients introduced themselves with, in order. */
+  /** The clients' connect requests, in order. */
   readonly greeted: ConnectRequest[] = [];
-  /** @returns the time-out to grant, 0 to say that the session is over, undefined to say nothing. */
+  /** @returns the timeout to grant, 0 for an expired session, or undefined to send no response. */
   onConnect: (request: ConnectRequest, socket: Socket) => number | undefined = ({ timeOut }) => timeOut;
-  /** @returns the error code, or undefined when the answer is the test's own affair. */
+  /** @returns the error code, or undefined if the test sends the response itself. */
   onRequest: (xid: number, socket: Socket, frame: Uint8Array) => number | undefined = () => 0;
   readonly sockets = new Set<Socket>();
   port = 0;

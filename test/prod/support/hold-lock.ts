@@ -1,4 +1,4 @@
-// Locks the directory that it is given, says so, and stays.
+// Locks the given directory, prints the result, and keeps running.
 import { lockDirectory } from "#prod/ports/lock";
 
 lockDirectory(process.argv[2] ?? "").then(

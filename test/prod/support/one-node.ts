@@ -43,7 +43,7 @@ export class OneNode {
     return group.status();
   }
 
-  /** A metric's line on the page, behind its name. */
+  /** The text after a metric's name on the metrics page. */
   async metric(name: string): Promise<string | undefined> {
     const page = await this.server.metrics.registry.metrics();
     const line = page.split("\n").find((one) => one.startsWith(`${name} `));

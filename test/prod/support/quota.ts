@@ -3,14 +3,14 @@ import { createRequire, syncBuiltinESMExports } from "node:module";
 import * as os from "node:os";
 import { getSystemErrorName } from "node:util";
 
-/** What Node.js makes of EDQUOT, which it does not know by name. */
+/** The error that Node.js creates for EDQUOT, for which it has no name. */
 export function quotaExceeded(syscall: string): NodeJS.ErrnoException {
   const errno = -os.constants.errno.EDQUOT;
   const code = getSystemErrorName(errno);
   return Object.assign(new Error(`${code}: ${code}, ${syscall}`), { code, errno, syscall });
 }
 
-/** Runs `use` while the user's quota is used up: files are neither made nor written. */
+/** Runs `use` with the user's quota exhausted: creating and writing files fails. */
 export async function withoutQuota<T>(use: () => T | Promise<T>): Promise<T> {
   const host = createRequire(import.meta.url)("node:fs") as Record<string, unknown>;
   const { open, writev, writeFileSync } = fs;

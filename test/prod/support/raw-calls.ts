@@ -3,7 +3,7 @@ import type * as net from "node:net";
 import type * as tls from "node:tls";
 import { TLSSocket } from "node:tls";
 
-/** A message behind gRPC's own header; `length` claims another one than it has. */
+/** A message with gRPC's header; `length` can claim a false length. */
 export function framed(message: Uint8Array, length = message.length): Buffer {
   const out = Buffer.alloc(5 + message.length);
   out.writeUInt32BE(length, 1);
@@ -33,10 +33,10 @@ export function tailOf(from: number, follow: boolean): Buffer {
   return framed(Buffer.from([0x10, ...varint(from), 0x18, follow ? 1 : 0]));
 }
 
-/** A call of the service, of which everything is seen that comes back. */
+/** A call to the service that exposes everything the server sends. */
 export class RawCall {
   readonly stream: http2.ClientHttp2Stream;
-  /** What it was answered, trailers included. */
+  /** The response headers, including trailers. */
   headers: http2.IncomingHttpHeaders = {};
   bytes = 0;
   readonly closed: Promise<void>;
@@ -66,13 +66,13 @@ export class RawCall {
     return this.headers["grpc-status"] as string | undefined;
   }
 
-  /** Writes, and waits until flow control has let it out or the call has ended. */
+  /** Writes, and waits until flow control has let the bytes through or the call has ended. */
   async write(bytes: Uint8Array): Promise<void> {
     await Promise.race([this.closed, new Promise((resolve) => this.stream.write(bytes, resolve))]);
   }
 }
 
-/** A connection of its own, once the other end has said its settings. */
+/** Opens a new connection and waits for the server's settings. */
 export async function connected(
   port: number,
   { windowBytes, ...secured }: { readonly windowBytes?: number } & tls.ConnectionOptions = {},
@@ -88,7 +88,9 @@ export async function connected(
   return session;
 }
 
-/** One write that opens a connection, makes a call and resets it; resolves once the other end has read it. */
+/**
+ * Opens a connection, starts a call and resets it in a single write. Resolves once the server has read it.
+ */
 export async function takenBack(socket: net.Socket, path: string, header: readonly string[]): Promise<void> {
   const literal = (text: string): Buffer => Buffer.concat([Buffer.from([text.length]), Buffer.from(text)]);
   const headers = [":method", "POST", ":scheme", "http", ":path", path, ":authority", "x", ...header];

@@ -19,7 +19,7 @@ import { freePort } from "../../support/free-ports.ts";
 const turns = new Turns();
 export const quiet = { drained: () => undefined };
 
-/** A port that echoes frames, as node n1, and what it told of those it turned away. */
+/** A port that echoes frames as node n1, and records the connections that it refused. */
 export class Port {
   readonly address: string;
   readonly told: string[] = [];
@@ -66,13 +66,13 @@ export class Port {
 }
 
 export interface Answer {
-  /** The first frame that came back; undefined when the connection closed before. */
+  /** The first frame received; undefined if the connection closed first. */
   readonly frame: Uint8Array | undefined;
   readonly closed: string | undefined;
   readonly distrust: string | undefined;
 }
 
-/** Dials, sends a frame, and waits for what comes of it. */
+/** Dials, sends a frame, and waits for the result. */
 export function ask(
   address: string,
   service: Service,
@@ -132,7 +132,7 @@ export function helloOf(node: string): Uint8Array {
   });
 }
 
-/** What a refused client is told; undefined when its frame came through. */
+/** The error that a refused client receives; undefined if its frame was accepted. */
 export function refusalOf({ frame, closed }: Answer): string | undefined {
   if (frame === undefined) throw new Error(`${closed} without a word`);
   try {
@@ -141,7 +141,7 @@ export function refusalOf({ frame, closed }: Answer): string | undefined {
     expect([response.code, response.retry, response.requestId]).to.deep.equal(["not-authorised", "never", 7]);
     return response.message;
   } catch (error) {
-    // An echo is a request, which is no answer.
+    // An echoed request does not decode as a response.
     if (error instanceof LogError) return undefined;
     throw error;
   }

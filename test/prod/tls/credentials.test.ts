@@ -33,7 +33,7 @@ describe("the credentials of a cluster", () => {
   const read = (name: string): X509Certificate =>
     new X509Certificate(fs.readFileSync(path.join(directory, `${name}.pem`)));
 
-  it("one authority signs a certificate for each node's id and hosts, and for each client's role", () => {
+  it("one CA signs a certificate for each node's id and hosts, and for each client's role", () => {
     make();
     const [ca, n0, second, alice] = ["ca", "n0", "node-ca", "client-alice"].map(read);
     if (ca === undefined || n0 === undefined || second === undefined || alice === undefined)
@@ -53,7 +53,7 @@ describe("the credentials of a cluster", () => {
     expect((Date.parse(n0.validTo) - Date.now()) / 86_400_000).to.be.closeTo(30, 1);
   });
 
-  it("a used up quota is a full disk, no fault of the configuration, and leaves no half of a key", async () => {
+  it("an exhausted quota is a full disk, not a configuration error, and leaves no partial key", async () => {
     const fault = await withoutQuota(() => {
       try {
         return make();
@@ -66,7 +66,7 @@ describe("the credentials of a cluster", () => {
     expect(fs.readdirSync(directory)).to.deep.equal([]);
   });
 
-  it("what is there stays, another client is added, and all but the authority is renewed when asked", () => {
+  it("existing files are kept, a new client is added, and all but the CA are renewed on request", () => {
     make();
     const before = read("n0").fingerprint256;
     const again = make({ clients: [{ name: "bob", role: "read" }] });
@@ -87,7 +87,7 @@ describe("the credentials of a cluster", () => {
     save(directory, "ca", holder);
   };
 
-  it("a company's own authority signs them, whatever it calls its key", () => {
+  it("a company's own CA can sign them, whatever its key identifier", () => {
     const rsa = generateKeyPairSync("rsa", { modulusLength: 2_048 });
     const holders = [companyAuthority, selfSigned({ name: "RSA", usage: "authority" }, rsa)];
     for (const holder of holders) {
@@ -98,7 +98,7 @@ describe("the credentials of a cluster", () => {
     }
   });
 
-  it("an authority whose key cannot sign them is refused by name", () => {
+  it("a CA whose key type cannot sign them is refused by name", () => {
     givenAuthority(modernAuthority);
     expect(faultOf()).to.match(/^bad-configuration: .*ca-key\.pem is of type ed25519, .* must be ec or rsa/);
     expect(fs.readdirSync(directory)).to.have.length(2);
@@ -118,7 +118,7 @@ describe("the credentials of a cluster", () => {
       .sort()
       .map((name) => `${name} ${fs.readFileSync(path.join(directory, name), "latin1")}`);
 
-  it("a directory that holds half of an authority, a broken one, or none can be made, is refused", () => {
+  it("a directory with an incomplete or invalid CA, or one that cannot be created, is refused", () => {
     expect(faultOf({ directory: "/proc/nope" })).to.match(/^bad-configuration: credentials in \/proc\/nope/);
     make();
     const ca = path.join(directory, "ca.pem");
@@ -136,7 +136,7 @@ describe("the credentials of a cluster", () => {
     expect(faultOf()).to.match(/^bad-configuration: .*ca\.pem exists, but the CA's other file is missing/);
   });
 
-  it("what is kept says what was asked for, or nothing is made", () => {
+  it("a kept certificate must match the request, or nothing is created", () => {
     make();
     const before = snapshot();
     const cases: readonly [Partial<CredentialsPlan>, RegExp][] = [
@@ -161,7 +161,7 @@ describe("the credentials of a cluster", () => {
     expect(identityOf(read("client-alice").toLegacyObject().subject).roles).to.deep.equal(["read"]);
   });
 
-  it("a kept certificate is of this authority, has its key, and is not over", () => {
+  it("a kept certificate must be from this CA, match its key, and not have expired", () => {
     make();
     const file = (name: string): string => path.join(directory, name);
     fs.copyFileSync(file("n0-key.pem"), file("client-alice-key.pem"));
@@ -179,7 +179,7 @@ describe("the credentials of a cluster", () => {
     expect(faultOf()).to.match(/n0\.pem expired at/);
   });
 
-  it("no client has a name that takes another's file, and none is given twice", () => {
+  it("a client name cannot collide with another's file or be given twice", () => {
     make();
     const before = snapshot();
     for (const name of ["alice-key", "key", "a-KEY"])
@@ -204,7 +204,7 @@ describe("the credentials of a cluster", () => {
     expect(may()).to.deep.equal([]);
   });
 
-  it("whoever has no certificate, where none is asked for, appends and reads and administers nothing", () => {
+  it("a client without a certificate, when none is required, may append and read but not administer", () => {
     const may = (["read", "append", "admin"] as const).filter((action) => authoriseByRole(undefined, action));
     expect(may).to.deep.equal(["read", "append"]);
   });

@@ -55,7 +55,7 @@ describe("the roles of certificates", () => {
     }
   }
 
-  it("decide what a client may ask of a broker and a name server @slow", async () => {
+  it("decide what a client may request from a broker and a name server @slow", async () => {
     await start(true);
     expect(await denied(holders.read)).to.have.members([...sends, ...administration, ...registration]);
     expect(await denied(holders.append)).to.have.members([...administration, ...registration]);
@@ -67,7 +67,7 @@ describe("the roles of certificates", () => {
       );
   });
 
-  it("count where clients need no certificate too, and one without may append and read @slow", async () => {
+  it("also apply when certificates are optional, and a client without one may append and read @slow", async () => {
     await start(false);
     expect(await denied()).to.have.members([...administration, ...registration]);
     expect(await denied(new Authority().client("admin"))).to.have.members([
@@ -77,7 +77,7 @@ describe("the roles of certificates", () => {
     expect(await denied(holders.admin)).to.deep.equal([]);
   });
 
-  it("decide what a client may call at the gRPC endpoint", async () => {
+  it("decide what a client may call on the gRPC proxy", async () => {
     await start(true);
     const forbidden = async ({ key, certificate }: Holder): Promise<string[]> => {
       const [ca, own, shown] = [authority.certificate, key, certificate].map((pem) => Buffer.from(pem));
@@ -96,7 +96,7 @@ describe("the roles of certificates", () => {
     expect(cluster.broker.pull("t")).to.have.length(1);
   });
 
-  it("decide what a client may ask of a metadata server", async () => {
+  it("decide what a client may request from a metadata server", async () => {
     await start(true);
     const { clock } = cluster.broker;
     const { server } = serverOn(new OwnLog(clock), clock, { tick: 3_600_000_000 });

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { TlsAcceptor } from "#prod/tls/tls-acceptor";
 import { Authority } from "../support/authority.ts";
 
-describe("the door of a port that speaks TLS", () => {
+describe("the acceptor of a TLS port", () => {
   const authority = new Authority();
   let door: TlsAcceptor;
   let server: net.Server;
@@ -33,7 +33,7 @@ describe("the door of a port that speaks TLS", () => {
     socket.on("error", () => undefined);
     return socket;
   };
-  /** Turns of the event loop, until it holds. */
+  /** Yields to the event loop until the condition holds. */
   const until = async (what: string, holds: () => boolean): Promise<void> => {
     const limit = performance.now() + 5_000;
     while (!holds()) {
@@ -42,7 +42,7 @@ describe("the door of a port that speaks TLS", () => {
     }
   };
 
-  it("remembers what was shown for as long as the connection is there, and no longer", async () => {
+  it("remembers a client's identity exactly as long as its connection is open", async () => {
     const sockets = [connect(authority.client("read")), connect(undefined)];
     await until("two handshakes", () => secured.length === 2);
     const shown = secured.map((socket) => door.of(`${socket.remoteAddress}:${socket.remotePort}`));
@@ -52,7 +52,7 @@ describe("the door of a port that speaks TLS", () => {
     expect(door.of("127.0.0.1:1")).to.deep.equal({ fault: "this connection is closed" });
   });
 
-  it("forgets failed handshakes, and ends those under way when it closes", async () => {
+  it("forgets failed handshakes, and aborts those in progress when it closes", async () => {
     const old = tls.connect({ host: "127.0.0.1", port, maxVersion: "TLSv1.2" });
     old.on("error", () => undefined);
     await until("it failed", () => failed.length > 0);

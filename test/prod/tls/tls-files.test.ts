@@ -10,7 +10,7 @@ import { loadConfig } from "#prod/log/config";
 import { expiryOf } from "#prod/tls/tls-files";
 import { Authority, future, past, save, selfSigned, tomorrow, yesterday } from "../support/authority.ts";
 
-describe("the files of TLS", () => {
+describe("TLS files", () => {
   const authority = new Authority();
   let directory: string;
   let ca: string;
@@ -38,7 +38,7 @@ describe("the files of TLS", () => {
     return { tlsCa: ca, tlsCert: cert, tlsKey: key };
   };
 
-  it("a node's own certificate is taken, with whatever listens beyond this machine", () => {
+  it("a node's own certificate is accepted, and allows listening on a non-loopback address", () => {
     const own = files("good", authority.node("n1"));
     expect(load(own).tls?.clientAuth).to.equal(true);
     expect(load({ ...own, tlsClientAuth: "false" }).tls?.clientAuth).to.equal(false);
@@ -48,7 +48,7 @@ describe("the files of TLS", () => {
     expect(problems(open)).to.match(/httpHost is "0\.0\.0\.0".*configure TLS.*allowInsecure=true/);
   });
 
-  it("a certificate for servers only, or for clients only, is refused by the missing purpose", () => {
+  it("a server-only or client-only certificate is refused, naming the missing purpose", () => {
     const whole = authority.node("n1");
     const { raw } = new X509Certificate(whole.certificate);
     // id-kp-clientAuth becomes id-kp-emailProtection.
@@ -62,11 +62,11 @@ describe("the files of TLS", () => {
     expect(problems(client)).to.match(
       /extendedKeyUsage\) do not include serverAuth; use a certificate for a node/,
     );
-    // A lone node dials nobody.
+    // A single node dials no peer.
     expect(problems({ ...server, dLegerPeers: "n1-127.0.0.1:40912" })).to.not.match(/extendedKeyUsage/);
   });
 
-  it("dates alone end a start with 75, since a clock that is set mends them; with anything else it is 78", () => {
+  it("startup fails with 75 if only the dates are wrong, since setting the clock may fix it, else with 78", () => {
     const codeFor = (flags: Record<string, string>): number => {
       try {
         load(flags);
@@ -84,7 +84,7 @@ describe("the files of TLS", () => {
     ).to.equal(78);
   });
 
-  it("an authority that another one signed needs that one beside it", () => {
+  it("an intermediate CA needs its issuer in the same file", () => {
     const company = new Authority("company");
     const department = new Authority("department", {}, company);
     const own = files("department", department.node("n1"));
@@ -93,7 +93,7 @@ describe("the files of TLS", () => {
     expect(problems({ ...own, tlsCa: department.certificate + company.certificate })).to.equal("");
   });
 
-  it("what an expired authority signed is refused", () => {
+  it("a certificate signed by an expired CA is refused", () => {
     const gone = new Authority("gone", { notBefore: past, notAfter: yesterday });
     const own = files("orphan", gone.node("n1"));
     fs.writeFileSync(path.join(directory, "gone.pem"), gone.certificate);
@@ -101,7 +101,7 @@ describe("the files of TLS", () => {
     expect(problems(flags)).to.match(/^tlsCa is ".*gone\.pem".*: the CA expired at .*; create a new CA/);
   });
 
-  it("a certificate and a key may be given themselves, and no message shows a key", () => {
+  it("a certificate and a key may be given inline, and no message shows a key", () => {
     const { certificate, key } = authority.node("n1");
     const given = { tlsCa: authority.certificate, tlsCert: certificate, tlsKey: key };
     expect(load(given).tls?.clientAuth).to.equal(true);
@@ -113,7 +113,7 @@ describe("the files of TLS", () => {
     for (const told of [long, other]) expect(told).to.match(/^tlsKey is given \(flag --tls-key\)/);
   });
 
-  it("the first end of the certificate and what it hangs on is told", () => {
+  it("the earliest expiry in the certificate's chain is reported", () => {
     const brief = new Authority("brief", { notAfter: tomorrow });
     const lasting = new Authority("lasting", { notAfter: future });
     const seconds = (date: Date): number => Math.floor(date.getTime() / 1_000);
@@ -124,7 +124,7 @@ describe("the files of TLS", () => {
     expect(ends(lasting, future)).to.equal(seconds(future));
   });
 
-  it("each problem is told with key, value, origin and what to do", () => {
+  it("each problem is reported with key, value, origin and advice", () => {
     const unreadable = { ...files("dir", authority.node("n1")), tlsKey: directory };
     const garbage = path.join(directory, "garbage.pem");
     fs.writeFileSync(
@@ -216,7 +216,7 @@ describe("the files of TLS", () => {
     for (const [name, flags, told] of cases) expect(problems(flags), name).to.match(told);
   });
 
-  it("a chain leads to the authority", () => {
+  it("a chain must lead to the CA", () => {
     const middle = new Authority("middle");
     const leaf = middle.node("n1");
     expect(problems(files("alone", leaf))).to.contain("signed by O=quorumlog, CN=middle");
@@ -225,7 +225,7 @@ describe("the files of TLS", () => {
     expect(problems({ ...files("chain", leaf), tlsCa: both })).to.equal("");
   });
 
-  it("a client's are looked at before anything is dialled", () => {
+  it("a client's files are checked before it connects", () => {
     const { tlsCert: cert, tlsKey: key } = files("alice", authority.client("read"));
     const refused = (tls: ConstructorParameters<typeof LogClient>[0] & object): string => {
       try {

@@ -16,7 +16,7 @@ class Wire extends Writable {
   }
 }
 
-/** A frame whole, or cut into pieces, some of them empty. */
+/** A frame, either whole or split into pieces, some of them empty. */
 function pieces(frame: Uint8Array, n: number): OutgoingFrame {
   if (n % 3 === 0) return outgoing(frame);
   const cut = (frame.length * (n % 5)) >> 2;
@@ -54,7 +54,7 @@ const frames = fc.array(
 );
 
 describe("frames on a socket", () => {
-  it("come out as they went in, however the bytes are cut", async () => {
+  it("arrive unchanged, however the bytes are split", async () => {
     await fc.assert(
       fc.asyncProperty(frames, fc.array(fc.integer({ min: 1, max: 9_000 })), async (batch, cuts) => {
         const bytes = await written(batch, "end");
@@ -78,7 +78,7 @@ describe("frames on a socket", () => {
     );
   });
 
-  it("end with a word, and without one the process is gone", async () => {
+  it("end with a close marker, whose absence means that the process died", async () => {
     const reasonAfter = (bytes: Uint8Array): string => {
       const parser = new FrameParser(() => undefined);
       parser.push(bytes);
@@ -89,7 +89,7 @@ describe("frames on a socket", () => {
     expect(reasonAfter(await written([Uint8Array.of(1)], "cancel"))).to.equal("protocol");
   });
 
-  it("are nothing behind the word that ends them", async () => {
+  it("are ignored after the close marker", async () => {
     const taken: Uint8Array[] = [];
     const parser = new FrameParser((frame) => taken.push(frame));
     const bytes = Buffer.concat([await written([], "cancel"), await written([Uint8Array.of(1)], "end")]);
@@ -106,7 +106,7 @@ describe("frames on a socket", () => {
     return bytes;
   };
 
-  it("above the largest size are refused by their length alone, and nothing behind them counts", () => {
+  it("above the maximum size are refused by their length alone, and later bytes are ignored", () => {
     expect(new FrameParser(() => undefined).push(header(frameBytesMax))).to.equal("more");
     for (const length of [frameBytesMax + 1, 0x7fff_ffff, 0xffff_fffd]) {
       const parser = new FrameParser(() => {
@@ -117,7 +117,7 @@ describe("frames on a socket", () => {
     }
   });
 
-  it("are as large as they like only behind a first one", () => {
+  it("may be large only after a first small one", () => {
     const limits = {
       budget: new IncomingBudget(1 << 20),
       firstBytesMax: 100,
@@ -132,7 +132,7 @@ describe("frames on a socket", () => {
     expect(taken).to.deep.equal([1, 5_000]);
   });
 
-  it("are given up when they stand still half sent, and not while they go on or when they are whole", () => {
+  it("are aborted when they stall partly sent, but not while they progress or once they are complete", () => {
     const budget = new IncomingBudget(1 << 20);
     const parser = new FrameParser(() => undefined, {
       budget,
@@ -157,13 +157,13 @@ describe("frames on a socket", () => {
     ]);
   });
 
-  it("share the memory for what is still coming in, and give it back", () => {
+  it("share a memory budget while incomplete, and release it", () => {
     const budget = new IncomingBudget(10_000);
     let refused = 0;
     const limits = { budget, firstBytesMax: frameBytesMax, onBudgetExceeded: () => void refused++ };
     const parser = (): FrameParser => new FrameParser(() => undefined, limits);
     const [first, second, third] = [parser(), parser(), parser()];
-    // A length that is only claimed takes nothing.
+    // A length that is merely claimed uses no memory.
     for (const one of [first, second, third]) one.push(header(frameBytesMax));
     expect(budget.available).to.equal(10_000);
     expect(first.push(new Uint8Array(1))).to.equal("more");
@@ -178,7 +178,7 @@ describe("frames on a socket", () => {
     expect(budget.available).to.equal(10_000);
   });
 
-  it("an exception of who takes them is not theirs", () => {
+  it("let an exception from their consumer propagate", () => {
     const parser = new FrameParser(() => {
       throw new Error("an invariant");
     });

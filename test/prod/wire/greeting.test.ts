@@ -21,7 +21,7 @@ describe("the greeting", () => {
     });
   });
 
-  it("is answered with a welcome or a reason, and says how long the answer is", () => {
+  it("is answered with a welcome or a reason, and the response carries its length", () => {
     expect(decodeGreetingResponse(encodeGreetingResponse("welcome"))).to.deep.equal({
       refusal: undefined,
       bytes: 8,
@@ -45,7 +45,7 @@ describe("the greeting", () => {
     expect(encodeGreetingResponse("refused", "x".repeat(9_999)).length).to.equal(8 + 4_096);
   });
 
-  it("any other bytes are no answer, and said so by name", () => {
+  it("any other bytes are rejected as a response, with a typed error", () => {
     fc.assert(
       fc.property(
         fc.oneof(

@@ -31,7 +31,7 @@ describe("foreign protocols over TCP", () => {
       listeners.push(listener);
     });
 
-  /** What comes of one frame: the answer, or why there is none. */
+  /** The result of sending one frame: the response, or why there is none. */
   const ask = (address: Address, secured?: WireTls): Promise<string> =>
     new Promise((resolve) => {
       const connection = new WireTcp({ turns, tls: secured }).connect(address, protocol, {
@@ -71,7 +71,7 @@ describe("foreign protocols over TCP", () => {
     expect(reports[0]).to.match(/^TypeError.*echo, client 127\.0\.0\.1/);
   });
 
-  it("says which address it cannot listen on, and what to do", async () => {
+  it("reports which address it cannot listen on, and what to do", async () => {
     const address = await listen("127.0.0.1:0");
     expect(await refusalOf(address)).to.equal(
       `cannot listen on ${address}: another process is listening there; stop it, or choose another port`,
@@ -84,7 +84,7 @@ describe("foreign protocols over TCP", () => {
     expect(listenError("0.0.0.0:80", denied).message).to.contain("choose a port of 1024 or higher");
   });
 
-  it("speaks TLS, with clients whose certificate it knows", async () => {
+  it("uses TLS with clients whose certificate it trusts", async () => {
     const authority = new Authority();
     const secured = (material: WireTls["material"]): WireTls => ({ material, clientAuth: true });
     const server = secured(authority.material(authority.node("n1")));
@@ -102,7 +102,7 @@ describe("foreign protocols over TCP", () => {
     expect(away[away.length - 1]).to.contain("certificate was rejected: its CA is not in this node's tlsCa");
   });
 
-  it("still answers a client that has ended its side of TLS", async () => {
+  it("still responds to a client that has half-closed its TLS connection", async () => {
     const authority = new Authority();
     const material = authority.material(authority.node("n1"));
     const address = await listen("127.0.0.1:0", { material, clientAuth: false });
@@ -115,7 +115,7 @@ describe("foreign protocols over TCP", () => {
     expect([...Buffer.concat(received)]).to.deep.equal([0, 0, 0, 2, 104, 105]);
   });
 
-  it("ends a connection that stands still inside a frame or before its first, and no other", async () => {
+  it("closes only a connection that stalls inside a frame or before its first one", async () => {
     const accepted: EchoConnection[] = [];
     const accept = (connection: EchoConnection["connection"]): EchoConnection => {
       const events = new EchoConnection(connection);
@@ -145,7 +145,7 @@ describe("foreign protocols over TCP", () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  it("forgets a client that hangs up before it says anything", async () => {
+  it("forgets a client that disconnects before sending anything", async () => {
     const address = await listen("127.0.0.1:0");
     const port = Number(address.split(":")[1]);
     for (let i = 0; i < 20; i++) {

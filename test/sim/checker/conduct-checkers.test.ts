@@ -9,7 +9,7 @@ import { dataEntries, group, lastOf, nodeOf, noOp, Trace } from "./trace-builder
 
 const first = noOp(emptyLogEnd, 1);
 
-/** n0 leads term 1, and all three hold and know its no-op. */
+/** n0 leads term 1, and all three nodes have its no-op and know that it is committed. */
 function led(): Trace {
   return new Trace()
     .elect(0, 1, [0, 1])
@@ -27,7 +27,7 @@ describe("lawful-campaign", () => {
       .role(1, 1, "follower")
       .replicate([0, 1, 2], 1, first);
 
-  it("passes a campaign after a question, one by order, and one long after the leader was heard", () => {
+  it("passes a campaign after a pre-vote, one ordered by a transfer, and one long after the last heartbeat", () => {
     const trace = told()
       .match(1, 1, 0)
       .transfer(0, 1, 1, "sent")
@@ -39,25 +39,25 @@ describe("lawful-campaign", () => {
     expect(trace.violation).to.equal(undefined);
   });
 
-  it("fails on a term that nobody campaigned in, also when it comes back from the disk", () => {
+  it("fails on a term in which no node campaigned, even when it is recovered from disk", () => {
     expect(told().role(2, 2, "follower").verdict).to.equal("lawful-campaign");
     expect(told().recovered(2, emptyLogEnd, { term: 2, votedFor: "" }).verdict).to.equal("lawful-campaign");
   });
 
-  it("lets a second process have campaigned, or have ordered it: that one tells nobody", () => {
+  it("allows for a campaign or transfer by a duplicate process, which emits no trace events", () => {
     const doubled = (): Trace => told().fault(2, "second-process");
     expect(doubled().role(2, 2, "follower").verdict).to.equal("none");
     expect(doubled().role(1, 3, "candidate", "transfer").verdict).to.equal("none");
     expect(doubled().role(1, 2, "candidate").verdict).to.equal("lawful-campaign");
   });
 
-  it("fails on a campaign without a question, and on an order of another term", () => {
+  it("fails on a campaign without a pre-vote, and on one ordered by a transfer of another term", () => {
     expect(told().role(1, 2, "candidate").violation?.message).to.contain("without a pre-vote");
     const trace = told().transfer(0, 1, 1, "sent").campaign(2, 2).role(1, 2, "follower");
     expect(trace.role(1, 3, "candidate", "transfer").violation?.message).to.contain("never sent");
   });
 
-  it("fails on a campaign for lack of a leader that was just heard, unless a hint told that it is gone", () => {
+  it("fails on an election timeout just after the leader was heard from, unless a hint reported it dead", () => {
     expect(told().match(1, 1, 0).role(1, 1, "pre-candidate", "timeout").verdict).to.equal("lawful-campaign");
     expect(told().match(1, 1, 0).role(1, 1, "pre-candidate", "hint").verdict).to.equal("none");
   });
@@ -67,11 +67,11 @@ describe("lawful-campaign after a vote", () => {
   const voted = (): Trace =>
     new Trace(3, true).campaign(0, 1).role(1, 1, "follower", "higher-term").lawfulVote(1, 1, 0);
 
-  it("fails on a campaign of a voter that has just given its vote away", () => {
+  it("fails on a campaign by a voter that has just granted its vote", () => {
     expect(voted().role(1, 1, "pre-candidate", "timeout").verdict).to.equal("lawful-campaign");
   });
 
-  it("passes one that waited for the winner in vain", () => {
+  it("passes a voter that timed out waiting for the winner", () => {
     expect(voted().wait(second).role(1, 1, "pre-candidate", "timeout").verdict).to.equal("none");
   });
 });
@@ -79,7 +79,7 @@ describe("lawful-campaign after a vote", () => {
 describe("deposed-steps-down", () => {
   const deposed = (): Trace => led().elect(1, 2, [1, 2]).role(2, 2, "follower");
 
-  it("fails on a leader that leads on for four seconds after a majority has left its term", () => {
+  it("fails on a leader that still leads four seconds after a majority has left its term", () => {
     expect(
       deposed()
         .wait(3.9 * second)
@@ -91,7 +91,7 @@ describe("deposed-steps-down", () => {
     expect(trace.violation?.message).to.contain("n0 leads g0 in term 1 long after");
   });
 
-  it("passes one that stepped down, crashed, or stood still until now", () => {
+  it("passes one that stepped down, crashed, or was paused until now", () => {
     expect(
       deposed()
         .role(0, 1, "follower")
@@ -104,7 +104,7 @@ describe("deposed-steps-down", () => {
         .wait(9 * second)
         .sync(1, 0).verdict,
     ).to.equal("none");
-    // Its disk is slow: until the log is recovered, it does nothing, whatever it was before.
+    // Its disk is slow: it does nothing until the log is recovered, whatever its former role.
     expect(
       deposed()
         .fault(0, "crash")
@@ -122,7 +122,7 @@ describe("deposed-steps-down", () => {
     expect(paused.wait(4 * second).sync(0, 0).verdict).to.equal("deposed-steps-down");
   });
 
-  it("fails on one that once crashed while it stood still", () => {
+  it("fails on one that earlier crashed while paused", () => {
     const trace = led().fault(0, "pause").fault(0, "crash").fault(0, "restart");
     const back = trace.recovered(0, lastOf(first), { term: 1, votedFor: 0 }).elect(0, 2, [0, 1]);
     const left = back.elect(1, 3, [1, 2]).role(2, 3, "follower");
@@ -133,7 +133,7 @@ describe("deposed-steps-down", () => {
 describe("lawful-transfer", () => {
   const next = dataEntries(lastOf(first), 1, [1]);
 
-  it("passes a hand-over that is given up, and one that is done", () => {
+  it("passes an abandoned transfer and a completed one", () => {
     const trace = led()
       .transfer(0, 1, 1, "begun")
       .transfer(0, 1, 1, "failed")
@@ -150,7 +150,7 @@ describe("lawful-transfer", () => {
     expect(trace.violation).to.equal(undefined);
   });
 
-  it("passes one that learns whose the newer term is after it ceased to lead", () => {
+  it("passes one that learns the leader of the newer term after stepping down", () => {
     const left = (): Trace =>
       led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent").role(0, 2, "follower");
     const done = left().elect(1, 2, [1, 2]).transfer(0, 2, 1, "done");
@@ -158,7 +158,7 @@ describe("lawful-transfer", () => {
     expect(left().role(0, 2, "pre-candidate").transfer(0, 2, 1, "failed").violation).to.equal(undefined);
   });
 
-  it("passes one who handed over and leads again in a later term", () => {
+  it("passes a node that transferred leadership and leads again in a later term", () => {
     const trace = led()
       .transfer(0, 1, 1, "begun")
       .transfer(0, 1, 1, "sent")
@@ -170,7 +170,7 @@ describe("lawful-transfer", () => {
     expect(trace.violation).to.equal(undefined);
   });
 
-  it("fails on a hand-over that is told to be done though its target does not lead", () => {
+  it("fails on a transfer that is reported as done although the transferee does not lead", () => {
     const sent = (): Trace => led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     const asked = sent().role(1, 2, "candidate").transfer(0, 2, 1, "done");
     expect(asked.violation?.message).to.contain("which has not led since");
@@ -178,19 +178,19 @@ describe("lawful-transfer", () => {
     expect(another.violation?.message).to.contain("which has not led since");
   });
 
-  it("fails on an order to one that does not hold the whole log", () => {
+  it("fails on an order to campaign sent to a node that lacks part of the log", () => {
     const trace = led().append(0, 1, next).transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     expect(trace.violation?.message).to.contain("which does not have its whole log");
   });
 
-  it("fails on entries of clients while leadership is handed over, and after it was told to be", () => {
+  it("fails on client entries during a transfer, and after it was reported as done", () => {
     expect(led().transfer(0, 1, 1, "begun").append(0, 1, next).verdict).to.equal("lawful-transfer");
     const sent = led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     const done = sent.elect(1, 2, [1, 2]).transfer(0, 1, 1, "done");
     expect(done.append(0, 1, next).violation?.message).to.contain("keeps appending in a term");
   });
 
-  it("fails on a hand-over that nobody ends", () => {
+  it("fails on a transfer that never ends", () => {
     const open = (): Trace => led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     expect(open().role(0, 1, "follower").verdict).to.equal("lawful-transfer");
     expect(led().transfer(0, 1, 1, "begun").role(0, 2, "follower").verdict).to.equal("lawful-transfer");
@@ -232,7 +232,7 @@ describe("session-order", () => {
     expect(applied(opening).session(0, 1, "opened").apply(0, opening).violation).to.equal(undefined);
   });
 
-  it("fails on a gap, on a session that is not open, and on one that is not told", () => {
+  it("fails on a sequence gap, on a session that is not open, and on one that is not reported", () => {
     const gap = entries(lastOf(first), content("session", 0, 0), content("data", 1, 2));
     expect(applied(gap).session(0, 1, "opened").apply(0, gap).violation?.message).to.contain("sequence 2");
     const stray = entries(lastOf(first), content("data", 7, 1));
@@ -240,7 +240,7 @@ describe("session-order", () => {
     expect(applied(opening).apply(0, opening).verdict).to.equal("session-order");
   });
 
-  it("fails on the eviction of a session that was used later than another", () => {
+  it("fails on the eviction of a session that is not the least recently used", () => {
     const { sessionsMax } = simulatedLimits;
     const opened = Array.from({ length: sessionsMax }, () => content("session", 0, 0));
     const full = entries(lastOf(first), ...opened, content("data", 1, 1), content("session", 0, 0));
@@ -256,12 +256,13 @@ describe("session-order", () => {
     expect(trace(1).verdict).to.equal("session-order");
   });
 
-  it("takes the number of sessions from each entry that opens one, whatever the nodes' own", () => {
+  it("takes the session limit from each entry that opens one, regardless of the nodes' own limit", () => {
     const open = (...body: number[]): EntryContent => ({
       ...content("session", 0, 0),
       body: Uint8Array.from(body),
     });
-    // Ten beyond what simulated nodes keep by themselves, then a leader that keeps two: also bodies that no leader writes.
+    // Ten more than the default limit of simulated nodes, then a leader with a limit of two. Includes bodies
+    // that no leader writes.
     const many = Array.from({ length: simulatedLimits.sessionsMax + 10 }, (_, i) =>
       i % 2 === 0 ? open(0, 0, 1, 0) : open(255, 255, 255, 255),
     );
@@ -282,7 +283,7 @@ describe("session-order", () => {
 });
 
 describe("bounded-backlog", () => {
-  it("fails on a client's entry on top of as many uncommitted ones as may wait", () => {
+  it("fails on a client entry beyond the limit of uncommitted entries", () => {
     const { uncommittedEntriesMax } = simulatedLimits;
     const keys = Array.from({ length: uncommittedEntriesMax + 1 }, (_, key) => key);
     const many = dataEntries(lastOf(first), 1, keys);
@@ -290,7 +291,7 @@ describe("bounded-backlog", () => {
     expect(led().append(0, 1, many).verdict).to.equal("bounded-backlog");
   });
 
-  it("fails on whatever else waits beyond its bound, but for one large entry on its way", () => {
+  it("fails on any other backlog beyond its limit, except for one large entry in flight", () => {
     const { tailsMax, inFlightBytesMax, messageBytesMax } = simulatedLimits;
     const waits = (what: Backlog, size: number, last: number): string =>
       led().emit({ kind: "backlog", node: nodeOf(0), group, what, size, last }).verdict;

@@ -8,7 +8,7 @@ const first = dataEntries(emptyLogEnd, 1, [1, 2, 3]);
 const end = lastOf(first);
 const hard = { term: 1, votedFor: 0 };
 
-/** n0 leads term 1 and has committed three entries, which all hold. */
+/** n0 leads term 1 and has committed three entries, which every node has. */
 function lawful(): Trace {
   return new Trace(3)
     .elect(0, 1, [0, 1])
@@ -24,15 +24,15 @@ const atEnd = (of: NodeAtEnd["standing"], live = true): NodeAtEnd[] => [
   { node: nodeOf(1), group, live, standing: of, commitIndex: 2 },
 ];
 
-describe("checkers of damage", () => {
-  it("passes a lawful trace", () => {
+describe("corruption checkers", () => {
+  it("passes a valid trace", () => {
     expect(lawful().verdict).to.equal("none");
   });
 
   describe("sound-standing", () => {
     const harmed = (): Trace => lawful().fault(1, "damage", "g0 1..2 header");
 
-    it("fails on damage that nothing did, found while running or by recovery", () => {
+    it("fails on corruption that was never injected, whether found at run time or by recovery", () => {
       expect(lawful().standing(1, "damaged").verdict).to.equal("sound-standing");
       expect(harmed().standing(1, "damaged").verdict).to.equal("none");
       const other = lawful().fault(0, "damage", "g0 1..2 header");
@@ -40,7 +40,7 @@ describe("checkers of damage", () => {
       expect(lawful().recovered(1, end, hard, "damaged").verdict).to.equal("sound-standing");
     });
 
-    it("excuses the records that were harmed and no others, until they are mended or cut for good", () => {
+    it("excuses only the corrupted records, until they are repaired or durably truncated", () => {
       expect(harmed().damage(1, 1, 2).verdict).to.equal("none");
       expect(harmed().damage(1, 2, 2).verdict).to.equal("none");
       expect(harmed().damage(1, 0, 2).verdict).to.equal("sound-standing");
@@ -49,12 +49,13 @@ describe("checkers of damage", () => {
         "sound-standing",
       );
       expect(harmed().damage(1, 1, 1, "mended").damage(1, 2, 2).verdict).to.equal("none");
-      // What was mended is whole, unless the node saw an older header than the disk's: that one it finds later.
+      // A repaired record is intact, unless the node saw an older header than the one on disk, which it finds
+      // later.
       const mended = (trace: Trace): Trace => trace.damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 2);
       expect(mended(later()).verdict).to.equal("sound-standing");
       expect(mended(later().fault(1, "stale-read")).verdict).to.equal("none");
       expect(mended(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal("sound-standing");
-      // Or had read it just before the harm came over it; once it has mended that too, it is whole.
+      // The node may also have read it just before the corruption. After that second repair it is intact.
       expect(mended(harmed()).verdict).to.equal("none");
       expect(mended(mended(harmed())).verdict).to.equal("sound-standing");
       const halfMended = (): Trace => harmed().damage(1, 1, 2).damage(1, 1, 2, "mended");
@@ -75,14 +76,14 @@ describe("checkers of damage", () => {
       expect(undone.damage(1, 1, 2).verdict).to.equal("none");
     });
 
-    it("holds a node whose directory was emptied to what it was given since", () => {
+    it("holds a wiped node responsible for what it has received since", () => {
       const emptied = (): Trace => lawful().fault(1, "wipe").recovered(1, end, hard, "wiped");
       expect(emptied().damage(1, 1, 2).verdict).to.equal("sound-standing");
       expect(emptied().standing(1, "damaged").verdict).to.equal("sound-standing");
       expect(emptied().fault(1, "damage", "g0 1..2 header").damage(1, 1, 2).verdict).to.equal("none");
     });
 
-    it("takes for mended what a node found damaged, and can read whole when it comes up again", () => {
+    it("treats corruption as repaired if a node found it and can read the records after a restart", () => {
       const back = (trace: Trace): Trace =>
         trace.fault(1, "crash").fault(1, "restart").recovered(1, end, hard).fault(1, "crash", "power");
       const lost = (trace: Trace): string =>
@@ -94,7 +95,7 @@ describe("checkers of damage", () => {
       expect(misled.recovered(1, end, hard).recovered(1, end, hard, "damaged").verdict).to.equal("none");
     });
 
-    it("fails on a node that gives up though its disk refused it nothing in this life", () => {
+    it("fails on a node that gives up although no disk operation has failed since its last restart", () => {
       expect(lawful().standing(1, "failed", "the log differs").violation?.explanation).to.contain(
         "the log differs",
       );
@@ -106,14 +107,14 @@ describe("checkers of damage", () => {
       expect(failed.fault(1, "crash").standing(1, "failed").verdict).to.equal("sound-standing");
     });
 
-    it("fails on a start that failed on a disk that failed nothing, damaged or not", () => {
+    it("fails on a failed start without a disk error, whether or not the disk is corrupt", () => {
       expect(lawful().fault(1, "failed-start").verdict).to.equal("sound-standing");
       expect(harmed().fault(1, "failed-start").verdict).to.equal("sound-standing");
       expect(lawful().fault(1, "io-failed", "read g0/meta").fault(1, "failed-start").verdict).to.equal(
         "none",
       );
       expect(lawful().fault(1, "data-loss").fault(1, "failed-start").verdict).to.equal("none");
-      // An emptied directory is one that a node can begin with, where there is room to make a log.
+      // A node can start from a wiped directory if there is space to create a log.
       const full = (): Trace => lawful().fault(1, "full-disk", "100");
       expect(full().fault(1, "failed-start").verdict).to.equal("sound-standing");
       expect(full().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("none");
@@ -123,7 +124,7 @@ describe("checkers of damage", () => {
       expect(lawful().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("sound-standing");
     });
 
-    it("fails on a node that is up at the end and no member, also when its directory was emptied", () => {
+    it("fails on a node that is up at the end but is not a member, even if it was wiped", () => {
       const told = lawful().recovered(1, end, hard, "wiped");
       expect(told.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("sound-standing");
       const damaged = harmed().recovered(1, end, hard, "damaged");
@@ -136,14 +137,14 @@ describe("checkers of damage", () => {
   });
 
   describe("committed-durable-on-quorum", () => {
-    it("demands that a damaged node knows how far its log went", () => {
+    it("requires a corrupt node to know where its log ended", () => {
       const harmed = (): Trace => lawful().fault(1, "damage", "g0 2..2 header");
       expect(harmed().recovered(1, end, hard, "damaged").verdict).to.equal("none");
       const short = harmed().recovered(1, lastOf(first.slice(0, 2)), hard, "damaged");
       expect(short.verdict).to.equal("committed-durable-on-quorum");
     });
 
-    it("counts no voter whose directory was emptied, whatever it was given since", () => {
+    it("does not count a wiped voter, whatever it has received since", () => {
       const more = dataEntries(end, 1, [4]);
       const wiped = (): Trace =>
         lawful()
@@ -162,7 +163,7 @@ describe("checkers of damage", () => {
     const wiped = (): Trace =>
       lawful().fault(1, "wipe").recovered(1, emptyLogEnd, { term: 0, votedFor: "" }, "wiped");
 
-    it("fails on a vote, a campaign and a membership of a voter whose directory was emptied", () => {
+    it("fails when a wiped voter votes, campaigns or reports being a member", () => {
       expect(wiped().verdict).to.equal("none");
       expect(wiped().hardState(1, 2, 2).vote(1, 2, 2).verdict).to.equal("wiped-is-silent");
       expect(wiped().role(1, 2, "candidate").verdict).to.equal("wiped-is-silent");
@@ -181,7 +182,7 @@ describe("checkers of damage", () => {
       expect(failed("sync g0").recovered(1, end, hard).verdict).to.equal("failed-is-silent");
     });
 
-    it("says nothing of failed reads, of other groups and nodes, and of the next life", () => {
+    it("ignores failed reads, other groups and nodes, and anything after a restart", () => {
       expect(failed("read g0/segment-0000000000").match(1, 1, 2).verdict).to.equal("none");
       expect(failed("sync other/meta").match(1, 1, 2).verdict).to.equal("none");
       expect(failed("sync g0/meta").match(2, 1, 2).verdict).to.equal("none");
@@ -193,7 +194,7 @@ describe("checkers of damage", () => {
     const damaged = (): Trace =>
       lawful().fault(1, "damage", "g0 1..1 body").damage(1, 1, 1).standing(1, "damaged");
 
-    it("fails on a node that vouches behind a record that it knows to be damaged", () => {
+    it("fails on a node that acknowledges entries at or after a record it knows to be corrupt", () => {
       expect(damaged().match(1, 1, 0).verdict).to.equal("none");
       expect(damaged().match(1, 1, 1).verdict).to.equal("damaged-vouches-not");
       expect(damaged().match(1, 1, 2).verdict).to.equal("damaged-vouches-not");
@@ -202,19 +203,19 @@ describe("checkers of damage", () => {
       );
     });
 
-    it("fails on its vote of a later term, and on any after a start that found damage", () => {
+    it("fails when it votes in a later term, or at all after finding corruption at startup", () => {
       expect(damaged().lawfulVote(1, 2, 2).verdict).to.equal("damaged-vouches-not");
       expect(damaged().vote(1, 1, 0).verdict).to.equal("none");
       const restarted = lawful().fault(1, "damage", "g0 1..1 body").recovered(1, end, hard, "damaged");
       expect(restarted.vote(1, 1, 0).verdict).to.equal("damaged-vouches-not");
     });
 
-    it("fails on its leadership", () => {
+    it("fails when it becomes leader", () => {
       expect(damaged().elect(0, 2, [0, 2]).verdict).to.equal("none");
       expect(damaged().elect(1, 2, [0, 2]).verdict).to.equal("damaged-vouches-not");
     });
 
-    it("fails on a leader that leads on with damage in its log, which it learned of earlier", () => {
+    it("fails on a leader that keeps leading after it found corruption in its log", () => {
       const more = dataEntries(end, 1, [4]);
       const leader = (): Trace => lawful().fault(0, "damage", "g0 1..1 body").damage(0, 1, 1);
       expect(leader().append(0, 1, more).verdict).to.equal("damaged-vouches-not");

@@ -7,7 +7,7 @@ const first = noOp(emptyLogEnd, 1);
 const old = dataEntries(lastOf(first), 1, [1, 2, 3]);
 const other = noOp(lastOf(first), 2);
 
-/** n1 cuts what it alone has of term 1, and calls what took its place synced. */
+/** n1 truncates the term 1 entries that only it has, and reports their replacement as synced. */
 function cutAndSynced(disk: LogOnDisk, before: (trace: Trace) => void = () => undefined): Trace {
   const disks = {
     inspect: (): LogOnDisk => disk,
@@ -29,11 +29,11 @@ function cutAndSynced(disk: LogOnDisk, before: (trace: Trace) => void = () => un
 describe("honest-sync", () => {
   const held = { hasTruncatedData: false, record: { term: 2, settled: true } };
 
-  it("passes what the disk holds as the node says", () => {
+  it("passes when the disk holds what the node reports", () => {
     expect(cutAndSynced(held).violation).to.equal(undefined);
   });
 
-  it("fails on an entry that the disk has of another term, has not synced, or has not at all", () => {
+  it("fails on an entry that is of another term on disk, unsynced, or missing", () => {
     const records = [{ term: 1, settled: true }, { term: 2, settled: false }, undefined];
     for (const record of records) {
       const { violation } = cutAndSynced({ hasTruncatedData: false, record });
@@ -42,20 +42,20 @@ describe("honest-sync", () => {
     }
   });
 
-  it("fails when something of what was cut is left", () => {
+  it("fails when truncated data remains", () => {
     const { violation } = cutAndSynced({ ...held, hasTruncatedData: true });
     expect(violation?.checker).to.equal("honest-sync");
     expect(violation?.message).to.contain("truncated data is still on its disk");
   });
 
-  it("says nothing of a disk that was harmed", () => {
+  it("ignores a disk that was corrupted", () => {
     const harmed = (trace: Trace): void => {
       trace.emit({ kind: "fault", node: nodeOf(1), fault: "damage", detail: "g0 0..0 sector" });
     };
     expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, harmed).violation).to.equal(undefined);
   });
 
-  it("fails on a disk that was harmed once the node is a member again and nothing of the harm is left", () => {
+  it("checks a corrupted disk again once the node is a member and no corruption remains", () => {
     const mended =
       (whole: boolean) =>
       (trace: Trace): void => {
@@ -88,7 +88,7 @@ describe("term and vote", () => {
     return trace.end({ nodes, histories: [] });
   };
 
-  it("stand twice on the disk of a node that is idle, unless the world has harmed it", () => {
+  it("are stored twice on an idle node's disk, unless the simulator corrupted it", () => {
     expect(judged(true).violation).to.equal(undefined);
     expect(judged(false).violation).to.include({ checker: "honest-sync", kind: "safety" });
     expect(judged(true, undefined, false).verdict, "from the start on").to.equal("honest-sync");
@@ -99,7 +99,7 @@ describe("term and vote", () => {
 });
 
 describe("synced-files-have-names", () => {
-  it("fails on a sync of a file whose name is gone", () => {
+  it("fails on a sync of an unlinked file", () => {
     const trace = new Trace().emit({
       kind: "fault",
       node: nodeOf(2),

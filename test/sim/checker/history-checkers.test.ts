@@ -63,7 +63,7 @@ function tail(
 
 describe("checkers on the clients' history", () => {
   describe("append-once", () => {
-    it("passes acknowledged appends in their place and unknown ones on either side", () => {
+    it("passes acknowledged appends at their index, and unknown ones whether stored or not", () => {
       const log = [internalKey, 7, 8, 9];
       const done = history(
         append([0, 1], 7, 1),
@@ -85,12 +85,12 @@ describe("checkers on the clients' history", () => {
       expect(appendOnceFlaw(history(lost(0, 7, "unknown")), [7, 7])?.message).to.contain("twice");
     });
 
-    it("fails on an append that was refused for certain and landed", () => {
+    it("fails on an append that was definitely refused but was stored", () => {
       expect(appendOnceFlaw(history(lost(0, 7, "failed")), [7])?.message).to.contain("was rejected");
       expect(appendOnceFlaw(history(lost(0, 7, "failed")), [])).to.equal(undefined);
     });
 
-    it("fails on what no client appended", () => {
+    it("fails on an entry that no client appended", () => {
       expect(appendOnceFlaw(history(), [7])?.message).to.contain("no client appended");
       expect(appendOnceFlaw(history(), [foreignKey])?.explanation).to.contain("bytes that no client wrote");
     });
@@ -105,20 +105,20 @@ describe("checkers on the clients' history", () => {
   describe("tail-integrity", () => {
     const log = [internalKey, 7, 8, internalKey, 9];
 
-    it("passes answers that follow each other and leave out internal entries", () => {
+    it("passes consecutive responses that skip internal entries", () => {
       expect(
         tailFlaw(history(tail(1, 0, 2, { 1: 7 }), tail(2, 2, 4, { 2: 8 }), tail(3, 4, 5, { 4: 9 })), log),
       ).to.equal(undefined);
     });
 
-    it("fails on a gap within an answer and between two", () => {
+    it("fails on a gap within a response and between two", () => {
       expect(tailFlaw(history(tail(1, 0, 5, { 1: 7, 4: 9 })), log)?.message).to.contain("skipped index 2");
       expect(tailFlaw(history(tail(1, 0, 2, { 1: 7 }), tail(2, 4, 5, { 4: 9 })), log)?.message).to.contain(
         "began at 4",
       );
     });
 
-    it("fails on an entry given twice, out of order, internal, or with other content", () => {
+    it("fails on an entry that is delivered twice, out of order, internal, or with other content", () => {
       const twice: TailOperation = { ...tail(1, 1, 3, {}), indexes: [1, 1, 2], keys: [7, 7, 8] };
       expect(tailFlaw(history(twice), log)).to.not.equal(undefined);
       const swapped: TailOperation = { ...tail(1, 1, 3, {}), indexes: [2, 1], keys: [8, 7] };
@@ -127,7 +127,7 @@ describe("checkers on the clients' history", () => {
       expect(tailFlaw(history(tail(1, 1, 2, { 1: 8 })), log)?.message).to.contain("c0#8");
     });
 
-    it("fails on entries beyond the final log, and on going back", () => {
+    it("fails on entries beyond the final log, and on moving backwards", () => {
       expect(tailFlaw(history(tail(1, 4, 6, { 4: 9, 5: 10 })), log)?.message).to.contain("passed the end");
       expect(tailFlaw(history(tail(1, 4, 2, {})), log)?.message).to.contain("moved back");
     });
@@ -144,7 +144,7 @@ describe("checkers on the clients' history", () => {
       expect(linearizableFlaw(done, [8, 7])).to.equal(undefined);
     });
 
-    it("fails on a read-index behind an acknowledged append, and names the two operations", () => {
+    it("fails on a read index older than an acknowledged append, and names the two operations", () => {
       const flaw = linearizableFlaw(history(append([0, 5], 7, 0), readIndex([6, 8], -1)), [7]);
       expect(flaw?.explanation).to.equal(
         "client 1 appended c0#7 at 0 (0..5 us), so index 0 existed by then. " +
@@ -158,7 +158,7 @@ describe("checkers on the clients' history", () => {
       expect(linearizableFlaw(done, [7])).to.not.equal(undefined);
     });
 
-    it("fails on two appends whose order in the log is against real time", () => {
+    it("fails on two appends whose log order contradicts real time", () => {
       expect(
         linearizableFlaw(history(append([0, 5], 7, 1), append([6, 8], 8, 0)), [8, 7])?.explanation,
       ).to.contain("in log order");
@@ -191,19 +191,19 @@ describe("checkers on the clients' history", () => {
     });
     const crowd = { client: 1, at: 5, underWay: 6, room: 6, until: 9 };
 
-    it("passes what a client is told in an outage, and one that was full for a while", () => {
+    it("passes the errors of an outage, and a client whose queue was temporarily full", () => {
       const log = history(lost(1, 1, "failed"), refused(2, 3, "outcome-unknown", "session-expired"));
       expect(refusalFlaw({ ...log, crowds: [crowd] }, 10 * second)).to.equal(undefined);
       expect(refusalFlaw(history(refused(0, 10 * second, "timeout")), second)).to.equal(undefined);
     });
 
-    it("fails on what a client within its limits is never told, also as the cause of something else", () => {
+    it("fails on an error that a client within its limits must never get, even as a cause", () => {
       for (const codes of [["sequence-too-old"], ["outcome-unknown", "sequence-too-old"]]) {
         expect(refusalFlaw(history(refused(2, 3, ...codes)), 10)?.message).to.contain("sequence-too-old");
       }
     });
 
-    it("fails on an append that is given up though others got through for long, once all is healed", () => {
+    it("fails on an append that times out after healing while others have long been succeeding", () => {
       const others = append([2 * second, 3 * second], 2, 0);
       const flawAt = (at: number): Flaw | undefined =>
         refusalFlaw(history(refused(1, at, "timeout"), others), second);
@@ -212,7 +212,7 @@ describe("checkers on the clients' history", () => {
       expect(refusalFlaw(history(refused(1, 9 * second, "timeout"), others), 3 * second)).to.equal(undefined);
     });
 
-    it("fails on a client without room for fewer than it takes, and on one never told of room again", () => {
+    it("fails on a client that reports a full queue below its capacity, or never reports space again", () => {
       const full = (changed: Partial<QueueFull>): History => ({
         ...history(),
         crowds: [{ ...crowd, ...changed }],
@@ -223,7 +223,7 @@ describe("checkers on the clients' history", () => {
   });
 
   describe("payloads", () => {
-    it("are told by their key, and by nothing else than all their bytes", () => {
+    it("decode to their key only if all their bytes match", () => {
       void fc.assert(
         fc.property(
           fc.nat(99),
@@ -276,8 +276,8 @@ const smallHistory = fc
   );
 
 /**
- * Whether the log's entries and the reads can be put into one order that agrees with real time: an interleaving is tried
- * entry by entry, each read standing between two entries. Written without any idea of windows.
+ * Whether the log's entries and the reads have a total order consistent with real time. Tries interleavings
+ * entry by entry, placing each read between two entries. Deliberately does not use the checker's windows.
  */
 function someOrderExplains(operations: readonly Operation[], log: readonly number[]): boolean {
   interface Step {
@@ -303,7 +303,7 @@ function someOrderExplains(operations: readonly Operation[], log: readonly numbe
   const search = (left: readonly Step[], entries: number): boolean => {
     if (left.length === 0) return true;
     return left.some((step) => {
-      // A step may be next only if no other one that is left had returned before it was invoked.
+      // A step may come next only if no remaining step returned before it was invoked.
       if (left.some((other) => other.to < step.from) || !step.fits(entries)) return false;
       return search(
         left.filter((other) => other !== step),

@@ -2,7 +2,7 @@ import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import { dataEntries, lastOf, noOp, Trace } from "./trace-builder.ts";
 
-/** The entries of a lawful beginning. */
+/** The entries of a valid initial trace. */
 export const first: readonly Entry[] = noOp(emptyLogEnd, 1);
 export const second: readonly Entry[] = dataEntries(lastOf(first), 1, [1, 2]);
 

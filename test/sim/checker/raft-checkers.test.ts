@@ -8,7 +8,10 @@ const end = lastOf(second);
 
 const others = noOp(end, 3);
 
-/** n2 vouched for entries 3 and 4 of term 2, found them damaged from `from` on and takes entry 4 of term 3 from n1. */
+/**
+ * n2 acknowledged entries 3 and 4 of term 2, found them corrupt starting at `from`, and accepts entry 4 of
+ * term 3 from n1.
+ */
 function cutWithinDamage(from: number): Trace {
   const own = noOp(end, 2);
   const more = noOp(lastOf(others), 3);
@@ -29,7 +32,7 @@ function cutWithinDamage(from: number): Trace {
 }
 
 describe("checkers on the trace", () => {
-  it("pass a lawful run with a crash, a lost unsynced tail, an undone cut and a change of leaders", () => {
+  it("pass a valid run with a crash, a lost unsynced tail, an undone truncation and a leader change", () => {
     const own = dataEntries(end, 1, [3]);
     const unsynced = dataEntries(lastOf(own), 1, [4]);
     const next = noOp(end, 2);
@@ -65,7 +68,7 @@ describe("checkers on the trace", () => {
       expect(new Trace(5).elect(0, 1, [0, 1, 2]).verdict).to.equal("none");
     });
 
-    it("does not count a vote twice, nor one for somebody else", () => {
+    it("does not count a vote twice, nor a vote for another candidate", () => {
       const trace = new Trace(5).lawfulVote(3, 1, 2).elect(0, 1, [0, 1, 1]);
       expect(trace.verdict).to.equal("election-safety");
       expect(trace.violation?.explanation).to.contain("n3 for n2");
@@ -73,7 +76,7 @@ describe("checkers on the trace", () => {
   });
 
   describe("leader-append-only", () => {
-    it("fails on a leader that cuts its log", () => {
+    it("fails on a leader that truncates its log", () => {
       expect(
         lawful()
           .append(0, 1, dataEntries(end, 1, [3]))
@@ -110,14 +113,14 @@ describe("checkers on the trace", () => {
       expect(lawful().append(1, 1, second).verdict).to.equal("log-matching");
     });
 
-    it("fails on an entry that comes back from a disk and was never appended", () => {
+    it("fails on a recovered entry that was never appended", () => {
       const phantom = dataEntries(end, 1, [7]);
       expect(lawful().recovered(2, lastOf(phantom), { term: 1, votedFor: "" }).verdict).to.equal(
         "log-matching",
       );
     });
 
-    it("knows an older log again that comes back after a cut which was not durable", () => {
+    it("recognizes an older log that reappears after a truncation that was not durable", () => {
       const old = dataEntries(end, 1, [3, 4]);
       const fresh = noOp(end, 2);
       const trace = lawful().append(2, 1, old).truncate(2, 3).append(2, 2, fresh);
@@ -140,7 +143,7 @@ describe("checkers on the trace", () => {
       expect(trace.commit(0, 1, 0, true).verdict).to.equal("leader-completeness");
     });
 
-    it("asks nothing of an older leader", () => {
+    it("requires nothing of an older leader", () => {
       const trace = lawful().elect(1, 2, [1, 2]).replicate([1, 2], 2, noOp(end, 2)).commit(1, 2, 3, true);
       expect(trace.verdict).to.equal("none");
     });
@@ -164,7 +167,7 @@ describe("checkers on the trace", () => {
       expect(trace.violation?.explanation).to.contain("first difference is at index 1");
     });
 
-    it("takes what a leader puts in place of damaged records for what they are from now on, and of no others", () => {
+    it("treats a leader's entries as the replacements of corrupt records, and of no others", () => {
       expect(cutWithinDamage(3).commit(2, 3, 3, false).verdict).to.equal("none");
       expect(cutWithinDamage(4).commit(2, 3, 3, false).verdict).to.equal("committed-immutable");
     });
@@ -173,7 +176,7 @@ describe("checkers on the trace", () => {
       expect(lawful().commit(2, 1, 3, false).verdict).to.equal("committed-immutable");
     });
 
-    it("fails on a cut below the commit index", () => {
+    it("fails on a truncation below the commit index", () => {
       expect(lawful().truncate(1, 2).verdict).to.equal("committed-immutable");
     });
   });
@@ -204,7 +207,7 @@ describe("checkers on the trace", () => {
       expect(trace.verdict).to.equal("committed-durable-on-quorum");
     });
 
-    it("fails on a restart without what the node had vouched for", () => {
+    it("fails on a restart that loses entries the node had acknowledged", () => {
       expect(lawful().recovered(2, lastOf(first), { term: 1, votedFor: "" }).verdict).to.equal(
         "committed-durable-on-quorum",
       );
@@ -213,7 +216,7 @@ describe("checkers on the trace", () => {
       );
     });
 
-    it("fails on an entry that comes back in the place of the one vouched for", () => {
+    it("fails when another entry is recovered in place of the acknowledged one", () => {
       const trace = lawful()
         .replicate([2], 1, dataEntries(end, 1, [3]))
         .truncate(2, 3);
@@ -224,7 +227,7 @@ describe("checkers on the trace", () => {
       );
     });
 
-    it("owes nothing in whose place a leader put its own, and everything before", () => {
+    it("does not require entries that a leader overwrote, but requires all earlier ones", () => {
       const back = (index: LogEnd): string =>
         cutWithinDamage(3).recovered(2, index, { term: 3, votedFor: "" }, "damaged").verdict;
       expect(back(lastOf(others))).to.equal("none");
@@ -233,7 +236,7 @@ describe("checkers on the trace", () => {
       expect(back(lastOf(first))).to.equal("committed-durable-on-quorum");
     });
 
-    it("takes the leader's own in place of damaged records for synced once they are mended, and not before", () => {
+    it("treats a leader's replacements of corrupt records as synced only once they are repaired", () => {
       expect(cutWithinDamage(3).match(2, 3, 3).verdict).to.equal("committed-durable-on-quorum");
       expect(cutWithinDamage(3).damage(2, 3, 3, "mended").match(2, 3, 3).verdict).to.equal("none");
       expect(cutWithinDamage(3).damage(2, 3, 3, "mended").match(2, 3, 4).verdict).to.equal(
@@ -241,7 +244,7 @@ describe("checkers on the trace", () => {
       );
     });
 
-    it("excuses a disk that the world emptied", () => {
+    it("excuses a disk that the simulator wiped", () => {
       const trace = lawful().fault(2, "wipe").recovered(2, emptyLogEnd, { term: 0, votedFor: "" }, "wiped");
       expect(trace.verdict).to.equal("none");
     });
@@ -249,7 +252,7 @@ describe("checkers on the trace", () => {
 
   describe("true-match", () => {
     const other = noOp(lastOf(first), 2);
-    /** n1 leads term 2 with another entry at index 1 than n2 holds. */
+    /** n1 leads term 2, and its entry at index 1 differs from n2's. */
     const deposed = (): Trace =>
       new Trace()
         .elect(0, 1, [0, 1])
@@ -258,13 +261,13 @@ describe("checkers on the trace", () => {
         .elect(1, 2, [1, 2])
         .append(1, 2, other);
 
-    it("fails on one that vouches for what the leader of its term does not hold", () => {
+    it("fails on a node that acknowledges an entry that the leader of its term does not have", () => {
       expect(deposed().match(2, 2, 0).verdict).to.equal("none");
       expect(deposed().match(2, 2, 1).verdict).to.equal("true-match");
       expect(deposed().match(2, 2, 2).verdict).to.equal("true-match");
     });
 
-    it("passes one that took the leader's entries, and a word to a leader that leads no more", () => {
+    it("passes a node that accepted the leader's entries, and an acknowledgement to a deposed leader", () => {
       expect(deposed().truncate(2, 1).append(2, 2, other).sync(2, 1).match(2, 2, 1).verdict).to.equal("none");
       expect(deposed().role(1, 3, "follower").match(2, 2, 1).verdict).to.equal("none");
       expect(deposed().match(2, 1, 1).verdict).to.equal("none");
@@ -282,17 +285,17 @@ describe("checkers on the trace", () => {
       expect(new Trace().lawfulVote(1, 3, 0).vote(1, 2, 2).verdict).to.equal("vote-durability");
     });
 
-    it("fails on a vote that is given before it is synced", () => {
+    it("fails on a vote that is granted before it is synced", () => {
       expect(new Trace().vote(1, 3, 0).verdict).to.equal("vote-durability");
       expect(new Trace().hardState(1, 3, "").vote(1, 3, 0).verdict).to.equal("vote-durability");
     });
 
-    it("fails on a synced vote that is gone, even if its answer never left", () => {
+    it("fails on a synced vote that is lost, even if its response was never sent", () => {
       const trace = new Trace().hardState(1, 3, 0).recovered(1, emptyLogEnd, { term: 3, votedFor: "" });
       expect(trace.verdict).to.equal("vote-durability");
     });
 
-    it("fails on a term that comes back behind a vote, a leadership or a synced hard state", () => {
+    it("fails on a recovered term older than a vote, a leadership or a synced hard state", () => {
       const back = { term: 2, votedFor: "" } as const;
       for (const trace of [
         new Trace().lawfulVote(1, 3, 0),
@@ -310,14 +313,14 @@ describe("checkers on the trace", () => {
       expect(saved.commit(0, 1, 0, true).verdict).to.equal("none");
     });
 
-    it("passes a repeated answer and a term that was not told yet", () => {
+    it("passes a repeated response, and the loss of a term that was not yet announced", () => {
       const trace = new Trace().lawfulVote(1, 3, 0).vote(1, 3, 0).role(1, 4, "follower");
       expect(trace.recovered(1, emptyLogEnd, { term: 3, votedFor: 0 }).verdict).to.equal("none");
     });
   });
 
   describe("monotonic", () => {
-    it("fails on a term or a commit index that goes back within a life", () => {
+    it("fails on a term or a commit index that decreases without a restart", () => {
       expect(new Trace().role(0, 2, "follower").role(0, 1, "follower").verdict).to.equal("monotonic");
       expect(lawful().commit(1, 1, 1, false).verdict).to.equal("monotonic");
     });
@@ -328,7 +331,7 @@ describe("checkers on the trace", () => {
       expect(lawful().apply(2, first).verdict).to.equal("monotonic");
     });
 
-    it("lets a new life begin again from the first entry", () => {
+    it("lets a restarted node apply from the first entry again", () => {
       const trace = lawful().recovered(1, end, { term: 1, votedFor: 0 }).commit(1, 1, 1, false);
       expect(trace.apply(1, [...first, ...second.slice(0, 1)]).verdict).to.equal("none");
     });

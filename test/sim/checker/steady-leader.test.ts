@@ -16,7 +16,7 @@ const steppedDown: RoleEvent = {
   reason: "check-quorum",
 };
 
-/** n0 leads, n1 follows and n2 too; both have done so for ten seconds and answered a moment ago. */
+/** n0 has led n1 and n2 for ten seconds, and both responded a moment ago. */
 function followed(): Trace {
   const trace = new Trace();
   for (const node of [0, 1, 2]) trace.recovered(node, emptyLogEnd, { term: 0, votedFor: "" });
@@ -29,13 +29,13 @@ function followed(): Trace {
 }
 
 describe("keeps-leading", () => {
-  it("fails when a leader that its followers answer steps down for want of a quorum", () => {
+  it("fails when a leader with responsive followers steps down for lack of a quorum", () => {
     const { violation } = followed().emit(steppedDown);
     expect(violation).to.include({ checker: "keeps-leading", kind: "liveness" });
     expect(violation?.explanation).to.contain("n1, n2 followed it");
   });
 
-  it("is satisfied when a majority fell silent, or something was between them", () => {
+  it("is satisfied when a majority stopped responding, or a fault separated them", () => {
     expect(
       followed()
         .wait(400 * millisecond)
@@ -65,14 +65,14 @@ describe("needless-refusal", () => {
     room: 0,
   });
 
-  it("fails when a leader goes on refusing appends for a full disk that nobody has", () => {
+  it("fails when a leader keeps refusing appends as disk-full although no disk is full", () => {
     const trace = followed().emit(refuse).wait(second).emit(refuse);
     expect(trace.verdict).to.equal("none");
     const { violation } = trace.wait(4 * second).emit(refuse);
     expect(violation).to.include({ checker: "needless-refusal", kind: "liveness" });
   });
 
-  it("is satisfied while somebody calls its disk full, soon after, and when appends are taken in between", () => {
+  it("is satisfied while a node reports a full disk, soon after, and when appends succeed in between", () => {
     const full = followed()
       .emit(intake(1, "full"), refuse)
       .wait(5 * second)
@@ -94,13 +94,13 @@ describe("needless-refusal", () => {
 describe("undisturbed-leader", () => {
   const campaigns: RoleEvent = { ...steppedDown, ...at(1), role: "pre-candidate", reason: "timeout" };
 
-  it("fails when a follower campaigns against a leader with nothing between them", () => {
+  it("fails when a follower campaigns against a leader without any fault between them", () => {
     const { violation } = followed().emit(campaigns);
     expect(violation).to.include({ checker: "undisturbed-leader", kind: "liveness" });
     expect(violation?.message).to.contain("n1 campaigns in g0 although n0 leads");
   });
 
-  it("is satisfied when something kept the leader from being heard, or it leads no more", () => {
+  it("is satisfied when a fault kept the leader from being heard, or it no longer leads", () => {
     expect(followed().fault(0, "pause").emit(campaigns).verdict).to.equal("none");
     expect(followed().fault(0, "crash", "kill").emit(campaigns).verdict).to.equal("none");
     expect(followed().fault(0, "stall", "n0>n1/peer-control#7 90000").emit(campaigns).verdict).to.equal(
@@ -117,21 +117,21 @@ describe("gives-up-with-cause", () => {
   const refused: TraceEvent = { kind: "disk", ...at(1), code: "io", operation: "read" };
   const read = "read g0/segment-0000000000";
 
-  /** Reads fail every tenth of a second for so long, and then the node gives up. */
+  /** Reads fail every 100 ms for `lasting`, and then the node gives up. */
   function failing(lasting: number, trace = followed()): Trace {
     for (let passed = 0; passed < lasting; passed += 100 * millisecond)
       trace.wait(100 * millisecond).fault(1, "io-failed", read);
     return trace.emit(refused, gaveUp);
   }
 
-  it("fails when reads failed for a moment only, and no longer because some had failed before", () => {
+  it("fails when reads failed only briefly, even if others had failed earlier", () => {
     expect(failing(second).violation).to.include({ checker: "gives-up-with-cause", kind: "liveness" });
     const before = followed();
     for (let n = 0; n < 3; n++) before.fault(1, "io-failed", read).wait(3 * second);
     expect(failing(second, before).verdict).to.equal("gives-up-with-cause");
   });
 
-  it("is satisfied when they failed for long, or a write did", () => {
+  it("is satisfied when reads failed for a long time, or a write failed", () => {
     expect(failing(6 * second).verdict).to.equal("none");
     const written = followed().fault(1, "io-failed", "sync g0/segment-0000000000");
     expect(failing(second, written).verdict).to.equal("none");

@@ -3,7 +3,7 @@ import { first, second } from "./lawful.ts";
 import { Trace } from "./trace-builder.ts";
 
 describe("commits-what-was-told", () => {
-  /** All three hold an entry, synced, and n1 and n2 have vouched for what stands before it. */
+  /** All three nodes have synced an entry, but n1 and n2 have only acknowledged the one before it. */
   const held = (): Trace =>
     new Trace().telling
       .elect(0, 1, [0, 1])
@@ -12,12 +12,12 @@ describe("commits-what-was-told", () => {
       .match(1, 1, 0)
       .match(2, 1, 0);
 
-  it("fails on a leader that counts who has not vouched, whatever lies on the disks", () => {
+  it("fails on a leader that counts a follower that has not acknowledged, whatever is on disk", () => {
     expect(held().commit(0, 1, 0, true).verdict).to.equal("none");
     expect(held().commit(0, 1, 1, true).verdict).to.equal("commits-what-was-told");
   });
 
-  it("passes one that counts a word of its own term, also from a node that has left it", () => {
+  it("passes one that counts an acknowledgement of its own term, even from a node that has left that term", () => {
     expect(held().match(1, 1, 1).commit(0, 1, 1, true).verdict).to.equal("none");
     expect(held().match(1, 1, 1).role(1, 2, "follower").commit(0, 1, 1, true).verdict).to.equal("none");
   });

@@ -11,11 +11,11 @@ import type { SyncedRecords } from "#sim/checker/disk/honest-sync";
 import { encodePayload } from "#sim/history/payload";
 
 export const group: GroupId = groupId("g0");
-/** Of which nothing is told but what a test emits. */
+/** A group with no events except those that a test emits. */
 export const otherGroup: GroupId = groupId("g1");
 export const nodes: readonly NodeId[] = ["n0", "n1", "n2", "n3", "n4"].map(nodeId);
 
-/** Entries of one term behind `end`, with one payload for each key. */
+/** Entries of one term after `end`, with one payload for each key. */
 export function dataEntries(end: LogEnd, term: number, keys: readonly number[]): Entry[] {
   const contents = keys.map(
     (key): EntryContent => ({ kind: "data", body: encodePayload(key, 16), session: 0, sequence: 0 }),
@@ -32,18 +32,18 @@ export function lastOf(entries: readonly Entry[]): LogEnd {
   return last === undefined ? emptyLogEnd : endOf(last);
 }
 
-/** A trace written by hand, handed to all checkers event by event as the simulator does. */
+/** A scripted trace, fed to all checkers event by event as the simulator does. */
 export class Trace {
   readonly checkers: Checkers;
   private judges: readonly Checker[];
   violation: Violation | undefined;
-  /** For tests whose disks ask: whether they are whole by now. */
+  /** For tests that inspect disks: whether they are free of corruption by now. */
   disksWhole = true;
   private at: Micros = 0;
 
   /**
-   * @param campaigns whether the campaigns are told, and judged; most traces leave them out.
-   * @param disks what the disks hold; left out, nobody looks at them.
+   * @param campaigns whether campaigns are traced and checked; most traces omit them.
+   * @param disks the contents of the disks; if omitted, they are not inspected.
    */
   constructor(size = 3, campaigns = false, disks?: SyncedRecords, groups: readonly GroupId[] = [group]) {
     const report = {
@@ -57,19 +57,19 @@ export class Trace {
     );
   }
 
-  /** From here on a leader may only count what followers told it by `match`, which most traces leave out. */
+  /** From here on a leader may only count followers' `match` events, which most traces omit. */
   get telling(): this {
     this.judges = this.checkers.all.filter(({ name }) => name !== "lawful-campaign");
     return this;
   }
 
-  /** Time goes by in which nothing happens. */
+  /** Advances time without any event. */
   wait(time: Micros): this {
     this.at += time;
     return this;
   }
 
-  /** The broken property, or "none". */
+  /** The violated property, or "none". */
   get verdict(): string {
     return this.violation?.checker ?? "none";
   }
@@ -111,12 +111,12 @@ export class Trace {
     return this.emit({ kind: "role", ...at(node), term, role, leader: "", lastIndex, reason });
   }
 
-  /** A lawful campaign in `term`: first the question, then the term. */
+  /** A valid campaign in `term`: first the pre-vote, then the new term. */
   campaign(node: number, term: number): this {
     return this.role(node, term - 1, "pre-candidate").role(node, term, "candidate");
   }
 
-  /** A lawful election: the voters' votes and the leader's role. */
+  /** A valid election: the voters' votes and the leader's role. */
   elect(leader: number, term: number, voters: readonly number[]): this {
     for (const voter of voters) this.lawfulVote(voter, term, leader);
     return this.role(leader, term, "leader");

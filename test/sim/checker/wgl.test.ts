@@ -33,7 +33,7 @@ describe("the search for a linearization", () => {
     expect(refused).to.be.within(100, 1_900);
   });
 
-  it("lets a call that never returned have done its work at any time since, or not at all", () => {
+  it("lets a call that never returned take effect at any later time, or not at all", () => {
     const write: TimedCall<RegisterCall> = {
       call: { op: "write", value: "1" },
       invokedAt: 0,
@@ -50,7 +50,7 @@ describe("the search for a linearization", () => {
     expect(linearizable(register, reads("1", "nil")).holds).to.equal(false);
   });
 
-  it("says that it does not know rather than fill the memory", () => {
+  it("returns unknown instead of exhausting memory", () => {
     const writes = [...Array(30).keys()].map((n): TimedCall<RegisterCall> => {
       return { call: { op: "write", value: String(n) }, invokedAt: 0, returnedAt: 9 };
     });
@@ -61,7 +61,7 @@ describe("the search for a linearization", () => {
     });
   });
 
-  it("finds the one wrong answer among 4,000 of 50 clients, and names its key", function () {
+  it("finds the one wrong response among 4,000 from 50 clients, and names its key", function () {
     this.timeout(60_000);
     const calls = storeHistory({ clients: 50, calls: 4_000, keys: 10 });
     expect(linearizable(keyValueModel, calls)).to.deep.equal({ holds: true });
@@ -103,7 +103,10 @@ function someOrder(left: readonly TimedCall<RegisterCall>[], state: string): boo
   });
 }
 
-/** Clients of a store that does everything right, each with one call at a time, which takes effect at some moment of its time. */
+/**
+ * A history of a correct store. Each client has one call at a time, which takes effect at some point in its
+ * interval.
+ */
 function storeHistory(size: { readonly clients: number; readonly calls: number; readonly keys: number }) {
   let drawn = 1;
   const draw = (below: number): number => {

@@ -17,7 +17,7 @@ describe("the recorder of a history", () => {
     expect(history.highestIndex).to.equal(4);
   });
 
-  it("takes a refusal as certain unless its advice says that the outcome is unknown", () => {
+  it("treats a refusal as definite unless its retry advice is unknown", () => {
     const history = recorder();
     const certain = history.append(1, 5, [7]);
     history.refused(certain, 6, new LogError("pending-full", "full"));
@@ -27,7 +27,7 @@ describe("the recorder of a history", () => {
     expect(open).to.include({ outcome: "unknown", returnedAt: Number.POSITIVE_INFINITY });
   });
 
-  it("keeps what a refused append was told, and what caused that", () => {
+  it("records a refused append's error code and its cause", () => {
     const history = recorder();
     const operation = history.append(1, 5, [7]);
     const cause = new LogError("sequence-too-old", "sequence 3");
@@ -35,7 +35,7 @@ describe("the recorder of a history", () => {
     expect(operation.refusal).to.deep.equal({ at: 6, codes: ["outcome-unknown", "sequence-too-old"] });
   });
 
-  it("keeps when a client was full, and until when", () => {
+  it("records when a client's queue was full, and until when", () => {
     const history = recorder();
     const full = { client: 1, at: 5, underWay: 6, room: 6 };
     const ended = history.queueFull(full);
@@ -44,7 +44,7 @@ describe("the recorder of a history", () => {
     expect(history.crowds).to.deep.equal([{ ...full, until: 9 }]);
   });
 
-  it("keeps a tail's answers with the keys of what they held", () => {
+  it("records a tail's responses with the keys of their entries", () => {
     const history = recorder();
     const tail = history.newTail();
     const entries = [{ index: 2, body: encodePayload(7, 40) }];

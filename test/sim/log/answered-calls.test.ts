@@ -50,7 +50,7 @@ function calls(trace: Trace): { readonly answers: AnsweredCalls; readonly bursts
 }
 
 describe("answered-calls", () => {
-  it("asks for much once every member follows the leader and has committed what it had", () => {
+  it("starts a burst of calls once every member follows the leader and has caught up", () => {
     const early = calls(led(false));
     expect(early.answers.begins(5 * second)).to.equal(false);
     expect(early.answers.overdue(10 * second)).to.equal(undefined);
@@ -60,7 +60,7 @@ describe("answered-calls", () => {
     expect(bursts()).to.equal(1);
   });
 
-  it("fails when a call made since then has no answer within its time", () => {
+  it("fails when a call made since then gets no response in time", () => {
     const late = calls(led(true)).answers;
     late.begins(7 * second);
     expect(late.overdue(10 * second)?.checker).to.equal("answered-calls");

@@ -17,14 +17,14 @@ import { calm, second, underWay } from "../support/calm.ts";
 const n0 = nodeId("n0");
 const n1 = nodeId("n1");
 
-describe("harm to a log on a disk", () => {
-  it("knows a node's log by its bytes: frames without a gap, proven but for the last", () => {
+describe("injected corruption of a log on disk", () => {
+  it("maps a node's log from its bytes: contiguous frames, all but the last proven synced", () => {
     const run = underWay(1);
     const group = run.groupNames[0];
     if (group === undefined) throw new Error("a run has a group");
     const read = (): LogMap => required(LogMap.of(run.cluster.diskOf(n0).tree, group), "the node has a log");
     let map = read();
-    // A log that rests for a moment proves its last frame too.
+    // A briefly idle log also proves that its last frame was synced.
     for (; map.frames.every((frame) => map.isProven(frame)); map = read()) run.advance(10);
     let next = 0;
     for (const frame of map.frames) {
@@ -40,7 +40,7 @@ describe("harm to a log on a disk", () => {
   });
 
   for (const kind of corruptionKinds) {
-    it(`of the kind ${kind} is done within the budget, and mended unless nobody needs it @slow`, () => {
+    it(`of kind ${kind} stays within the budget, and is repaired unless the data is not needed @slow`, () => {
       const run = underWay(2);
       const decay = required(run.cluster.decayOf(n0), "n0 votes");
       const harms = (node: typeof n0, count: number): number => {
@@ -67,7 +67,7 @@ describe("harm to a log on a disk", () => {
     });
   }
 
-  it("of the last batch of a log that was closed in good order is mended: its mark proves it", () => {
+  it("of the last batch of a cleanly closed log is repaired, because its sync marker covers it", () => {
     const run = underWay(3);
     const { cluster } = run;
     let stopped = false;
@@ -83,7 +83,7 @@ describe("harm to a log on a disk", () => {
     expect(cluster.isWhole(n1)).to.equal(true);
   });
 
-  it("that a cut had erased when the process ended is still missing, though nothing is rotten any more", () => {
+  it("that a truncation erased before a crash still counts as missing, although no corrupt byte remains", () => {
     const run = underWay(2);
     const { cluster } = run;
     expect(cluster.decayOf(n0)?.harm(n0, "header", 6)).to.equal(true);
@@ -99,7 +99,7 @@ describe("harm to a log on a disk", () => {
     expect(cluster.isWhole(n0)).to.equal(false);
   });
 
-  it("spares copies that wait for their header: nobody could tell that they were harmed", () => {
+  it("spares copies that are waiting for their header, where it would be undetectable", () => {
     const run = underWay(2);
     const { cluster } = run;
     expect(cluster.decayOf(n0)?.harm(n0, "header", 6)).to.equal(true);
@@ -123,7 +123,7 @@ describe("harm to a log on a disk", () => {
     expect(harmable).to.equal(false);
   });
 
-  it("of logs that were closed comes again and again, and nothing is lost @slow", () => {
+  it("of closed logs is injected repeatedly, and nothing is lost @slow", () => {
     const nemesis = (world: FaultControls): void =>
       corruptAfterShutdown(world, { min: second, max: 3 * second });
     const { faults, verdict } = runSeed({ ...calm, nemesis }, 4);
@@ -133,7 +133,7 @@ describe("harm to a log on a disk", () => {
   });
 
   for (const knob of ["disk.staleRead", "disk.misdirectedRead"] as const) {
-    it(`of a read (${knob}) shows in that read alone, within the budget, and is told`, () => {
+    it(`of a read (${knob}) affects only that read, stays within the budget, and is traced`, () => {
       const told: string[] = [];
       const run = new SimRun(calm, 4, {
         overrides: { "disk.staleRead": "0.0000001" },
@@ -163,7 +163,7 @@ describe("harm to a log on a disk", () => {
     });
   }
 
-  it("by a write that lands elsewhere brings no header back that a cut has replaced, for it would be a good one", () => {
+  it("by a misdirected write never restores a header that a truncation replaced, which would look valid", () => {
     const run = underWay(4);
     const decay = required(run.cluster.decayOf(n0), "n0 votes");
     const disk = run.cluster.diskOf(n0);
@@ -188,7 +188,7 @@ describe("harm to a log on a disk", () => {
     expect(isLost(new Uint8Array(batchHeaderBytes))).to.equal(true);
   });
 
-  it("that a disk hides for a while shows in every read until then, and the disk holds what it held", () => {
+  it("that is temporary affects every read until it ends, and leaves the disk's contents unchanged", () => {
     const told: string[] = [];
     const run = new SimRun(calm, 4, {
       listener: ({ event }) => {

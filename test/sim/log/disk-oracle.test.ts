@@ -3,8 +3,8 @@ import { nodeId } from "#core/base/brand";
 import { DiskOracle } from "#sim/log/disk-oracle";
 import { underWay } from "../support/calm.ts";
 
-describe("what the disks hold", () => {
-  it("is read from their bytes: each record with its term, and whether it waits for a sync", () => {
+describe("the disk oracle", () => {
+  it("reads each record's term from the disk's bytes, and whether it is waiting for a sync", () => {
     const run = underWay(1);
     const [group] = run.groupNames;
     if (group === undefined) throw new Error("a run has a group");

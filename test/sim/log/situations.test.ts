@@ -25,12 +25,12 @@ const first = noOp(emptyLogEnd, 1);
 const at = (node: number) => ({ node: nodeOf(node), group });
 
 describe("rare situations", () => {
-  it("are none in a calm election", () => {
+  it("do not occur in a fault-free election", () => {
     const trace = new Watched().elect(0, 1, [0, 1]).replicate([0, 1, 2], 1, first).commit(0, 1, 0, true);
     expect(trace.seen).to.deep.equal([]);
   });
 
-  it("tell a leader that cuts its own entries from any other follower", () => {
+  it("distinguish a former leader that truncates its own entries from any other follower", () => {
     const own = dataEntries(lastOf(first), 1, [1]);
     const led = (): Watched => new Watched().elect(0, 1, [0, 1]).replicate([0, 1, 2], 1, first);
     expect(led().append(0, 1, own).role(0, 2, "follower").truncate(0, 1).seen).to.deep.equal([
@@ -72,7 +72,7 @@ describe("rare situations", () => {
     expect(wiped.seen).to.deep.equal(["wiped-voter-back"]);
   });
 
-  it("are counted: a full leader, its no-op, a read-only leader that hands over", () => {
+  it("are counted: a full leader, its no-op, a read-only leader that transfers leadership", () => {
     const full = new Watched()
       .elect(0, 1, [0, 1])
       .emit({ kind: "intake", ...at(0), intake: "full", room: 0 });
@@ -85,7 +85,7 @@ describe("rare situations", () => {
     expect(readOnly.seen).to.deep.equal(["read-only-handed-over", "read-only-led"]);
   });
 
-  it("tell a full leader that hands over from a read-only and an open one", () => {
+  it("distinguish a transfer by a full leader from one by a read-only or writable leader", () => {
     const handedOver = (intake: Intake): string[] => {
       const trace = new Watched().elect(0, 1, [0, 1]).emit({ kind: "intake", ...at(0), intake, room: 0 });
       return trace.transfer(0, 1, 1, "done").seen;
@@ -99,7 +99,7 @@ describe("rare situations", () => {
     expect(yielded("full")).to.deep.equal(["full-yielded"]);
   });
 
-  it("are a refusal by a full majority when a majority of several is full, and not for one disk or one node", () => {
+  it("include a refusal by a full majority only when a majority of several nodes is full", () => {
     const refused = (size: number, full: readonly number[]): boolean => {
       const trace = new Watched(size).elect(0, 1, [0, 1].slice(0, size));
       for (const node of full) trace.emit({ kind: "intake", ...at(node), intake: "full", room: 0 });
@@ -113,7 +113,7 @@ describe("rare situations", () => {
     expect(refused(1, [0])).to.equal(false);
   });
 
-  it("tell damage that was cut from damage that was mended, and from a cut after or beside it", () => {
+  it("distinguish truncated corruption from repaired corruption, and from a later or unrelated truncation", () => {
     const entries = dataEntries(lastOf(first), 1, [1, 2, 3]);
     const damaged = (): Watched =>
       new Watched()

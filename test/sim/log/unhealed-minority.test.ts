@@ -15,7 +15,7 @@ const scenario: Scenario = {
   faults: { "operator.majorityFirst": 1 },
 };
 
-/** What the seed has left broken; "" when nothing is. */
+/** The faults that the seed leaves unhealed; "" if there are none. */
 function leftBroken({ decisions = [] }: RunResult): string {
   return String(decisions.find(({ kind }) => kind === "missing")?.value ?? "");
 }
@@ -27,7 +27,7 @@ describe("a majority that is healed first", () => {
   const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
   const results = (): string[] => seeds.map((seed) => leftBroken(run(seed)));
 
-  it("does without a minority, whatever that has, or with nodes that take no appends @slow", () => {
+  it("makes progress despite any faults of a minority, or despite read-only nodes @slow", () => {
     const all = results();
     for (const value of all.filter((one) => one !== "")) {
       const gone = value.split(", ").filter((one) => !one.endsWith("read-only"));
@@ -37,7 +37,7 @@ describe("a majority that is healed first", () => {
       expect(all.join(", "), ill).to.contain(ill);
   }).timeout(60_000);
 
-  it("is one decision, which can be replayed, edited and left out @slow", () => {
+  it("is one decision, which can be replayed, edited and removed @slow", () => {
     const replay = (value: string): RunResult => {
       const decisions: Decision[] = value === "" ? [] : [{ kind: "missing", key: "missing", value }];
       return run(3, { decisions });
@@ -49,7 +49,7 @@ describe("a majority that is healed first", () => {
     }
   });
 
-  it("fails where the others cannot do without those that are missing", () => {
+  it("fails when the remaining nodes are not a quorum", () => {
     const decisions: Decision[] = [
       { kind: "missing", key: "missing", value: "n0 down, n1 paused, n2 apart" },
     ];

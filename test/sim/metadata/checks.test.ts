@@ -11,7 +11,7 @@ import { WatchChecker, watchOf } from "#sim/metadata/watch-checker";
 import { WriteOrder } from "#sim/metadata/write-order";
 import type { ServiceWorld } from "#sim/service";
 
-describe("what clients of metadata servers compare", () => {
+describe("the consistency checks of metadata clients", () => {
   let now = 0;
   let found: string[] = [];
   const world = {
@@ -25,7 +25,7 @@ describe("what clients of metadata servers compare", () => {
     order = new WriteOrder(world);
   });
 
-  it("finds two writes in one place, and one placed before what was acknowledged", () => {
+  it("finds two writes with one zxid, and one ordered before an acknowledged write", () => {
     order.wrote("a", 5, 0);
     order.wrote("b", 6, 5);
     expect(found).to.deep.equal([]);
@@ -34,7 +34,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.deep.equal(["writes-are-linearizable", "writes-are-linearizable"]);
   });
 
-  it("finds a session that a server ends during its lease, and a lease that is renewed after the end", () => {
+  it("finds a session that a server expires during its lease, and a lease that is renewed after expiry", () => {
     const sessions = new Sessions(world, order);
     const lease = sessions.opened("a", 1n);
     sessions.renewed(lease, 100);
@@ -72,7 +72,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.deep.equal(["one-value-a-version"]);
   });
 
-  it("finds a write that was refused, and one that a connection left behind", () => {
+  it("finds a refused write that took effect, and one that took effect after a reconnect", () => {
     order.recordDeadline("late", 7);
     order.value("a", "/x", { version: 1, data: "late", zxid: 7 });
     expect(found).to.deep.equal([]);
@@ -82,7 +82,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.deep.equal(["what-is-refused-never-happens", "what-is-refused-never-happens"]);
   });
 
-  it("finds a watch that comes behind the new data, twice, or for nothing", () => {
+  it("finds a watch that fires after the new data was seen, twice, or without a change", () => {
     const what = watchOf("data", "/x");
     const event = { type: eventTypes.dataChanged, state: 3, path: "/x" };
     const watches = new WatchChecker("a", order);
@@ -103,7 +103,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.have.length(3).and.include("watches-come-first");
   });
 
-  it("finds an ephemeral znode that outlives its session, or ends before it", () => {
+  it("finds an ephemeral znode that outlives its session, or disappears before it ends", () => {
     const sessions = new Sessions(world, order);
     const lease = sessions.opened("a", 7n);
     sessions.joined(7n, 2);
@@ -122,7 +122,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.deep.equal(["ephemerals-last", "ephemerals-end"]);
   });
 
-  it("finds a session that ends before its time-out is over", () => {
+  it("finds a session that expires before its timeout", () => {
     const sessions = new Sessions(world, order);
     const lease = sessions.opened("a", 7n);
     lease.until = 100;
@@ -131,7 +131,7 @@ describe("what clients of metadata servers compare", () => {
     expect(found).to.deep.equal(["sessions-last"]);
   });
 
-  it("finds a sequential name that is given again, and one that is lost", () => {
+  it("finds a sequential name that is reused, and one that is lost", () => {
     const queue = new QueueNames(order);
     queue.add("a", "/q/q-0000000000", { zxid: 1, after: -1 });
     queue.add("a", "/q/q-0000000001", { zxid: 2, after: 0 });

@@ -16,7 +16,7 @@ function worldOf(seed: number, breakEvery: number): { world: World; ensemble: Si
 }
 
 describe("the simulated ensemble", () => {
-  it("loses answers of writes that took effect, and of some that did not, and nothing else", () => {
+  it("loses responses to writes that did and did not take effect, and nothing else", () => {
     const seen = { applied: 0, dropped: 0 };
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000 }), (seed) => {
@@ -45,7 +45,7 @@ describe("the simulated ensemble", () => {
     expect(seen.dropped, "lost on the way").to.be.above(10);
   });
 
-  it("ends the session of a client that is cut off, who finds out later, and not before its lease is over", () => {
+  it("expires a partitioned client's session only after its lease, and the client finds out later", () => {
     const { world, ensemble } = worldOf(1, 0);
     const process = world.process("c0");
     world.begin(process);

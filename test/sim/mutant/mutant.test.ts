@@ -23,14 +23,14 @@ describe("mutants", () => {
       expect(parsed({ file }), file).to.contain('"file"');
   });
 
-  it("are applied where their text stands exactly once, as plain text", () => {
+  it("are applied as plain text, only if their text occurs exactly once", () => {
     expect(applyMutant(good, "a x b")).to.equal("a $& b");
     expect(applyMutant(good, "a b")).to.equal(undefined);
     expect(applyMutant(good, "x x")).to.equal(undefined);
     expect(applyMutant({ ...good, find: "aba" }, "ababa")).to.equal(undefined);
   });
 
-  it("count as survivors when they were not found, invalid ones too", () => {
+  it("count as survivors when they are undetected or invalid", () => {
     const found = {
       name: "a",
       found: true,

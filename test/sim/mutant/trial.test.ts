@@ -36,7 +36,7 @@ describe("a mutant's trial", () => {
     expect(trial.runs).to.equal(12);
   });
 
-  it("takes twelve seeds of the mutant's own scenario for one of each other, and none twice", () => {
+  it("runs twelve seeds of the mutant's own scenario for every one of the others, and none twice", () => {
     const trial = new Trial(["a", "b", "c"], "b", 13);
     const runs = carryOut(trial, () => unnoticed);
     const ownFirst = Array.from({ length: 12 }, (_, n) => `b ${n + 1}`);
@@ -49,7 +49,7 @@ describe("a mutant's trial", () => {
     expect(new Set(runs).size).to.equal(78);
   });
 
-  it("knows no own scenario that is none", () => {
+  it("ignores an own scenario that is not in the list", () => {
     expect(carryOut(new Trial(["a"], "b", 1), () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
   });
 
@@ -70,14 +70,14 @@ describe("a mutant's trial", () => {
     });
   });
 
-  it("gives up a program that hangs three times, and calls none of it a detection", () => {
+  it("gives up on a program that hangs three times, and does not count that as a detection", () => {
     const trial = new Trial(["a"], undefined, 500);
     expect(carryOut(trial, () => hung)).to.have.length(3);
     expect(trial.givenUp).to.equal("hung");
     expect(trial.detection).to.equal(undefined);
   });
 
-  it("finds the same detection after as many runs, however many workers take runs and in whatever order they end", () => {
+  it("finds the same detection after the same number of runs, for any worker count and completion order", () => {
     void fc.assert(
       fc.property(
         fc.uniqueArray(fc.nat(39), { maxLength: 4 }),

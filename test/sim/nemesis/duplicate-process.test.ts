@@ -5,8 +5,8 @@ import { runSeed } from "#sim/run-seed";
 import { churningLoad } from "#sim/workload/loads";
 import { toyScenario } from "../support/toy.ts";
 
-describe("a second process by the name of a node", () => {
-  it("gets the disk that was lost only once the group counts on another one", () => {
+describe("a second process with a node's id", () => {
+  it("gets the lost disk only once the group relies on its replacement", () => {
     const node = nodeId("n1");
     const begun: boolean[] = [];
     const result = runSeed(

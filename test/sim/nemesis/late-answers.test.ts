@@ -5,7 +5,7 @@ import { runSeed } from "#sim/run-seed";
 import type { NodeCount, RunResult, Scenario } from "#sim/scenario";
 import { standardLoad } from "#sim/workload/loads";
 
-/** A sound cluster through nothing but one disturbance. */
+/** Runs a healthy cluster with a single kind of fault. */
 function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
   const scenario: Scenario = {
     name: "late",
@@ -20,8 +20,8 @@ function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
   return runSeed(scenario, 1);
 }
 
-describe("late answers and crowds", () => {
-  it("has leaders stand still while the answers to their heartbeats are on their way", () => {
+describe("late responses and session storms", () => {
+  it("pauses leaders while their heartbeat responses are in flight", () => {
     const { verdict, violation, faults, elections } = rehearse(
       { heldAnswers: { min: 2 * second, max: 4 * second } },
       3,
@@ -32,22 +32,22 @@ describe("late answers and crowds", () => {
     expect(elections).to.be.greaterThan(3);
   });
 
-  it("has an old leader lead again before the answers of its former term have come @slow", () => {
+  it("re-elects an old leader before the responses from its former term arrive @slow", () => {
     const { verdict, violation, faults } = rehearse(
       { formerAnswers: { min: 2 * second, max: 4 * second } },
       5,
     );
     expect(verdict, violation?.message).to.equal("pass");
-    // The last step of a plot: its entries are held up on their way to too many.
+    // The last step of the sequence: its entries are delayed on their way to too many followers.
     expect(faults["clog-bulk"]).to.be.greaterThan(0);
   });
 
-  it("leaves groups alone in which two are no minority", () => {
+  it("skips groups in which two nodes are not a minority", () => {
     const { faults } = rehearse({ formerAnswers: { min: 2 * second, max: 4 * second } }, 3);
     expect(faults).not.to.have.any.keys("cut", "clog-control", "crash");
   });
 
-  it("has more new clients come to a new leader than sessions are kept @slow", () => {
+  it("sends a new leader more new clients than its session limit @slow", () => {
     const { verdict, violation, faults, situations } = rehearse(
       { crowd: { min: 3 * second, max: 6 * second } },
       3,

@@ -42,13 +42,13 @@ describe("a nemesis plan", () => {
     }
   });
 
-  it("is printed as the mean distance between two of each disturbance", () => {
+  it("is printed as the mean interval of each fault", () => {
     const { settings } = rehearse({ crashNode: { min: 1 * second, max: 3 * second } });
     expect(settings["nemesis.crashNode"]).to.equal(2 * second);
     expect(settings["nemesis.pause"]).to.equal(0);
   });
 
-  it("obeys overrides: none of it, more of it, and what it does not name @slow", () => {
+  it("obeys overrides that disable a fault, make it more frequent, or add one @slow", () => {
     const plan: NemesisPlan = { crashNode: { min: 3 * second, max: 5 * second } };
     const often = crashes(rehearse(plan, { "nemesis.crashNode": "1s" }));
     expect(crashes(rehearse(plan))).to.be.within(6, 13);
@@ -57,7 +57,7 @@ describe("a nemesis plan", () => {
     expect(rehearse({}, { "nemesis.partition": "2s" }).faults["cut"]).to.be.greaterThan(10);
   });
 
-  it("leaves a disturbance out of a group that it has no part for, and counts the strikes of the others", () => {
+  it("skips a fault that does not apply to the group, and counts the injections of the others", () => {
     const plan: NemesisPlan = {
       partition: { min: 1 * second, max: 2 * second },
       crashNode: { min: 1 * second, max: 3 * second },
@@ -68,8 +68,8 @@ describe("a nemesis plan", () => {
     expect(struck(1)).to.deep.equal(["crashNode"]);
   });
 
-  it("does not take for a strike what only prepares one", () => {
-    // Toys cut no log, and have none that could rot.
+  it("does not count the preparation of a fault as an injection", () => {
+    // Toy nodes have no log to truncate or corrupt.
     const plan: NemesisPlan = {
       cutTail: { min: 1 * second, max: 2 * second },
       rot: { min: 1 * second, max: 2 * second },
@@ -77,14 +77,14 @@ describe("a nemesis plan", () => {
     expect(rehearse(plan).disturbances).to.deep.equal({});
   });
 
-  it("leaves transfers and clients that leave to the load, whose pace is a setting too @slow", () => {
+  it("leaves transfers and client churn to the workload, whose rate is a setting too @slow", () => {
     const asked = (overrides: Readonly<Record<string, string>>): number =>
       runSeed({ ...calm, duration: 20 * second, workload: churningLoad }, 1, { overrides }).elections;
     expect(asked({}), "leadership moves").to.be.greaterThan(2);
     expect(asked({ "load.transferEvery": "0" })).to.equal(1);
   });
 
-  it("lets a seed leave out what comes sometimes, and draws its pace", () => {
+  it("lets a seed disable an optional fault, and picks its interval", () => {
     const plan: NemesisPlan = { wipe: { about: 10 * second }, clog: { about: 10 * second } };
     const paces = Array.from({ length: 200 }, (_, seed) => drawIntervals(plan, new SeededRandom(seed)));
     const wipes = paces.map((pace) => pace["nemesis.wipe"] ?? -1);
@@ -97,7 +97,7 @@ describe("a nemesis plan", () => {
   });
 });
 
-describe("who leads, for a nemesis", () => {
+describe("the leader that a nemesis targets", () => {
   const led = (groups: number): Set<NodeId | undefined>[] => {
     const seen: Set<NodeId | undefined>[] = [];
     const nemesis = (world: FaultControls): void =>
@@ -112,7 +112,7 @@ describe("who leads, for a nemesis", () => {
     return seen;
   };
 
-  it("is the leader of a drawn group, where there are two @slow", () => {
+  it("is the leader of a random group when there are two @slow", () => {
     const seen = [1, 2, 3].flatMap(() => led(2));
     expect(Math.max(...seen.map(({ size }) => size))).to.equal(2);
     expect(Math.max(...led(1).map(({ size }) => size))).to.equal(1);

@@ -21,8 +21,8 @@ function bodies(): Application & { kept: Uint8Array[] } {
   return program;
 }
 
-describe("a program under watch", () => {
-  it("has carried out what its snapshot holds, and gets that alone", () => {
+describe("a monitored program", () => {
+  it("is credited with the commands in its snapshot, and receives only its own part of it", () => {
     const commands = new AppliedCommands({ fail: ({ message }) => expect.fail(message) } as never);
     const [first, second] = ["n0", "n1"] as NodeId[];
     const before = commands.watch(first as NodeId, bodies());

@@ -6,7 +6,7 @@ import type { RunViolation } from "#sim/scenario";
 
 const second = 1_000_000;
 
-/** What the first seed finds in a program that does so with each command. */
+/** The violation that the first seed finds in a program with this `apply`. */
 function found(apply: Application["apply"]): RunViolation | undefined {
   const application = (): Application => ({
     apply,
@@ -22,13 +22,13 @@ function found(apply: Application["apply"]): RunViolation | undefined {
 }
 
 describe("a program in the simulator", () => {
-  it("is found out when it draws, for then its nodes differ", () => {
+  it("is caught when it uses randomness, because its nodes diverge", () => {
     const dice = found(() => Uint8Array.of(Math.floor(Math.random() * 256)));
     expect(dice?.checker).to.equal("same-outcomes");
     expect(dice?.message).to.match(/^nodes disagree on the outcome of command \d+$/);
   }).timeout(60_000);
 
-  it("is named with the command at which it fails", () => {
+  it("is reported with the command on which it fails", () => {
     const fragile = found(({ body }) => {
       if ((body[0] as number) > 150) throw new RangeError("more than 150");
       return body;
@@ -37,7 +37,7 @@ describe("a program in the simulator", () => {
     expect(fragile?.explanation).to.contain("RangeError: more than 150");
   }).timeout(60_000);
 
-  it("passes when it does the same everywhere", () => {
+  it("passes when it is deterministic", () => {
     expect(found(({ body }) => body)).to.equal(undefined);
   }).timeout(60_000);
 });

@@ -9,7 +9,7 @@ import { StreamOracle } from "#sim/stream/stream-oracle";
 const record = (text: string, dlsn: Dlsn, txid = 1n): SeenRecord => ({ text, txid, dlsn });
 const at = (segment: number, entryId = 0, slot = 0): Dlsn => ({ segment, entryId, slot });
 
-describe("what is checked of a stream", () => {
+describe("the stream oracle", () => {
   /** @returns the checkers that found something. */
   const found = (tell: (truth: StreamOracle) => void): string[] => {
     const checkers: string[] = [];
@@ -20,7 +20,7 @@ describe("what is checked of a stream", () => {
     return checkers;
   };
 
-  it("is content with readers who all get what was acknowledged, in one order", () => {
+  it("passes readers that all receive the acknowledged records in the same order", () => {
     const checkers = found((truth) => {
       truth.ack("a#0", at(1), undefined);
       truth.ack("a#1", at(2), at(1));
@@ -31,7 +31,7 @@ describe("what is checked of a stream", () => {
     expect(checkers).to.deep.equal([]);
   });
 
-  it("finds lost, doubled, swapped and skipped records, and two owners", () => {
+  it("finds lost, duplicated, reordered and skipped records, and two owners", () => {
     const lost = found((truth) => truth.ack("a#0", at(1), undefined));
     const doubled = found((truth) => {
       truth.read(record("a#0", at(1)), undefined);
@@ -57,7 +57,7 @@ describe("what is checked of a stream", () => {
     expect(owners).to.deep.equal(["one-owner-acknowledges"]);
   });
 
-  it("finds records that were refused, and transaction ids that fall", () => {
+  it("finds records that were refused, and transaction ids that decrease", () => {
     const checkers = found((truth) => {
       truth.refuse("a#1");
       truth.read(record("a#0", at(1), 5n), undefined);

@@ -6,7 +6,7 @@ import type { CreateService, Role, ServiceWorld, SimService } from "#sim/service
 const millisecond = 1_000;
 const numberBytes = 8;
 const fileBytesMax = 1 << 20;
-/** Of four keepers: what three have synced is kept when one of them loses its disk. */
+/** Of four keepers: a number that three have synced survives the loss of one disk. */
 const enough = 3;
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -17,7 +17,9 @@ function hearing(events: Partial<ConnectionEvents>): ConnectionEvents {
   return { opened: ignore, frame: ignore, drained: ignore, closed: ignore, ...events };
 }
 
-/** Syncs each number that it is given, then says that it has it. Asked for `all` it gives every number that it has. */
+/**
+ * Syncs each number that it receives, then acknowledges it. On `all`, it returns every number that it has.
+ */
 function keeper(spec: NodeSpec, { disk, network }: MachinePorts, hasty: boolean): SimNode {
   const listen = (read: Uint8Array, keep: (at: number, line: Uint8Array, done: () => void) => void): void => {
     const numbers = decode(read).match(/\d+/g) ?? [];
@@ -60,13 +62,13 @@ function keeper(spec: NodeSpec, { disk, network }: MachinePorts, hasty: boolean)
   };
 }
 
-/** One client gives numbers to all keepers, and reads them back in the end. */
+/** One client sends numbers to all keepers, and reads them back at the end. */
 class Keepers implements SimService {
   readonly roles: { readonly keeper: Role };
   private readonly world: ServiceWorld;
   private readonly host: ReturnType<ServiceWorld["client"]>;
   private readonly connections = new Map<NodeId, Connection>();
-  /** Who has told that it keeps a number. */
+  /** The keepers that have acknowledged each number. */
   private readonly keptBy = new Map<string, Set<NodeId>>();
   private readonly readBack = new Map<NodeId, ReadonlySet<string>>();
   private ended = false;
@@ -134,7 +136,7 @@ class Keepers implements SimService {
   }
 }
 
-/** @param hasty a bug: keepers tell that they have a number before their disk has it. */
+/** @param hasty injects a bug: keepers acknowledge a number before it is on disk. */
 export function keepers({ hasty = false } = {}): CreateService {
   return (world) => new Keepers(world, (spec, ports) => keeper(spec, ports, hasty));
 }

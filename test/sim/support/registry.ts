@@ -5,7 +5,7 @@ import type { CreateService } from "#sim/service";
 
 const lookEvery = 200_000;
 
-/** Machines that do nothing but keep their names in shared metadata, for as long as they live. */
+/** Machines that only keep their names registered in shared metadata while they run. */
 export const registry: CreateService = ({ machines, world }) => {
   const ensemble = new SimEnsemble(world);
   const pathOf = ({ node }: MachineAddress): string => `/${node}`;

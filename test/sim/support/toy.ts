@@ -10,7 +10,10 @@ export interface ToyFault {
   readonly how: "assert" | "throw" | "spin";
 }
 
-/** Greets every peer now and then, writes what it hears to a file and syncs it: all the ports, and no protocol. */
+/**
+ * Periodically greets every peer, and writes and syncs what it receives to a file. Uses all the ports,
+ * without a protocol.
+ */
 class ToyNode implements SimNode {
   private readonly spec: NodeSpec;
   private readonly ports: NodePorts;
@@ -85,7 +88,7 @@ export function toyNodes(fault?: ToyFault): CreateNode {
   return (spec, ports) => new ToyNode(spec, ports, fault);
 }
 
-/** Asks nothing and reads nothing back. */
+/** A workload that sends no requests and reads nothing back. */
 export function noLoad(world: WorkloadWorld): WorkloadPort {
   return {
     start: () => undefined,
@@ -97,7 +100,7 @@ export function noLoad(world: WorkloadWorld): WorkloadPort {
   };
 }
 
-/** Toys come to no log, so liveness is not asked of them unless a test wants it. */
+/** Toy nodes have no log, so liveness is not checked unless a test asks for it. */
 export const toyScenario: Scenario = {
   name: "toy",
   summary: "toys greet each other",

@@ -56,7 +56,7 @@ describe("simulated clock", () => {
     expect(at).to.equal(5_000 + Math.ceil(5_000 / 1.1));
   });
 
-  it("after a pause delivers the input that came meanwhile before the timers that fell due", () => {
+  it("after a pause delivers pending input before the timers that became due", () => {
     const { world, process, clock } = clockWith(0);
     const order: string[] = [];
     clock.at(1_100, () => order.push(`timer at ${world.scheduler.now}`));
@@ -72,7 +72,7 @@ describe("simulated clock", () => {
     expect(order).to.deep.equal(["heartbeat", "earlier timer at 1000", "timer at 1000"]);
   });
 
-  it("fires nothing for a process that is gone", () => {
+  it("fires nothing for a process that has exited", () => {
     const { world, process, clock } = clockWith(0);
     clock.at(1_100, () => expect.fail("its life is over"));
     clock.soon(() => expect.fail("its life is over"));

@@ -7,7 +7,7 @@ import { RandomStream } from "#sim/world/random";
 
 const slabBytes = 1 << 20;
 
-/** Bytes that never come again. */
+/** Bytes that never repeat. */
 function noise(key: number, length: number): Uint8Array {
   const stream = new RandomStream(key, 1, 2, 3);
   return Uint8Array.from({ length }, (_, i) => stream.draw(i));
@@ -19,14 +19,14 @@ function read(contents: Contents, list: number, length: number): Uint8Array {
   return bytes;
 }
 
-/** Makes so much else that whatever was made before has packed itself. */
+/** Creates enough other data that everything created earlier has been packed. */
 function passTime(contents: Contents): void {
   const nothing: Packable = { pack: () => undefined };
   for (let n = 0; n < 512; n++) contents.touched(nothing);
 }
 
 describe("sim: contents", () => {
-  it("gives back what was stored, any part of it @slow", () => {
+  it("returns any range of what was stored @slow", () => {
     const part = fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 3_000 }),
       fc.integer({ min: 1, max: 20_000 }).map((length) => new Uint8Array(length)),
@@ -56,7 +56,7 @@ describe("sim: contents", () => {
     );
   });
 
-  it("keeps the same bytes once, wherever they stand", () => {
+  it("stores identical bytes once, whatever their offset", () => {
     const contents = new Contents();
     const records = noise(1, 40_000);
     const stored: { readonly list: number; readonly bytes: Uint8Array }[] = [];
@@ -71,7 +71,7 @@ describe("sim: contents", () => {
     for (const { list, bytes } of stored) expect(read(contents, list, chunkBytes)).to.deep.equal(bytes);
   });
 
-  it("finds them without being told where they begin", () => {
+  it("finds duplicates without a hint of where they begin", () => {
     const contents = new Contents();
     const records = noise(2, 60_000);
     for (let disk = 0; disk < 100; disk++) {
@@ -84,7 +84,7 @@ describe("sim: contents", () => {
 });
 
 describe("sim: chunks", () => {
-  it("lends views that later changes do not show in", () => {
+  it("returns views that later changes do not affect", () => {
     const chunks = new Chunks(new Contents());
     chunks.writable(0).set(noise(3, 8_000));
     const view = chunks.view(0, 8_000);
@@ -93,7 +93,7 @@ describe("sim: chunks", () => {
     expect(chunks.view(0, 8_000)).to.deep.equal(new Uint8Array(8_000).fill(1));
   });
 
-  it("packs what was not touched for long, and unpacks it for a change", () => {
+  it("packs chunks that have long been untouched, and unpacks them for a write", () => {
     const contents = new Contents();
     const chunks = new Chunks(contents);
     const expected = new Uint8Array(2 * chunkBytes);

@@ -7,7 +7,7 @@ import { DiskWorld, SimDisk } from "#sim/world/disk";
 import type { SimFile } from "#sim/world/sim-file";
 import { World } from "#sim/world/world";
 
-/** A disk that is driven by hand: `settle` completes everything, `powerLoss` and `kill` end the process. */
+/** A disk that the test drives: `settle` completes everything, `powerLoss` and `kill` end the process. */
 class Bench {
   readonly world: World;
   readonly diskWorld: DiskWorld;
@@ -26,7 +26,7 @@ class Bench {
     this.world.scheduler.run(this.world.scheduler.now + 60_000_000);
   }
 
-  /** Runs the call to its end. */
+  /** Runs the call to completion. */
   call<T>(submit: (done: (error: Error | undefined, value: T) => void) => void): T {
     let outcome: { readonly error: Error | undefined; readonly value: T } | undefined;
     submit((error, value) => {
@@ -66,7 +66,7 @@ const sector = 512;
 const filled = (value: number, count: number): Uint8Array => new Uint8Array(count * sector).fill(value);
 
 describe("simulated disk", () => {
-  it("after a power loss holds in each sector what was synced or something written since, each by itself", () => {
+  it("after a power loss holds in each sector, independently, the synced value or a later one", () => {
     const step = fc.oneof(
       {
         weight: 4,
@@ -85,7 +85,7 @@ describe("simulated disk", () => {
         const file = bench.create("a");
         bench.call<void>((done) => file.write(0, [filled(255, sectors)], done));
         bench.call<void>((done) => file.sync(done));
-        // By sector: every value it may hold, the certain one first.
+        // For each sector, every value that it may hold, the durable one first.
         const legal = Array.from({ length: sectors }, () => [{ value: 255, completed: true }]);
         let value = 0;
         for (const next of steps) {
@@ -102,7 +102,8 @@ describe("simulated disk", () => {
               for (const write of writes) write.completed = true;
             });
           } else {
-            // What was completed at the submission is certain at the completion, unless something later is.
+            // Writes completed before the sync was submitted are durable once it completes, unless a later
+            // one already is.
             const covered = legal.map((values) => values.findLastIndex(({ completed }) => completed));
             const certain = legal.map((values, i) => values[covered[i] as number]);
             file.sync(() => {
@@ -141,7 +142,7 @@ describe("simulated disk", () => {
     expect([...kinds].sort()).to.deep.equal(["kept", "lost", "torn"]);
   });
 
-  it("does not cover by a sync what had not completed when the sync was submitted", () => {
+  it("does not sync writes that had not completed when the sync was submitted", () => {
     const bench = new Bench(1, { "disk.survive": 0 });
     const file = bench.create("a");
     file.write(0, [filled(1, 1)], () => undefined);
@@ -151,7 +152,7 @@ describe("simulated disk", () => {
     expect(bench.content("a").length).to.equal(0);
   });
 
-  it("makes durable by a synced write what it wrote, and nothing else of the file", () => {
+  it("makes only a synced write's own bytes durable, not the rest of the file", () => {
     const bench = new Bench(1, { "disk.survive": 0 });
     const file = bench.create("a");
     bench.call<void>((done) => file.write(0, [filled(1, 4)], done));
@@ -188,7 +189,7 @@ describe("simulated disk", () => {
     expect([...new Set(bench.content("a"))]).to.deep.equal([1]);
   });
 
-  it("undoes names whose directory was not synced, each by itself, and keeps those that were", () => {
+  it("independently undoes name changes whose directory was not synced, and keeps those that were", () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const bench = new Bench(seed);
@@ -220,7 +221,7 @@ describe("simulated disk", () => {
     expect(bench.names("d")).to.deep.equal(["e"]);
   });
 
-  it("calls nothing back once the process is gone, and gives its locks to the next", () => {
+  it("runs no callback after the process has exited, and releases its locks", () => {
     const bench = new Bench(1);
     bench.call((done) => bench.disk.lock(".", done));
     const file = bench.create("a");
@@ -257,7 +258,7 @@ describe("simulated disk", () => {
     expect(bench.content("a").length).to.equal(1_000);
   });
 
-  it("tells a process of the fault that the trace told of, on a full disk too", () => {
+  it("returns the error that the trace recorded, even on a full disk", () => {
     const bench = new Bench(1, { "disk.capacityBytes": 1_000 });
     const file = bench.create("a");
     bench.world.settings["disk.writeError"] = 1;
@@ -279,7 +280,7 @@ describe("simulated disk", () => {
     ).to.be.greaterThan(0);
   });
 
-  it("fails the kind of operation that a knob names, or the next one by order, and tells when it is heard of", () => {
+  it("fails the kind of operation that a knob names, or the next one on demand, and traces it on delivery", () => {
     const bench = new Bench(1);
     const file = bench.create("a");
     const told: string[] = [];
@@ -304,7 +305,7 @@ describe("simulated disk", () => {
     expect(told).to.deep.equal(["read a", "write a", "sync a", "sync a"]);
   });
 
-  it("takes the failure to open a file again for that of a read, since nothing is written", () => {
+  it("treats a failure to reopen a file as a read error, since nothing is written", () => {
     const bench = new Bench(1);
     const file = bench.create("a.new");
     bench.call<void>((done) => bench.disk.rename("a.new", "a", done));
@@ -317,7 +318,7 @@ describe("simulated disk", () => {
     expect(open).to.not.throw();
   });
 
-  it("stalls, with all that is behind it", () => {
+  it("stalls, along with all later operations", () => {
     const bench = new Bench(1, { "disk.stallMax": 5_000_000 });
     const file = bench.create("a");
     const { scheduler } = bench.world;
@@ -332,7 +333,7 @@ describe("simulated disk", () => {
     expect(Math.min(...ended)).to.be.greaterThan(begun + 10_000);
   });
 
-  it("knows which bytes rotted until a write over them is synced, through power losses", () => {
+  it("tracks corrupt bytes across power losses until a write over them is synced", () => {
     const bench = new Bench(1, { "disk.survive": 0 });
     const file = bench.create("a");
     const kept = bench.diskWorld.tree.find("a") as SimFile;
@@ -358,7 +359,7 @@ describe("simulated disk", () => {
     expect(bench.content("a")[511]).to.equal(1);
   });
 
-  it("keeps a preallocated file of zeros for nothing", () => {
+  it("stores a preallocated file of zeros at no cost", () => {
     const bench = new Bench(1);
     const file = bench.create("a");
     const zeros = new Uint8Array(1 << 20);

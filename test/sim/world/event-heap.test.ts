@@ -18,7 +18,7 @@ const steps = fc.array(
 );
 
 describe("event heap", () => {
-  it("gives values in the order of time, then of order, and never a cancelled one", () => {
+  it("returns values by time, then by sequence number, and never a cancelled one", () => {
     fc.assert(
       fc.property(steps, (list) => {
         const heap = new EventHeap<Waiting>();
@@ -46,7 +46,7 @@ describe("event heap", () => {
             Math.min(Number.POSITIVE_INFINITY, ...model.map(({ time }) => time)),
           );
         }
-        // A stale handle never touches the value that took its slot.
+        // A stale handle never affects the value that reused its slot.
         for (const handle of gone) expect(heap.cancel(handle)).to.equal(false);
         model = model.sort((a, b) => a.time - b.time || a.order - b.order);
         expect(model.map(() => heap.pop()?.order)).to.deep.equal(model.map((value) => value.order));

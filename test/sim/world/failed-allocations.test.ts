@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { FailedAllocations } from "#sim/world/failed-allocations";
 
-describe("room that a disk refused", () => {
-  it("is known to its process once that has taken the file back, until the disk has room again", () => {
+describe("a failed disk allocation", () => {
+  it("is known to its process once it has removed the file, until space is freed", () => {
     const refused = new FailedAllocations();
     const known: boolean[] = [];
     const look = (): unknown => known.push(refused.isKnown("log/7"));

@@ -86,7 +86,7 @@ class Wire {
 const second = 1_000_000;
 
 describe("simulated network", () => {
-  it("delivers a stream in order and once through cuts, clogs, stalls and late frames, or breaks it", () => {
+  it("delivers a stream once and in order despite partitions, clogs, stalls and late frames, or breaks it", () => {
     const action = fc.constantFrom("send", "send", "send", "cut", "heal", "clog", "pass", "pass");
     fc.assert(
       fc.property(fc.nat(), fc.array(action, { maxLength: 120 }), (seed, actions) => {
@@ -118,7 +118,7 @@ describe("simulated network", () => {
     );
   });
 
-  it("holds up the frames of one service, and no others", () => {
+  it("delays the frames of one service, and no others", () => {
     const wire = new Wire();
     const [control, bulk] = [wire.connected("peer-control"), wire.connected("peer-bulk")];
     const { network, scheduler } = wire.world;
@@ -134,7 +134,7 @@ describe("simulated network", () => {
     expect(bulk.far.frames).to.deep.equal([2, 1]);
   });
 
-  it("resets a stream at a lost frame, and tells both ends", () => {
+  it("resets a stream when a frame is lost, and notifies both ends", () => {
     const wire = new Wire();
     const { near, far } = wire.connected("client");
     wire.world.settings["network.loss"] = 1;
@@ -145,7 +145,7 @@ describe("simulated network", () => {
     expect(wire.world.faults.get("loss")).to.equal(1);
   });
 
-  it("resets a connection between nodes by chance, and tells both ends", () => {
+  it("randomly resets a connection between nodes, and notifies both ends", () => {
     const wire = new Wire();
     const { near, far } = wire.connected("peer-bulk");
     wire.world.settings["network.reset"] = 1;
@@ -156,7 +156,7 @@ describe("simulated network", () => {
     expect(wire.world.faults.get("reset")).to.equal(1);
   });
 
-  it("loses, doubles and reorders datagrams without breaking their connection", () => {
+  it("loses, duplicates and reorders datagrams without breaking their connection", () => {
     const wire = new Wire({ "network.loss": 0.1, "network.duplicate": 0.1, "network.slow": 0.2 });
     const { near, far } = wire.connected("peer-bulk");
     for (let i = 0; i < 200; i++) {
@@ -172,7 +172,7 @@ describe("simulated network", () => {
     expect(near.connection.queuedBytes()).to.equal(0);
   });
 
-  it("cuts one way only, and both when both ways are cut", () => {
+  it("blocks only the partitioned direction", () => {
     const wire = new Wire();
     const { near, far } = wire.connected("peer-control");
     wire.cut();
@@ -186,7 +186,7 @@ describe("simulated network", () => {
     expect(far.frames).to.deep.equal([3]);
   });
 
-  it("ends a connection by timeout after long silence, and the other end by reset when it speaks again", () => {
+  it("times out a connection after long silence, and resets the other end when it sends again", () => {
     const wire = new Wire({ "network.timeout": 2 * second });
     const { near, far } = wire.connected("peer-control");
     wire.cut();
@@ -220,7 +220,7 @@ describe("simulated network", () => {
     expect(again.opened).to.equal(true);
   });
 
-  it("tells nobody of a power loss: frames vanish until the machine is back and resets them", () => {
+  it("gives no notice of a power loss: frames vanish until the machine is back and resets the connection", () => {
     const wire = new Wire({ "network.timeout": 5 * second });
     const { near } = wire.connected("client");
     wire.server.up = false;
@@ -252,7 +252,7 @@ describe("simulated network", () => {
     expect(wire.world.faults.get("half-open")).to.equal(1);
   });
 
-  it("refuses a dial by chance", () => {
+  it("randomly refuses a dial", () => {
     const wire = new Wire({ "network.refuse": 1 });
     const near = wire.dial("client");
     wire.run(100_000);
@@ -260,7 +260,7 @@ describe("simulated network", () => {
     expect(wire.accepted).to.have.length(0);
   });
 
-  it("holds what comes for a paused process, and loses none of it", () => {
+  it("buffers frames for a paused process, and loses none", () => {
     const wire = new Wire();
     const { near, far } = wire.connected("client");
     wire.server.paused = true;
@@ -274,7 +274,7 @@ describe("simulated network", () => {
     expect(far.frames).to.deep.equal([0, 1, 2, 3, 4]);
   });
 
-  it("bounds what is under way in bytes and in frames", () => {
+  it("limits the bytes and frames in flight", () => {
     const wire = new Wire({ "network.bufferBytes": 1_000, "network.bufferFrames": 5 });
     const told: string[] = [];
     wire.world.network.queueFull = (host, service) => {

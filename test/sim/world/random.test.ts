@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { ProcessRandom, SeededRandom } from "#sim/world/random";
 
 describe("seeded random", () => {
-  it("gives one number for one (seed, stream, key), whatever was drawn before", () => {
+  it("returns the same number for the same (seed, stream, key), regardless of earlier draws", () => {
     fc.assert(
       fc.property(
         fc.nat(),
@@ -22,7 +22,7 @@ describe("seeded random", () => {
     );
   });
 
-  it("means the same in every version: numbers of a few streams are pinned", () => {
+  it("is stable across versions: the numbers of a few streams are pinned", () => {
     const random = new SeededRandom(42);
     const drawn = [
       random.draw("topology", 0),
@@ -32,7 +32,7 @@ describe("seeded random", () => {
     expect(drawn).to.deep.equal([4212002509, 1087806254, 4285858971]);
   });
 
-  it("tells seeds, streams and keys apart, above 2^32 too", () => {
+  it("distinguishes seeds, streams and keys, including those above 2^32", () => {
     const seen = new Set<number>();
     for (const seed of [1, 2]) {
       for (const stream of ["a", "b"]) {
@@ -42,11 +42,11 @@ describe("seeded random", () => {
         }
       }
     }
-    // Two of 4,000 draws of 32 bits are equal once in about 500 times.
+    // Among 4,000 draws of 32 bits, a collision occurs in about one run in 500.
     expect(seen.size).to.be.greaterThan(3_990);
   });
 
-  it("is even: every sixteenth of the range is drawn about equally often, from consecutive keys", () => {
+  it("is uniform: consecutive keys hit every sixteenth of the range about equally often", () => {
     const stream = new SeededRandom(7).stream("even");
     const buckets = new Array<number>(16).fill(0);
     for (let key = 0; key < 32_000; key++) {

@@ -11,7 +11,7 @@ function started(id = "n0", index = 0): SimProcess {
 }
 
 describe("scheduler", () => {
-  it("carries out events of one instant in the order input, ends of batches, timers, each in order of scheduling", () => {
+  it("runs simultaneous events in the order input, batch ends, timers, each in scheduling order", () => {
     const scheduler = new Scheduler(new TraceHash());
     const order: string[] = [];
     const add = (turn: number, name: string): void => {
@@ -30,7 +30,7 @@ describe("scheduler", () => {
     expect(scheduler.now).to.equal(10);
   });
 
-  it("drops what completes for an earlier life of a process", () => {
+  it("drops completions from before a process restarted", () => {
     const scheduler = new Scheduler(new TraceHash());
     const process = started();
     const seen: string[] = [];
@@ -48,7 +48,7 @@ describe("scheduler", () => {
     expect(scheduler.events).to.equal(1);
   });
 
-  it("holds back what comes for a paused process", () => {
+  it("holds back events for a paused process", () => {
     const scheduler = new Scheduler(new TraceHash());
     const process = started();
     process.paused = true;
@@ -61,7 +61,7 @@ describe("scheduler", () => {
     expect(scheduler.events).to.equal(0);
   });
 
-  it("runs in slices without a difference to the hash", () => {
+  it("runs in slices without changing the hash", () => {
     const runIn = (slice: number): string => {
       const hash = new TraceHash();
       const scheduler = new Scheduler(hash);
@@ -79,7 +79,7 @@ describe("scheduler", () => {
     expect(runIn(7)).to.equal(runIn(1));
   });
 
-  it("notices that time stands still", () => {
+  it("detects that time has stopped advancing", () => {
     const scheduler = new Scheduler(new TraceHash());
     const again = (): void => {
       scheduler.call(scheduler.now, again);
@@ -132,7 +132,7 @@ describe("trace hash", () => {
     expect(seen.size).to.equal(3 + 12);
   });
 
-  it("tells times above 2^32 apart", () => {
+  it("distinguishes times above 2^32", () => {
     expect(hashOf([[2 ** 33, 0, 1, 0]])).to.not.equal(hashOf([[2 ** 34, 0, 1, 0]]));
   });
 });

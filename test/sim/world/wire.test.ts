@@ -71,7 +71,7 @@ function frameOf(number: number, bytes = 4): Uint8Array {
   return frame;
 }
 
-/** Lets faults and requests happen in turn. @returns what the client saw. */
+/** Interleaves faults and requests. @returns what the client saw. */
 function rehearse(seed: number, actions: readonly string[]) {
   const faults = { "network.slow": 0.3, "network.stall": 0.1, "network.stallMax": 20_000 };
   const echo = new EchoWorld({ ...faults, "network.reset": 0.002, "network.bufferBytes": 20_000 }, seed);
@@ -106,7 +106,7 @@ const actions = fc.array(
 );
 
 describe("simulated foreign protocols", () => {
-  it("answer every frame in order and once through cuts, clogs, stalls and pauses, or break", () => {
+  it("answer every frame once and in order despite partitions, clogs, stalls and pauses, or break", () => {
     let whole = 0;
     let broken = 0;
     fc.assert(
@@ -131,7 +131,7 @@ describe("simulated foreign protocols", () => {
     expect(rehearse(8, list).hash).to.not.equal(rehearse(7, list).hash);
   });
 
-  it("tell the client of a killed server at once, and of one without power by its silence", () => {
+  it("notify the client of a killed server immediately, and of a power loss only by a timeout", () => {
     const killed = new EchoWorld();
     const told = killed.dial();
     killed.die("kill");
@@ -147,7 +147,7 @@ describe("simulated foreign protocols", () => {
     expect(silent.closes).to.deep.equal(["timeout"]);
   });
 
-  it("notice that a server lost power which had stopped reading", () => {
+  it("detect the power loss of a server that had stopped reading", () => {
     const echo = new EchoWorld();
     const { connection, closes } = echo.dial();
     echo.accepted[0]?.connection.pause();

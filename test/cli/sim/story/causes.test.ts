@@ -33,8 +33,8 @@ function causes(from: number, to: number, ...events: readonly Event[]): string {
   return text.replaceAll("\u00a0", " ");
 }
 
-describe("why appends stood still", () => {
-  it("follows the leaders and the gravest that befell each", () => {
+describe("the causes of an append stall", () => {
+  it("lists the leaders and the most serious fault of each", () => {
     const text = causes(
       10,
       14,
@@ -49,7 +49,7 @@ describe("why appends stood still", () => {
     expect(text).to.equal("n0 loses power; n1 leads and is paused; n2 leads");
   });
 
-  it("knows what had begun before and was not over", () => {
+  it("includes what began earlier and was still in progress", () => {
     const handsOver: TraceEvent = {
       ...{ kind: "transfer", node: nodeId("n0"), group, term: 1, to: nodeId("n1"), change: "begun" },
     };
@@ -62,7 +62,7 @@ describe("why appends stood still", () => {
     expect(causes(10, 11, [1, leads("n0", 1)], ...over)).to.equal("n0 leads throughout");
   });
 
-  it("leaves out what befell others, and says when too few nodes ran", () => {
+  it("omits other nodes' faults, and reports when too few nodes were up", () => {
     const one: readonly Event[] = [
       [1, leads("n0", 1)],
       [10, fault("n1", "crash", "kill")],
@@ -73,8 +73,8 @@ describe("why appends stood still", () => {
   });
 });
 
-describe("what broke", () => {
-  it("counts links that are cut or held up at one moment once", () => {
+describe("the fault summary", () => {
+  it("counts links that are partitioned or delayed at the same moment once", () => {
     const events = [
       fault("", "cut", "n0>n1,n2"),
       fault("", "cut", "n1,n2>n0"),

@@ -82,14 +82,14 @@ describe("the properties", () => {
   it("have a sentence for every checker that can fail", () => {
     const topology = { nodes: [nodeId("n0")], groups: [group] };
     const disks = { recordAt: () => undefined } as unknown as Parameters<typeof allCheckers>[2];
-    // Those without a report judge nothing: they gather what others ask.
+    // Those without a report check nothing: they only collect data for other checkers.
     const judges = allCheckers({ fail: () => {} }, topology, disks).all.filter((one) => "report" in one);
     expect(judges.length).to.be.greaterThan(25);
     const missing = judges.map(({ name }) => name).filter((name) => properties[name] === undefined);
     expect(missing).to.deep.equal([]);
   });
 
-  it("know assertions that core has", () => {
+  it("refer only to assertions that exist in core", () => {
     const core = sourcesUnder("src/core", (name) => name.endsWith(".ts")).map(({ text }) => text);
     const gone = Object.keys(assertedProperties).filter(
       (one) => !core.some((text) => text.includes(`"${one}"`)),

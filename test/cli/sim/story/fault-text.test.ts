@@ -17,8 +17,8 @@ function told(...events: readonly TraceEvent[]): string[] {
   ).map(({ text }) => text);
 }
 
-describe("the words for faults", () => {
-  it("make one sentence of equal faults at one moment", () => {
+describe("fault descriptions", () => {
+  it("merge equal simultaneous faults into one sentence", () => {
     expect(
       told(
         fault("n0", "clog-control", "n1>n4 until 51000000"),
@@ -33,7 +33,7 @@ describe("the words for faults", () => {
     ]);
   });
 
-  it("keep apart what differs in time or kind", () => {
+  it("keep faults separate that differ in time or kind", () => {
     expect(
       told(
         fault("n0", "clog", "n0>n1 until 1500000"),
@@ -47,7 +47,7 @@ describe("the words for faults", () => {
     ]);
   });
 
-  it("say who is cut off when both directions are cut, and which way when one is", () => {
+  it("name the isolated side of a two-way partition, and the direction of a one-way partition", () => {
     expect(told(fault("", "cut", "n0,n1>n2"), fault("", "cut", "n2>n0,n1"))).to.deep.equal([
       "n2 is partitioned from n0 and n1",
     ]);
@@ -57,7 +57,7 @@ describe("the words for faults", () => {
     ]);
   });
 
-  it("name all nodes once when every link among them is held up", () => {
+  it("name all nodes once when every link among them is delayed", () => {
     const ways = ["n0>n1", "n0>n2", "n1>n0", "n1>n2", "n2>n0", "n2>n1"];
     expect(told(...ways.map((way) => fault("n0", "clog", `${way} until 9000000`)))).to.deep.equal([
       "links among n0, n1 and n2 are delayed until 9.0 s",

@@ -8,23 +8,23 @@ function append(invokedAt: number, returnedAt: number, outcome: Outcome = "ok"):
   return { kind: "append", client: 0, invokedAt, returnedAt, outcome, keys: [], indexes: [] };
 }
 
-describe("how long appends stood still", () => {
+describe("the duration of an append stall", () => {
   it("counts from the last acknowledgement while a client waited", () => {
     const operations = [append(0, 10), append(5, 500)];
     expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 10, to: 500 }]);
   });
 
-  it("does not count a time in which no client asked for anything", () => {
+  it("excludes time in which no client had a request pending", () => {
     const operations = [append(0, 10), append(400, 500)];
     expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 400, to: 500 }]);
   });
 
-  it("counts a wait for calls that came to nothing", () => {
+  it("includes waiting for calls that never succeeded", () => {
     const operations = [append(0, 10), append(50, Number.POSITIVE_INFINITY, "unknown"), append(400, 500)];
     expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 50, to: 500 }]);
   });
 
-  it("makes one of two long ones with a single acknowledgement between them", () => {
+  it("merges two long stalls separated by a single acknowledgement", () => {
     const all = [
       { group, from: 0, to: 200_000 },
       { group, from: 200_000, to: 400_000 },

@@ -62,8 +62,8 @@ function linesOf(
   return story.lines(result, [{ group, operations }]);
 }
 
-describe("the story of a run", () => {
-  it("reports who led, what broke and how long appends stood still, a line each", () => {
+describe("the timeline of a run", () => {
+  it("reports leaders, faults and append stalls, one line each", () => {
     const lines = linesOf(
       [
         [0.5, leads("n0", 1)],
@@ -82,7 +82,7 @@ describe("the story of a run", () => {
     ]);
   });
 
-  it("leaves out campaigns that led to a leader", () => {
+  it("omits campaigns that elected a leader", () => {
     const candidate: TraceEvent = { ...leads("n0", 1), role: "candidate" } as TraceEvent;
     expect(
       linesOf([
@@ -92,7 +92,7 @@ describe("the story of a run", () => {
     ).to.have.length(1);
   });
 
-  it("says once what the end of the faults is made of", () => {
+  it("describes the end of the faults once, without its individual events", () => {
     const lines = linesOf([
       [60, fault("", "missing", "n1 full, n2 down")],
       [60, fault("n1", "full-disk", "512")],
@@ -105,7 +105,7 @@ describe("the story of a run", () => {
     ]);
   });
 
-  it("fits one screen of 80 columns however much happened, and names the causes of the longest standstills", () => {
+  it("fits one 80-column screen however much happened, and names the causes of the longest stalls", () => {
     const events: [number, TraceEvent][] = [];
     const operations: AppendOperation[] = [acked(0.1, 0.2)];
     for (let i = 0; i < 55; i++) {

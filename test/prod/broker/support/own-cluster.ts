@@ -20,7 +20,9 @@ export const messagingService = loadService("rocketmq", "apache.rocketmq.v2.Mess
   oneofs: true,
 });
 
-/** A name server, a broker with the topics `t` and `other`, and a gRPC endpoint in this process, on free ports. */
+/**
+ * A name server, a broker with the topics `t` and `other`, and a gRPC proxy in this process, on free ports.
+ */
 export class OwnCluster {
   readonly broker: OwnBroker = new OwnBroker();
   readonly contained: unknown[] = [];
@@ -38,7 +40,7 @@ export class OwnCluster {
     const names = new NameService();
     addresses.names = await this.listen(remotingProtocol, (connection) => names.accept(connection));
     addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
-    // Long polls pass quickly.
+    // Makes long polls expire quickly.
     const ticks = setInterval(() => broker.clock.pass(200_000), 1);
     const registrar = new RemotingClient(tls);
     const endpoint = new GrpcProxy([addresses.names], tls, (error) => void this.contained.push(error));

@@ -6,7 +6,7 @@ const asked = (exists: (path: string, done: (error: Error | undefined) => void) 
   ({ exists }) as unknown as Metadata;
 
 describe("waiting for a metadata server", () => {
-  it("ends at its limit, though a call is still open", async () => {
+  it("fails at its deadline, even with a call still pending", async () => {
     const error = await waitForMetadata(
       asked(() => undefined),
       "host:1",
@@ -15,7 +15,7 @@ describe("waiting for a metadata server", () => {
     expect(error).to.include({ code: "unavailable", message: "no metadata server responds at host:1" });
   });
 
-  it("is told once it takes long, and not before", async () => {
+  it("is reported only once it takes a long time", async () => {
     const lines: string[] = [];
     const tell = (line: string): void => void lines.push(line);
     const prompt = asked((_path, done) => setImmediate(done, undefined));
@@ -26,7 +26,7 @@ describe("waiting for a metadata server", () => {
     expect(lines).to.deep.equal(["waiting for a metadata server at host:1"]);
   });
 
-  it("asks again until one answers", async () => {
+  it("retries until a server responds", async () => {
     let calls = 0;
     const metadata = asked((_path, done) => {
       calls += 1;

@@ -8,7 +8,7 @@ import { answerOf, FakeZookeeper, framed } from "../../support/fake-zookeeper.ts
 
 const sessionTimeoutMs = 900;
 
-describe("metadata over node-zookeeper-client, whose faults are mended from outside", function () {
+describe("metadata over node-zookeeper-client, with workarounds for its bugs", function () {
   this.timeout(20_000);
   const servers: FakeZookeeper[] = [];
   const clients: ZookeeperMetadata[] = [];
@@ -46,7 +46,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     silent.onConnect = () => undefined;
     const clientsOfBoth = Array.from({ length: 16 }, () => open(silent, well).client);
     const patiently = async (client: ZookeeperMetadata): Promise<string> => {
-      // A call waits no longer than a session lasts, which a busy machine may need for two attempts.
+      // A call waits at most one session timeout, which two attempts may use up on a busy machine.
       for (let tries = 0; tries < 5; tries++) {
         const answer = await exists(client);
         if (answer !== "connection-lost") return answer;
@@ -54,11 +54,11 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
       return "never";
     };
     expect(await Promise.all(clientsOfBoth.map(patiently))).to.deep.equal(Array(16).fill("version 0"));
-    // The library begins anywhere in its list: with so many clients some met the silent one first.
+    // The library starts at a random server, so with this many clients some tried the silent one first.
     expect(silent.greeted.length).to.be.at.least(1);
   });
 
-  it("leaves a server that falls silent, and keeps its session at the next one", async () => {
+  it("leaves a server that stops responding, and keeps its session on the next one", async () => {
     const [first, second] = [await fake(), await fake()];
     const { client, states } = open(first, second);
     expect(await exists(client)).to.equal("version 0");
@@ -71,7 +71,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(states).to.deep.equal(["connected", "suspended", "connected"]);
   });
 
-  it("forgets what is left of a broken answer", async () => {
+  it("discards the remainder of a partial response", async () => {
     const server = await fake();
     const { client, states } = open(server);
     expect(await exists(client)).to.equal("version 0");
@@ -85,7 +85,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(states).to.not.include("expired");
   });
 
-  it("answers calls that never left when their session is over, tells watches, and begins a new session", async () => {
+  it("fails unsent calls when their session expires, notifies watches, and starts a new session", async () => {
     const server = await fake();
     const { client, states } = open(server);
     const events: string[] = [];
@@ -126,7 +126,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(server.greeted.at(-1)?.sessionId).to.equal(0n);
   });
 
-  it("registers many watches again in requests of bounded size, each of them once", async () => {
+  it("re-registers many watches in requests of bounded size, each watch once", async () => {
     const server = await fake();
     const turns = new Turns();
     const client = new ZookeeperMetadata(
@@ -161,7 +161,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(await exists(client)).to.equal("refused");
   });
 
-  it("goes on when the number of a request would overflow", async () => {
+  it("continues when the request id would overflow", async () => {
     const server = await fake();
     const { client, reconnect } = guardedClient(server.host, sessionTimeoutMs);
     const inside = client as unknown as { connectionManager: { xid: number; connect(): void } };
@@ -183,7 +183,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(await exists(client)).to.equal("closed");
   });
 
-  it("answers what waits when it closes without a connection", async () => {
+  it("fails pending calls when it is closed without a connection", async () => {
     const server = await fake();
     server.onConnect = () => undefined;
     const { client } = open(server);
@@ -193,7 +193,7 @@ describe("metadata over node-zookeeper-client, whose faults are mended from outs
     expect(await answer).to.equal("closed");
   });
 
-  it("gives a lease that ends before the servers can have ended the session", async () => {
+  it("reports a lease that ends before the servers can have expired the session", async () => {
     const server = await fake();
     const { client } = open(server);
     const before = performance.now() * 1_000;

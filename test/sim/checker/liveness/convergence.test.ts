@@ -12,12 +12,12 @@ describe("convergence", () => {
     commitIndex,
   });
 
-  it("passes equal logs and ignores what is not live", () => {
+  it("passes equal logs and ignores nodes that are not live", () => {
     const nodes = [atEnd(0, 2), atEnd(1, 2), atEnd(2, -1, false)];
     expect(lawful().end({ nodes, histories: [] }).verdict).to.equal("none");
   });
 
-  it("fails on live members that committed to different ends", () => {
+  it("fails on live members with different commit indexes", () => {
     const trace = lawful().end({ nodes: [atEnd(0, 2), atEnd(1, 1)], histories: [] });
     expect(trace.violation).to.include({ checker: "convergence", kind: "liveness" });
   });

@@ -23,7 +23,7 @@ describe("liveness", () => {
     expect(trace.violation).to.equal(undefined);
   });
 
-  it("fails at the deadline and says what each member was doing", () => {
+  it("fails at the deadline and reports what each member was doing", () => {
     const trace = new Trace().elect(1, 4, [1, 2]).fault(0, "crash");
     trace.checkers.liveness.healed(10 * second);
     trace.checkers.liveness.overdue(20 * second, [appended(11 * second)]);

@@ -7,7 +7,10 @@ import { group, nodeOf, Trace } from "../trace-builder.ts";
 const begun = 60 * second;
 const due = begun + majorityWithin;
 
-/** Two clients: both append and read, and the second one's calls of a kind are answered only when `served` says so. */
+/**
+ * Two clients that both append and read. `served` selects which kinds of the second client's calls get a
+ * response.
+ */
 function asked(served: { readonly appends: boolean; readonly reads: boolean }): Recorder {
   const recorder = new Recorder(group);
   for (const client of [1, 2]) {
@@ -27,7 +30,7 @@ function judged(history: Recorder, takesAppends = true): Trace {
 }
 
 describe("majority-goes-on", () => {
-  it("is over once everybody who asked got something, and not before two seconds", () => {
+  it("ends once every client has had a response, and not before two seconds", () => {
     const { majority } = new Trace().checkers;
     const all = asked({ appends: true, reads: true });
     majority.begins(begun, { missing: [nodeOf(2)], takesAppends: true, isLong: false });
@@ -37,7 +40,7 @@ describe("majority-goes-on", () => {
     expect(judged(all).violation).to.equal(undefined);
   });
 
-  it("fails for one client whose appends or reads do not get through while another one's do", () => {
+  it("fails when one client's appends or reads do not succeed while another's do", () => {
     const append = judged(asked({ appends: false, reads: true }));
     expect(append.violation).to.include({ checker: "majority-goes-on", kind: "liveness" });
     expect(append.violation?.message).to.contain("no append of client 2");
@@ -46,13 +49,13 @@ describe("majority-goes-on", () => {
     );
   });
 
-  it("fails when nobody's do, and asks for reads alone where nobody may lead for appends", () => {
+  it("fails when no client's calls succeed, and requires only reads when no node may accept appends", () => {
     expect(judged(new Recorder(group)).violation?.message).to.contain(`no append on ${group} succeeded`);
     expect(judged(asked({ appends: false, reads: true }), false).violation).to.equal(undefined);
     expect(judged(new Recorder(group), false).violation?.message).to.contain("no linearizable read on");
   });
 
-  it("fails for a call that waited for longer than its client gives the missing node", () => {
+  it("fails on a call that waited longer than its client's timeout for the missing node", () => {
     const history = asked({ appends: true, reads: true });
     const late = history.readIndex(1, begun + second);
     history.confirmed(late, begun + 6 * second, 5);
@@ -61,7 +64,7 @@ describe("majority-goes-on", () => {
     expect(judged(history).violation?.message).to.contain("a call of client 2 (linearizable read)");
   });
 
-  it("leaves those alone who asked a moment ago", () => {
+  it("ignores calls that were made a moment ago", () => {
     const history = asked({ appends: true, reads: true });
     history.append(3, due - second, [3]);
     expect(judged(history).violation).to.equal(undefined);

@@ -5,7 +5,10 @@ import { encodePayload } from "#sim/history/payload";
 import { Recorder } from "#sim/history/recorder";
 import { group, Trace } from "../trace-builder.ts";
 
-/** Two tails of a log whose last client entry is at index 4, and the last read of all: one comes as far, the other to `next`. */
+/**
+ * Two tails of a log whose last client entry is at index 4, and the final read. One tail reaches the end, the
+ * other reaches `next`.
+ */
 function watched(next: number): Recorder {
   const recorder = new Recorder(group);
   for (const [client, to] of [
@@ -15,7 +18,7 @@ function watched(next: number): Recorder {
     const tail = recorder.newWatch(client);
     if (to > 0) recorder.tailed({ client, tail, now: client * second }, { from: 0, next: to }, entries(to));
   }
-  // Somebody else's tail, which may end anywhere.
+  // An unwatched tail, which may end anywhere.
   recorder.tailed({ client: 3, tail: recorder.newTail(), now: 1 }, { from: 0, next: 1 }, []);
   recorder.end = 4;
   return recorder;
@@ -32,13 +35,13 @@ function judged(history: History): Trace {
 }
 
 describe("tails-go-on", () => {
-  it("is satisfied by tails that got what the last read got", () => {
+  it("is satisfied by tails that received everything the final read did", () => {
     const { checkers } = new Trace();
     expect(checkers.tails.isBehind([watched(5)])).to.equal(false);
     expect(judged(watched(5)).violation).to.equal(undefined);
   });
 
-  it("fails when a tail stopped before that, and says where it stands", () => {
+  it("fails when a tail stopped earlier, and reports its position", () => {
     expect(new Trace().checkers.tails.isBehind([watched(4)])).to.equal(true);
     const { violation } = judged(watched(4));
     expect(violation).to.include({ checker: "tails-go-on", kind: "liveness" });
@@ -48,13 +51,13 @@ describe("tails-go-on", () => {
     expect(violation?.explanation).to.contain("last response arrived at 2000000 us");
   });
 
-  it("fails for a tail that was told nothing", () => {
+  it("fails on a tail that received nothing", () => {
     const { violation } = judged(watched(0));
     expect(violation?.message).to.contain("is stuck at index 0");
     expect(violation?.explanation).to.contain("received no response");
   });
 
-  it("asks nothing before the last read, nor of a log without entries of clients", () => {
+  it("requires nothing before the final read, or of a log without client entries", () => {
     const early = watched(0);
     delete early.end;
     expect(new Trace().checkers.tails.isBehind([early])).to.equal(false);

@@ -8,8 +8,8 @@ import { group, lastOf, nodes, noOp, Trace } from "../trace-builder.ts";
 
 describe("neither-of-two", () => {
   /**
-   * n0 leads, and takes the vote of n1 away so long after a second process began by the name of `doubled`.
-   * @param heard when it hears that one, and then the first one again.
+   * n0 leads, and removes n1's vote `seconds` after a second process started with the id `doubled`.
+   * @param heard when the leader hears from that process, and then from the first one again.
    */
   function changedAfter(seconds: number, doubled: number, heard: readonly number[] = []): string {
     const trace = new Trace();
@@ -45,17 +45,17 @@ describe("neither-of-two", () => {
     return trace.violation?.message.replace(other, "n1") ?? "none";
   }
 
-  it("fails on a vote that changes while two directories answer by one name", () => {
+  it("fails on a vote that changes while two directories respond under one node id", () => {
     expect(changedAfter(10, 1)).to.match(/changed the vote of n1 .* while two directories responded/);
   });
 
-  it("fails sooner where the leader told that it hears both", () => {
+  it("fails sooner when the leader reported hearing from both", () => {
     expect(changedAfter(3, 1, [1, 2])).to.match(/changed the vote of n1/);
     expect(changedAfter(3.9, 1, [1, 2])).to.equal("none");
     expect(changedAfter(3, 1, [2])).to.equal("none");
   });
 
-  it("lets a leader be that may not have heard both, and other nodes", () => {
+  it("excuses a leader that may not have heard from both, and changes to other nodes", () => {
     expect(changedAfter(1, 1)).to.equal("none");
     expect(changedAfter(10, 2)).to.equal("none");
   });

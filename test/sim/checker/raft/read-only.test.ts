@@ -14,7 +14,7 @@ const intake = (node: number, value: Intake, room = 0): TraceEvent => ({
   room,
 });
 
-/** Events a millisecond apart, and none for so many seconds between. */
+/** A trace with events a millisecond apart. `idle` fills a number of seconds with irrelevant ones. */
 class Timed extends Trace {
   idle(seconds: number): this {
     for (let n = 0; n < seconds * 1_000; n++) this.emit({ kind: "match", ...at(0), term: 1, index: -1 });
@@ -30,7 +30,7 @@ class Timed extends Trace {
     return this.role(node, term, role);
   }
 
-  /** A pre-candidate gives way to somebody who objects. */
+  /** A pre-candidate yields to a veto. */
   gives(node: number): this {
     const { lastIndex, term } = this.checkers.model.group(group).member(nodeOf(node));
     return this.emit({
@@ -52,7 +52,7 @@ function lawful(trace: Timed = new Timed()): Timed {
 }
 
 describe("read-only", () => {
-  it("fails on a client's entry that a leader takes while it takes none", () => {
+  it("fails on a client entry accepted by a read-only or full leader", () => {
     const entries = dataEntries(lastOf(first), 1, [1]);
     for (const value of ["read-only", "full"] as const) {
       const trace = lawful().emit(intake(0, value)).append(0, 1, entries);
@@ -68,7 +68,7 @@ describe("read-only", () => {
     ).to.equal("none");
   });
 
-  it("fails on a client's entry that a leader takes while a majority is known to be full", () => {
+  it("fails on a client entry accepted while a majority is known to be full", () => {
     const entries = dataEntries(lastOf(first), 1, [1]);
     const full = (...nodes: number[]): Timed => lawful().emit(...nodes.map((node) => intake(node, "full")));
     expect(full(1, 2).idle(3).append(0, 1, entries).violation?.message).to.contain(
@@ -86,7 +86,7 @@ describe("reserve", () => {
   const bytes = entries.reduce((sum, { size }) => sum + size, 0);
   const full = (room: number): Timed => lawful().emit(intake(1, "full", room));
 
-  it("fails on a client's entry that a full follower stores beyond the room it told of", () => {
+  it("fails on a client entry that a full follower stores beyond the space it reported", () => {
     expect(full(bytes).append(1, 1, entries).verdict).to.equal("none");
     const beyond = full(bytes - 1).append(1, 1, entries);
     expect(beyond.verdict).to.equal("reserve");
@@ -99,7 +99,7 @@ describe("reserve", () => {
     expect(twice.verdict, "all of it together").to.equal("reserve");
   });
 
-  it("lets a no-op and an older leader's entries have it, and more once the disk has room or gave some back", () => {
+  it("lets a no-op and an older leader's entries use the reserve, and others once space is freed", () => {
     expect(full(0).append(1, 2, entries).verdict).to.equal("none");
     expect(full(0).append(1, 2, noOp(lastOf(first), 2)).verdict).to.equal("none");
     expect(full(0).emit(intake(1, "open")).append(1, 1, entries).verdict).to.equal("none");
@@ -146,7 +146,7 @@ describe("hands-over", () => {
   const reluctant = (value: Intake = "read-only"): Timed =>
     lawful().emit(known(1), known(2), intake(0, value));
 
-  it("fails on a leader that takes nothing and begins no transfer within two seconds", () => {
+  it("fails on a non-writable leader that starts no transfer within two seconds", () => {
     for (const value of ["read-only", "full"] as const) {
       const kept = reluctant(value).idle(3);
       expect(kept.verdict).to.equal("hands-over");
@@ -158,7 +158,7 @@ describe("hands-over", () => {
     expect(alone.verdict, "nobody could take over").to.equal("none");
   });
 
-  it("is patient while the two are kept from each other, and with nobody else's trouble", () => {
+  it("waits while leader and transferee cannot communicate, but not for other nodes' faults", () => {
     const only1 = (): Timed => reluctant().emit(intake(2, "read-only"));
     expect((only1().fault(0, "cut", "n0>n1") as Timed).idle(5).verdict).to.equal("none");
     expect((only1().fault(1, "pause") as Timed).idle(5).verdict).to.equal("none");
@@ -174,7 +174,7 @@ describe("hands-over", () => {
     expect(healed.idle(2).verdict).to.equal("hands-over");
   });
 
-  it("lets transfers fail for a while, not for ever", () => {
+  it("lets transfers fail for a while, but not forever", () => {
     const trying = reluctant();
     for (let n = 0; n < 7; n++) trying.emit(transfer("begun")).idle(1).emit(transfer("failed"));
     expect(trying.verdict).to.equal("none");
@@ -191,7 +191,7 @@ describe("hands-over", () => {
 });
 
 describe("last-resort", () => {
-  /** n0 has crashed; n1, which takes nothing, asks for pre-votes. */
+  /** n0 has crashed; n1, which is not writable, requests pre-votes. */
   const asks = (before: (trace: Timed) => Timed = (trace) => trace): Timed =>
     before(lawful().emit(intake(1, "read-only")))
       .idle(3)
@@ -199,7 +199,7 @@ describe("last-resort", () => {
       .idle(0.5)
       .become(1, 1, "pre-candidate");
 
-  it("fails on a node that takes nothing and leads before all could answer", () => {
+  it("fails on a non-writable node that leads before every voter could respond", () => {
     const early = asks((trace) => trace.emit(intake(2, "read-only"))).leads(1, 2, [1, 2]);
     expect(early.verdict).to.equal("last-resort");
     expect(early.violation?.message).to.contain("n0 is down and did not agree");
@@ -207,7 +207,7 @@ describe("last-resort", () => {
     expect(patient.leads(1, 2, [1, 2]).verdict).to.equal("none");
   });
 
-  it("fails on one that leads though a writable voter's log is as complete", () => {
+  it("fails on one that leads although a writable voter's log is as up to date", () => {
     for (const seconds of [0, 0.4]) {
       const led = asks().idle(seconds).leads(1, 2, [1, 2]);
       expect(led.violation?.message).to.contain(
@@ -221,7 +221,7 @@ describe("last-resort", () => {
     expect(ahead.leads(1, 2, [1, 2]).verdict, "its log is the most complete").to.equal("none");
   });
 
-  it("excuses one whose question or its answer was lost, and one that was objected to too often", () => {
+  it("excuses one whose request or response was lost, and one that was vetoed too often", () => {
     const lost = asks().fault(2, "loss", "n2>n1/peer-control#7") as Timed;
     expect(lost.idle(0.4).leads(1, 2, [1, 2]).verdict).to.equal("none");
     const elsewhere = asks().fault(2, "loss", "n2>n0/peer-control#7") as Timed;

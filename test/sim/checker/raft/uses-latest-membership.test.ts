@@ -12,13 +12,13 @@ describe("obeys-its-members", () => {
   const first = noOp(emptyLogEnd, 1);
   const named = encodeEntries(lastOf(first), 1, [changeContent({ kind: "members", members })]);
 
-  /** n1 has got the entry that names the members, and says that it obeys those of `index`. */
+  /** n1 has appended the membership entry, and reports that it uses the membership at `index`. */
   function obeying(index: number): Trace {
     const trace = new Trace().append(1, 1, [...first, ...named]);
     return trace.emit({ kind: "members", node: nodeOf(1), group, index, voters: [] });
   }
 
-  it("fails on a node that obeys the members of an entry that was cut, or not those of the last one", () => {
+  it("fails on a node that uses a truncated membership entry, or not the latest one", () => {
     expect(obeying(1).role(1, 1, "follower").verdict).to.equal("none");
     expect(obeying(-1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");
     expect(obeying(1).truncate(1, 1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");

@@ -4,7 +4,7 @@ import { changeContent } from "#core/commitlog/group-entry";
 import type { Member } from "#core/raft/members";
 import { group, lastOf, nodes, noOp, Trace } from "../trace-builder.ts";
 
-/** Members n0, n1 and n2 with the vote of these directories. */
+/** Members n0, n1 and n2, voting with these directory ids. */
 function list(...directories: readonly string[]): Member[] {
   return directories.map((directory, i) => ({
     node: nodes[i] as Member["node"],
@@ -14,7 +14,10 @@ function list(...directories: readonly string[]): Member[] {
 }
 
 describe("lawful-members", () => {
-  /** n0 leads term 1, has appended these lists, and commits its no-op and as many of them as `committed` says. */
+  /**
+   * n0 leads term 1, has appended these member lists, and commits its no-op and the first `committed` of
+   * them.
+   */
   function changed(lists: readonly Member[][], committed: number): Trace {
     const trace = new Trace();
     const at = { node: nodes[0] as Member["node"], group };
@@ -43,17 +46,17 @@ describe("lawful-members", () => {
 
   const [first, without, replaced] = [list("a", "b", "c"), list("a", "b", ""), list("a", "b", "d")];
 
-  it("takes one vote at a time, each committed before the next", () => {
+  it("passes changes of one vote at a time, each committed before the next", () => {
     expect(said([without, replaced], 1)).to.equal("none");
   });
 
-  it("fails on members that are proposed too early, or too different", () => {
+  it("fails on a change that is proposed too early, or is too large", () => {
     expect(said([without, replaced], 0)).to.match(/before the previous change was committed/);
     expect(said([without], -1)).to.match(/before it had committed an entry of its own term/);
     expect(said([first, replaced], 1)).to.match(/by more than one vote/);
   });
 
-  it("counts on no directory whose vote a list takes, committed or not", () => {
+  it("does not rely on a directory whose vote a change removes, committed or not", () => {
     const counted = ({ checkers }: Trace): boolean[] =>
       nodes.slice(0, 3).map((n) => checkers.model.countsOn(n));
     expect(counted(changed([first], 0))).to.deep.equal([true, true, true]);
