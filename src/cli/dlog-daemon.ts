@@ -14,12 +14,12 @@ const services: readonly DaemonService[] = [
   },
   {
     name: "bookie",
-    about: "a bookie: start bookie --conf FILE [--readonly]; SERVICE_PORT distinguishes several",
+    about: "a bookie: start bookie --conf FILE [--readonly]; set SERVICE_PORT to run several",
     port: { variable: "SERVICE_PORT", fallback: "0" },
   },
   {
     name: "writeproxy",
-    about: "a write proxy, configured by the WP_ variables; WP_SERVICE_PORT distinguishes several",
+    about: "a write proxy, configured by the WP_ variables; set WP_SERVICE_PORT to run several",
     port: { variable: "WP_SERVICE_PORT", fallback: "4181" },
   },
 ];

@@ -149,6 +149,6 @@ export const quorumlogTable: CommandTable = {
   about: "A replicated log, streams, ledgers and message brokers, tested by deterministic simulation.",
   commands,
   closing:
-    "The commands of Apache's guides are installed too: dlog, dlog-daemon.sh, dlog-runner, mqadmin, mqbroker,\nmqnamesrv, mqproxy, mqshutdown and fast-try.sh.",
+    "Apache-compatible commands are installed too: dlog, dlog-daemon.sh, dlog-runner, mqadmin, mqbroker,\nmqnamesrv, mqproxy, mqshutdown and fast-try.sh.",
   guess,
 };

@@ -149,7 +149,7 @@ describe("TLS on a node's port", () => {
   it("refuses peer connections from anything but a node", async () => {
     const hello = helloOf("n2");
     const cases: readonly [name: string, material: TlsMaterial | undefined, told: RegExp][] = [
-      ["a client", client("admin"), /belongs to "alice" \(admin\); peers need the unit node/],
+      ["a client", client("admin"), /belongs to "alice" \(admin\); peers need OU=node/],
       ["no certificate", authority.material(), /a node must present its certificate/],
       ["plain text", undefined, /this node requires TLS/],
       [

@@ -90,7 +90,7 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
   withId(define("info", "Show a ledger's state, quorums and bookies.")).action(
     (id: bigint, values: Values, command: Command) => act(command, (run) => info(run, id, values)),
   );
-  withId(define("read", "Read a ledger's entries. Its writer is not disturbed, except by --recover."))
+  withId(define("read", "Read a ledger's entries. Only --recover fences its writer."))
     .alias("tail")
     .option("--from <n>", "the first entry (default: 0)", wholeNumber(0))
     .option("--to <n>", "the last entry", wholeNumber(0))

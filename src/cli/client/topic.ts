@@ -72,7 +72,7 @@ export function topicProgram(finish: Finish = () => undefined): Command {
       act(command, (run, client) => create(run, client, topic, values)),
     );
   define("list", "List the topics.")
-    .option("--all", "include retry topics, dead-letter topics and the template TBW102")
+    .option("--all", "include retry topics, dead-letter topics and RocketMQ's template topic TBW102")
     .action(({ all = false }: { all?: boolean }, command: Command) =>
       act(command, async (run, client) => {
         await client.leadersOfCluster(undefined);

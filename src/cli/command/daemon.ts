@@ -86,7 +86,7 @@ export function daemonTable(setup: DaemonSetup): CommandTable {
     name: "dlog-daemon.sh",
     usage: `${synopses.start}\n       ${synopses.stop}`,
     commands: [
-      command("start", "start a service in the background, and wait until it serves"),
+      command("start", "start a service in the background, and wait until it is up"),
       command("stop", "stop a service; -force kills it if it does not stop in time"),
     ],
     closing: `${services}\n\nPid files are in DLOG_PID_DIR and logs in DLOG_LOG_DIR: by default pids and logs in ${setup.home}.`,

@@ -122,7 +122,7 @@ export function configProgram(finish: Finish = () => undefined): Command {
     .argument("<file>", "the configuration file")
     .addOption(new Option("--role <role>", "the server (default: detected from the keys)").choices(roles))
     .option("--json", "print one JSON object")
-    .addHelpText("after", "\nExit codes: 0 valid, perhaps with warnings, 64 usage, 78 not valid.")
+    .addHelpText("after", "\nExit codes: 0 valid (warnings are allowed), 64 usage, 78 invalid.")
     .action((file: string, { role, json }: { role?: Role; json?: boolean }) => {
       const result = checkConfig(file, role);
       process.stdout.write(`${json === true ? JSON.stringify(result) : report(result)}\n`);

@@ -27,7 +27,7 @@ const portsFile = "dev.json";
 const closing = `
   log      three log nodes on ports 40911 to 40913, with HTTP on 41911 to 41913
   streams  a metadata server (2181), three bookies (3181 to 3183), a write proxy (4181, HTTP 5181) and a namespace
-  brokers  a name server (9876), three brokers (30911, 30921, 30931, each with the next port) and a gRPC proxy (8081)
+  brokers  a name server (9876), three brokers (30911, 30921, 30931; Raft on port + 1) and a gRPC proxy (8081)
 
 Each server is a process that listens on 127.0.0.1. The other commands use these ports by default.
 

@@ -29,7 +29,7 @@ const bindOptions: readonly DashOption[] = [
     short: "bkzr",
     long: "bkZkServersForReader",
     value: servers,
-    about: "the same for readers; defaults to -s",
+    about: "that cluster's metadata servers for readers; defaults to -s",
   },
   {
     short: "dlzw",
@@ -37,13 +37,18 @@ const bindOptions: readonly DashOption[] = [
     value: servers,
     about: "the namespace's own servers, for writers",
   },
-  { short: "dlzr", long: "dlZkServersForReader", value: servers, about: "the same for readers" },
+  {
+    short: "dlzr",
+    long: "dlZkServersForReader",
+    value: servers,
+    about: "the namespace's own servers, for readers",
+  },
   {
     short: "i",
     long: "sanityCheckTxnID",
     value: "true|false",
     about:
-      "stored for Apache's write proxies, true by default; ours always reject decreasing transaction ids",
+      "stored for Apache's write proxies, true by default; quorumlog's proxies always reject decreasing transaction ids",
   },
   {
     short: "r",

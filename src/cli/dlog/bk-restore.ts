@@ -44,7 +44,7 @@ export const restoreCommands: { readonly [name: string]: BkCommand } = {
     },
   },
   restorecookie: {
-    about: "recreate this bookie's cookie, so that the cluster accepts its directories as they are",
+    about: "recreate this bookie's cookie (its identity record) from its current directories",
     options: [{ short: "f", long: "force", about: "do not ask for confirmation" }],
     run: async ({ settings }, { options }) => {
       const question = "If this disk is out of date, open ledgers on it can lose entries. Use it as it is?";

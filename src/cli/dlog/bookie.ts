@@ -10,7 +10,7 @@ const syntax = {
       short: "c",
       long: "conf",
       value: "file",
-      about: "its configuration, as in conf/bookie.conf.template; required",
+      about: "the configuration file, as in conf/bookie.conf.template; required",
     },
     { short: "r", long: "readonly", about: "serve reads only" },
   ],

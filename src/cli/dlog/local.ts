@@ -21,8 +21,7 @@ const syntax = {
       short: "p",
       long: "port",
       value: "port",
-      about:
-        "the metadata server's, 2181 by default; bookies use port+1000, proxies +2000, their metrics +3000",
+      about: "the metadata port, 2181 by default; bookies use port+1000, proxies +2000, their metrics +3000",
     },
   ],
 };

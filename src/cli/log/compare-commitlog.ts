@@ -14,7 +14,7 @@ Exit codes: 0 they agree, 1 they differ, 64 usage, 70 disk failure, 78 the commi
 /** `quorumlog log compare-commitlog A B`. @returns the exit code. */
 export async function compareCommand(args: readonly string[]): Promise<number> {
   const program = new Command("quorumlog log compare-commitlog")
-    .description("Compare two copies of the commit log of an old RocketMQ broker, message by message.")
+    .description("Compare two copies of an Apache RocketMQ broker's commit log, message by message.")
     .argument("<A>", "one copy")
     .argument("<B>", "the other copy")
     .addHelpText("after", closing);

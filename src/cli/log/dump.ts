@@ -18,7 +18,7 @@ entries may never have been committed. \`quorumlog log load\` appends the output
 --out creates a backup: every entry with its index, the client sessions, and the state before the first entry.
 \`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it.
 
-Exit codes: 0 done, 64 usage, 69 a process of an older build is using the directory, 70 the disk failed or is full, 74 the
+Exit codes: 0 done, 64 usage, 69 an older version of quorumlog is using the directory, 70 the disk failed or is full, 74 the
 output cannot be written, 78 there is no log, or the next record is corrupt (use --from to skip it), 130 interrupted,
 143 terminated.`;
 

@@ -138,14 +138,14 @@ export function logProgram(take: (request: LogRequest) => void = () => undefined
   });
   define(program, "get", "Read one entry. Its raw bytes are written unless the output is a terminal.")
     .argument("[index]", "the entry's index", indexOf)
-    .option("--index <n>", "the same, as an option", indexOf)
+    .option("--index <n>", "the entry's index, as an option", indexOf)
     .action((given: number | undefined, values: Values & { index?: number }, command: Command) => {
       const index = given ?? values.index;
       if (index === undefined || (given !== undefined && values.index !== undefined))
         return command.error("error: specify the entry's index once, as an argument or with --index");
       take({ command: "get", index, ...common(values, command) });
     });
-  define(program, "tail", "Read the committed entries from an index on.")
+  define(program, "tail", "Read committed entries, starting at an index.")
     .option("--from <n>", "the first index (default: the first retained entry)", indexOf)
     .addOption(
       new Option("-n, --last <n>", "begin with the last n entries").argParser(indexOf).conflicts("from"),
@@ -175,7 +175,7 @@ export function logProgram(take: (request: LogRequest) => void = () => undefined
 
   program
     .command("compare-commitlog")
-    .description("Compare two copies of the commit log of an old RocketMQ broker.")
+    .description("Compare two copies of an Apache RocketMQ broker's commit log.")
     .arguments("<A> <B>");
   return program;
 }
@@ -199,7 +199,7 @@ function defineOperations(program: Command, take: (request: LogRequest) => void)
       });
     });
 
-  define(program, "trim", "Permanently delete the entries before an index, as far as a snapshot allows.")
+  define(program, "trim", "Permanently delete entries, up to the latest snapshot before an index.")
     .requiredOption("--before <n>", "the first index to keep", indexOf)
     .action((values: Values & { before: number }, command: Command) => {
       take({ command: "trim", before: values.before, ...common(values, command) });

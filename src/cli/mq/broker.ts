@@ -5,7 +5,7 @@ import { runService } from "../run-service.ts";
 
 const syntax = {
   about: "run a broker in the foreground",
-  options: [{ short: "c", long: "configFile", value: "file", about: "its configuration; required" }],
+  options: [{ short: "c", long: "configFile", value: "file", about: "the configuration file; required" }],
 };
 
 /** `mqbroker -c FILE`. */

@@ -72,7 +72,7 @@ async function brokerStatus(admin: Admin, options: Options): Promise<void> {
 
 export const brokerCommands: AdminCommands = {
   clusterList: {
-    about: "list all brokers; BID 0 is its group's leader",
+    about: "list all brokers; the leader of each group has BID (broker id) 0",
     options: [namesrv],
     run: clusterList,
   },

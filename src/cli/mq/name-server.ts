@@ -6,8 +6,13 @@ import { runService } from "../run-service.ts";
 const syntax = {
   about: "run a name server in the foreground",
   options: [
-    { short: "c", long: "configFile", value: "file", about: "its configuration" },
-    { short: "p", long: "port", value: "port", about: "overrides the file's; 9876 by default" },
+    { short: "c", long: "configFile", value: "file", about: "the configuration file" },
+    {
+      short: "p",
+      long: "port",
+      value: "port",
+      about: "the port to listen on; overrides the file; 9876 by default",
+    },
   ],
 };
 

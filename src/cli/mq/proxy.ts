@@ -7,9 +7,19 @@ import { runService } from "../run-service.ts";
 const syntax = {
   about: "run a proxy for RocketMQ's gRPC clients in the foreground",
   options: [
-    { short: "c", long: "configFile", value: "file", about: "its configuration" },
-    { short: "n", long: "namesrvAddr", value: "host:port;...", about: "overrides the file's name servers" },
-    { short: "p", long: "port", value: "port", about: "overrides the file's; 8081 by default" },
+    { short: "c", long: "configFile", value: "file", about: "the configuration file" },
+    {
+      short: "n",
+      long: "namesrvAddr",
+      value: "host:port;...",
+      about: "the name servers; overrides the file",
+    },
+    {
+      short: "p",
+      long: "port",
+      value: "port",
+      about: "the port to listen on; overrides the file; 8081 by default",
+    },
   ],
 };
 

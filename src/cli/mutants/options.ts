@@ -17,7 +17,7 @@ export interface MutantsOptions {
   readonly json: boolean;
 }
 
-const description = `Injects each known bug into a scratch copy of the sources and runs seed 1 of every scenario, then seed 2, and so on until a checker fires. Each round starts with twelve seeds of the mutant's own scenario. Core's assertions are off at first; survivors are run again with them on.`;
+const description = `Injects each known bug into a scratch copy of the sources and runs seed 1 of every scenario, then seed 2, and so on until a checker fires. Each round starts with twelve seeds of the scenario that the mutant's file names. The nodes' own assertions are off at first; mutants that survive are run again with them on.`;
 const closing = `
 Exit codes: 0 all found, 1 survivors or invalid mutants, 2 usage, 74 the output cannot be written, 130 interrupted,
 143 terminated.`;

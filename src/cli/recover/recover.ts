@@ -21,7 +21,7 @@ Use this when a group has permanently lost the majority of its nodes, or to rest
 Stop every node of the group first.
 
 The new group gets a new cluster id. Its first node is the only voter, and keeps every entry with its index. Nodes of the
-former group are refused: start them with empty directories, and they join. An existing log in --data is set aside, never deleted.
+former group are refused: start them with empty directories, and they join. An existing log in --data is renamed, never deleted.
 
 Exit codes: 0 done, 1 another directory has a longer log, or you answered no, 64 usage, 69 a directory is in use, 70 the disk
 failed or is full, 78 the log is missing or corrupt, 130 interrupted, 143 terminated.`;
@@ -44,7 +44,11 @@ export function recoverProgram(): Command {
     )
     .option("--from <directory>", "read the log from here: a backup, or another node's directory")
     .option("--compare <directory...>", "other nodes' directories; fail if one has a longer log")
-    .option("--self-id <id>", "the id of the new group's first node (default: the log's owner)", idOf)
+    .option(
+      "--self-id <id>",
+      "the id of the new group's first node (default: the node whose log is read)",
+      idOf,
+    )
     .option("--until <n>", "the last index to keep", indexOf)
     .option("--yes", "do not ask for confirmation")
     .addHelpText("after", closing);

@@ -19,7 +19,7 @@ interface Values {
 
 const closing = `
 The server runs in the foreground, logs to standard error, and stops gracefully on Ctrl-C or SIGTERM.
-Examples of the files are in the package's conf directory; "quorumlog config check FILE" validates one.
+Example configuration files are in the package's conf directory; "quorumlog config check FILE" validates one.
 
 Exit codes: 0 stopped, 64 usage, 69 a port or directory is in use, 70 internal error, 78 bad configuration.`;
 
@@ -87,13 +87,17 @@ export function serveProgram(finish: Finish = () => undefined): Command {
       `the namespace (default: WP_NAMESPACE, or ${defaultNamespace})`,
       namespaceUri,
     )
-    .option("--port <n>", "for clients (default: WP_SERVICE_PORT, or 4181)", port)
+    .option("--port <n>", "the port for clients (default: WP_SERVICE_PORT, or 4181)", port)
     .option(
       "--http-port <n>",
-      "for health and metrics; 0 for none (default: WP_STATS_PORT, or 9000)",
+      "the port for health and metrics; 0 for none (default: WP_STATS_PORT, or 9000)",
       wholeNumber(0, 65_535),
     )
-    .option("--shard <n>", "the shard id (default: WP_SHARD_ID, or 0)", wholeNumber(0, 2_147_483_647));
+    .option(
+      "--shard <n>",
+      "a number that identifies this proxy (default: WP_SHARD_ID, or 0)",
+      wholeNumber(0, 2_147_483_647),
+    );
   define("broker", "A message broker, for RocketMQ's clients.", "required", async (name, { config = "" }) =>
     (await import("../mq/broker.ts")).runBroker(name, config),
   );
@@ -102,11 +106,15 @@ export function serveProgram(finish: Finish = () => undefined): Command {
     "A name server, through which clients find brokers.",
     "optional",
     async (name, values) => (await import("../mq/name-server.ts")).runNameServer(name, values),
-  ).option("--port <n>", "overrides the file's (default: 9876)", port);
+  ).option("--port <n>", "the port to listen on; overrides the file (default: 9876)", port);
   define("broker-proxy", "A proxy for RocketMQ's gRPC clients.", "optional", async (name, values) =>
     (await import("../mq/proxy.ts")).runBrokerProxy(name, values),
   )
-    .option("--name-server <list>", "overrides the file's (default: 127.0.0.1:9876)", serverList(";"))
-    .option("--port <n>", "overrides the file's (default: 8081)", port);
+    .option(
+      "--name-server <list>",
+      "the name servers; overrides the file (default: 127.0.0.1:9876)",
+      serverList(";"),
+    )
+    .option("--port <n>", "the port to listen on; overrides the file (default: 8081)", port);
   return program;
 }

@@ -29,7 +29,7 @@ flag overrides a variable, and a variable overrides the file. docs/CONFIGURATION
 
 Exit codes: 0 stopped gracefully, also by Ctrl-C or SIGTERM, 1 every node died, 64 usage, 69 a port or directory is in use, 70
 internal error, 74 the output cannot be written, 78 bad configuration, or a data directory that is corrupt or cannot be created
-or written, 130 and 143 ended by a second signal, 137 a single node took too long to stop.`;
+or written, 130 and 143 killed by a second signal, 137 a single node took too long to stop.`;
 
 function basePortOf(text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;

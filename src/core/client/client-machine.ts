@@ -126,7 +126,7 @@ export class ClientMachine {
     );
   }
 
-  /** Whether a `pump` at `now` may find something to do. */
+  /** Whether any request may be ready to send at `now`. */
   private waiting(now: Micros): boolean {
     return this.appender.waiting(now) || this.reader.waiting(now) || this.tailer.waiting(now);
   }
@@ -221,7 +221,10 @@ function handshakeError(
 ): LogError | undefined {
   if (handshake.type === "fault") return errorOf(handshake);
   if (handshake.type !== "server-hello") {
-    return new LogError("malformed-frame", `${nameOf(link)} answered a hello with ${handshake.type}`);
+    return new LogError(
+      "malformed-frame",
+      `${nameOf(link)} responded to the handshake with ${handshake.type}`,
+    );
   }
   const { node, version } = handshake;
   if (version < clientVersionMin || version > clientVersionMax) {

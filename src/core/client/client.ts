@@ -53,7 +53,7 @@ export interface AppendResult {
   readonly term: number;
   /** One for each body, ascending. */
   readonly indexes: readonly number[];
-  /** If the log has a program: its outcome for each body. */
+  /** If the log runs a state machine (`Program`): its result for each body. */
   readonly outcomes?: readonly Uint8Array[];
 }
 

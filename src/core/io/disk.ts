@@ -81,7 +81,7 @@ export interface Disk {
    */
   watch(lost: (fault: DiskFault) => void): void;
   /**
-   * Fails with `isEncrypted` if another process holds the lock. The lock is released when its process exits or is
+   * Fails with `locked` if another process holds the lock. The lock is released when its process exits or is
    * killed.
    */
   lock(directory: string, done: Done<DiskLock>): void;

@@ -1,5 +1,6 @@
 /**
- * How a program encodes its commands and decodes its outcomes. Without these methods, both are plain bytes.
+ * How a program (a replicated state machine) encodes its commands and decodes their outcomes. Without these
+ * methods, both are plain bytes.
  */
 export interface CommandCodec<Command, Outcome> {
   encode(command: Command): Uint8Array;

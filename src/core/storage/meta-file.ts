@@ -208,7 +208,7 @@ export function* openMeta(
       retry: "never",
     });
   }
-  // Write the newest slot first, by itself: it may be only in the page cache, and until it is durable a power
+  // Write the newest slot first, on its own: it may be only in the page cache, and until it is durable a power
   // failure leaves just the other one. Rewrite the other even if it is identical, because it may not be
   // durable either.
   for (const place of [slot, 1 - slot]) {

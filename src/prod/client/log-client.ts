@@ -301,7 +301,7 @@ export class LogClient {
   }
 
   /**
-   * Yields the entries from an index on, exactly once and in order, across reconnects and leader changes,
+   * Yields the entries starting at an index, exactly once and in order, across reconnects and leader changes,
    * with backpressure. Leaving the loop ends the tail.
    */
   tail(options: TailOptions = {}): AsyncGenerator<LogEntry, void, undefined> {

@@ -120,7 +120,7 @@ function freeze(disk: OverlayDisk, name: string): void {
   for (const one of segments.slice(0, changingSegments)) disk.freezeFile(`${name}/${one}`);
 }
 
-/** The log's entries from an index on, in batches. @throws LogError damaged. */
+/** The log's entries starting at an index, in batches. @throws LogError damaged. */
 export async function* readEntries(
   { store }: ReadableLog,
   from: number,

@@ -51,7 +51,7 @@ const selfId: Rule<string | undefined> = {
 };
 
 const certificateAllowed =
-  "a PEM file with a certificate for the node's id (common name), the unit node and its host in dLegerPeers";
+  "a PEM file with a certificate for the node's id (as its common name) and its host in dLegerPeers, with OU=node";
 
 /** `electionTimeoutMsMin` → `ELECTION_TIMEOUT_MS_MIN`; the prefix of DLedger's keys is dropped. */
 function words(key: string): string[] {
@@ -191,7 +191,7 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
   readOnly: {
     rule: trueOrFalse(false),
     flag: "readonly",
-    doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as complete.",
+    doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as up to date as its own.",
   },
   retentionHours: {
     rule: wholeNumber(0, 1_000_000, 0),
@@ -252,7 +252,12 @@ const limitKeys: readonly ConfigKey[] = [
     [10, 600_000],
     "Interval between a node's repair requests for corrupt records.",
   ),
-  limit("idleMarkDelay", "Ms", [1, 60_000], "An idle log writes a sync marker after this long."),
+  limit(
+    "idleMarkDelay",
+    "Ms",
+    [1, 60_000],
+    "After this long without writes, the log records on disk how far it is synced.",
+  ),
   limit("roomInterval", "Ms", [10, 600_000], "Interval between checks for free space on a full disk."),
   limit(
     "tailWaitMax",
@@ -276,13 +281,13 @@ const limitKeys: readonly ConfigKey[] = [
     "uncommittedBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Uncommitted bytes at a leader. Further appends are rejected, as is any single larger entry.",
+    "Maximum uncommitted bytes at a leader. Further appends are rejected, as is any single larger entry.",
   ),
   limit(
     "uncommittedEntriesMax",
     "",
     [1, 1_048_576],
-    "Uncommitted entries at a leader. Further appends are rejected.",
+    "Maximum uncommitted entries at a leader. Further appends are rejected.",
   ),
   limit(
     "unsyncedBytesMax",
@@ -303,7 +308,7 @@ const limitKeys: readonly ConfigKey[] = [
     [65_536, 1_024 * mebi],
     "Bytes of appends accepted and not yet acknowledged.",
   ),
-  limit("tailsMax", "", [1, 1_048_576], "Concurrent tails."),
+  limit("tailsMax", "", [1, 1_048_576], "Concurrent tails (reads that follow the log)."),
   limit(
     "sessionsMax",
     "",

@@ -14,10 +14,10 @@ export function defineMetadataMetrics(registry: MetricRegistry, service: Metadat
   gauge("quorumlog_metadata_sessions", "Sessions in the ensemble", () => state.sessions.size);
   gauge("quorumlog_metadata_watches", "Watches on this server", () => service.server?.watches.count);
   gauge("quorumlog_metadata_connections", "Open client connections", () => service.server?.connections.size);
-  counter("quorumlog_metadata_requests_total", "Requests answered", () => service.server?.counts.answered);
+  counter("quorumlog_metadata_requests_total", "Requests completed", () => service.server?.counts.answered);
   counter(
     "quorumlog_metadata_request_seconds_total",
-    "Total latency of the requests answered",
+    "Total latency of the completed requests",
     () => (service.server?.counts.latencySum ?? 0) / 1_000_000,
   );
 }

@@ -8,7 +8,7 @@ type Level = "debug" | "info" | "warn" | "error";
 /** A repeated refusal is logged at most this often, with a count of the suppressed lines. */
 const refusalLogIntervalMs = 1_000;
 export const peerLogIntervalMs = 10_000;
-/** The number of kinds that the rate limiter tracks. */
+/** The maximum number of distinct line kinds that the rate limiter tracks. */
 const refusalKindsMax = 1_024;
 
 /**

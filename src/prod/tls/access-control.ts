@@ -46,7 +46,7 @@ export class AccessControl {
     if (identity === undefined)
       return "a node must present its certificate (tlsCert, tlsKey), but none was presented";
     if (this.options.acceptsPeers && identity.roles.includes("node")) return undefined;
-    return `the certificate belongs to ${describe(identity)}; peers need the unit node`;
+    return `the certificate belongs to ${describe(identity)}; peers need OU=node`;
   }
 
   /** Whether a client failed to authenticate, so that all its requests are rejected. */

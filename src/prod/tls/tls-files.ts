@@ -201,7 +201,7 @@ function checkOwner(setting: TlsSetting, certificate: X509Certificate, { node, h
       setting,
       `it belongs to ${describe(identity)}, but this is ${node === undefined ? "a server" : `node ${node}`}`,
       node === undefined
-        ? "use a certificate with the unit node"
+        ? "use a certificate with OU=node"
         : `use the certificate of ${node} (common name ${node}, unit node)`,
     );
   const covered = net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);

@@ -1,12 +1,12 @@
 import type { Logger } from "pino";
 
-/** Receives an exception that was contained. @param where names the protocol and the client. */
+/** Receives an exception that failed only one request. @param where names the protocol and the client. */
 export type Contained = (error: unknown, where: string) => void;
 
 /** A client that repeats a failing request must not fill the disk with stack traces. */
 const logIntervalMs = 1_000;
 
-/** Logs contained exceptions, at most one per second. Without a logger they go to standard error. */
+/** Logs such exceptions, at most one per second. Without a logger they go to standard error. */
 export function logContained(logger?: Pick<Logger, "error">): Contained {
   let loggedAtMs = Number.NEGATIVE_INFINITY;
   let skipped = 0;

@@ -8,13 +8,13 @@ import { nodeNamed, pick, within } from "./helpers.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 1_500 * millisecond;
-/** When the old disk is remounted. By then the new one usually has the vote, or is about to get it. */
+/** When the old disk is remounted. By then the node has usually regained its vote, or is about to. */
 const oldDiskMin = 1 * second;
 const oldDiskMax = 7 * second;
 
 /**
- * A voter permanently loses its disk, and the next voter does as soon as the first has its vote back. After a
- * third of the losses, the old disk is remounted once it has been replaced.
+ * A voter permanently loses its disk, and another loses its disk as soon as the first is a voter again. In
+ * a third of the cases, the old disk is remounted after it has been replaced.
  */
 export function lostDisk(world: FaultControls, every: Every): void {
   const name = "lostDisk";

@@ -19,7 +19,7 @@ import { DirectoryTree } from "./sim-directory.ts";
 import { SimFile } from "./sim-file.ts";
 import type { TraceSink } from "./trace-sink.ts";
 
-/** A record of a write, kept so that the write can be treated as misdirected. */
+/** A past write, kept so that the simulator can later turn it into a misdirected write. */
 export interface WriteRecord {
   /** The write's number. */
   readonly n: number;
@@ -56,7 +56,7 @@ export class DiskWorld {
   readonly tree: DirectoryTree = new DirectoryTree();
   /** Latency multiplier. */
   slowness = 1;
-  /** Counts completions; a sync covers what was completed when it was submitted. */
+  /** Counts completed operations. A sync covers those that completed before it was submitted. */
   stamp = 0;
   private readonly settings: WorldSettings;
   readonly contents: Contents;

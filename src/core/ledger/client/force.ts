@@ -5,7 +5,7 @@ import type { ClientContext } from "./context.ts";
 
 /**
  * Makes each bookie sync its entries of a ledger.
- * @param slots a response does not count if its slot has failed by the time it arrives.
+ * @param slots the ensemble's bookies. A response does not count if its bookie is marked failed by then.
  */
 export function forceAt(
   { bookies, limits }: Pick<ClientContext, "bookies" | "limits">,

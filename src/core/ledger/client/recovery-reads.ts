@@ -13,7 +13,7 @@ import { denialsToProveAbsence, writeSet } from "./schedule.ts";
 
 /**
  * Maximum number of concurrent entry reads. The window starts at one, because most ledgers end soon after the
- * LAC.
+ * last add confirmed (LAC).
  */
 const aheadMax = 64;
 /** The same limit in bytes, estimated from recent entries. */

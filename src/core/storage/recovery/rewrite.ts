@@ -20,8 +20,8 @@ import type { Scan } from "./scan-log.ts";
 const readAttemptsMax = 4;
 
 /**
- * Rewrites the unproven records of the active segment, and the header of a batch that the last truncation
- * split.
+ * Rewrites the active segment's records that may be unsynced, and the header of a batch that the last
+ * truncation split.
  */
 export function* rewriteUnproven(
   files: LogFiles,
@@ -53,9 +53,9 @@ export function* rezeroTruncated(files: LogFiles, { place }: Scan, truncation: T
 }
 
 /**
- * Repeats the last repair write. It lies in the part that headers prove to be synced, but that proof predates
- * it. This runs before the scan, which could otherwise see data that is not on disk. A missing segment has
- * since been truncated away.
+ * Repeats the last repair write. Later headers mark its range as synced, but they were written before the
+ * repair. This runs before the scan, which could otherwise see data that is not on disk. If the segment is
+ * missing, a later truncation deleted it.
  */
 export function* rewriteLastRepair(files: LogFiles, meta: MetaFile, chunkBytes: number): Task<void> {
   const { mending } = meta.record;
@@ -87,7 +87,7 @@ function* rewriteRange(
       const again = yield* read();
       if (sameBytes(again, bytes)) break;
       if (tries === readAttemptsMax)
-        throw new DiskFault("io", "a place of the log reads differently each time");
+        throw new DiskFault("io", "repeated reads of the same log range return different data");
       bytes = again;
     }
     if (bytes.length === 0) break;
