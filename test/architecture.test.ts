@@ -96,14 +96,14 @@ const rules: readonly Rule[] = [
 ];
 
 describe("architecture", function () {
-  // The first rule has every source parsed, which takes long on a machine that is busy.
+  // The first rule parses every source, which is slow on a busy machine.
   this.timeout(120_000);
   const typescript = (name: string): boolean => name.endsWith(".ts");
   const sources = [...sourcesUnder("src", typescript), ...sourcesUnder("scenarios", typescript)];
 
   let found: ReadonlyMap<Rule, readonly string[]> | undefined;
 
-  /** What breaks each rule. Source by source, so that each is parsed once for all of them. */
+  /** The violations of each rule. Iterates by source, so that each is parsed once for all rules. */
   function violations(): ReadonlyMap<Rule, readonly string[]> {
     const byRule = new Map(rules.map((rule) => [rule, [] as string[]]));
     for (const source of sources) for (const [rule, broken] of byRule) broken.push(...rule.check(source));
@@ -120,7 +120,7 @@ describe("architecture", function () {
       expect(found.get(rule)).to.deep.equal([]);
     });
 
-    it(`fails where it is planted: ${rule.sentence}`, () => {
+    it(`detects an injected violation: ${rule.sentence}`, () => {
       for (const { path, bad, good } of rule.planted) {
         expect(rule.check({ path, text: bad }), `${path}: ${bad}`).to.not.deep.equal([]);
         if (good !== undefined)

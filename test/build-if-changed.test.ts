@@ -5,7 +5,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { projectRoot } from "./support/sources.ts";
 
-/** Says that it ran, and that all is built as of then. */
+/** A stub build that records that it ran, and marks everything as built at that time. */
 const build = `import * as fs from "node:fs";
 const begun = new Date();
 fs.writeFileSync("dist/.build/as-of", "");
@@ -23,7 +23,7 @@ describe("a command in a working copy", () => {
     return stdout;
   };
 
-  it("looks for what to build only once something has changed", () => {
+  it("checks what to build only after something has changed", () => {
     for (const folder of ["src/core", "scenarios", "bench", "examples", "scripts", "dist/.build"])
       fs.mkdirSync(place(folder), { recursive: true });
     for (const file of ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.base.json"])

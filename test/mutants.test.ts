@@ -36,7 +36,7 @@ const areas = [
 interface Found {
   readonly scenario: string;
   readonly seed: number;
-  /** Of all scenarios, up to and with that one. */
+  /** The number of runs over all scenarios, up to and including that one. */
   readonly runs: number;
   readonly checker: string;
 }
@@ -60,7 +60,7 @@ describe("the catalogue of mutants", () => {
   /** Includes the mutants that the simulator does not find yet. */
   const all = [...planted, ...catalogue(path.join(folder, "open"))];
 
-  it("holds at least a hundred, each in the file of its name", () => {
+  it("holds at least a hundred, each in a file named after it", () => {
     expect(planted.length).to.be.at.least(100);
     for (const { file, mutant } of planted) expect(file).to.equal(`${mutant.name}.json`);
   });
@@ -96,7 +96,7 @@ describe("the catalogue of mutants", () => {
       if (mutant.scenario !== undefined) expect(names, mutant.name).to.include(mutant.scenario);
   });
 
-  it("breaks core, and says which rule and where it is written", () => {
+  it("mutates only core, and states the rule that each breaks and its source", () => {
     for (const { mutant } of planted) {
       expect(mutant.file, mutant.name).to.match(/^src\/core\//);
       expect(mutant.breaks, mutant.name).to.match(/^[A-Z].*\.$/);

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { loadedFirst } from "./support/source-rules.ts";
 import { sourcesUnder } from "./support/sources.ts";
 
-/** Whoever types a command waits until all that it imports is loaded: an import more costs each start. */
+/** A command does not run until all its imports are loaded, so every extra import slows each start. */
 const commands: { readonly [entry: string]: readonly string[] } = {
   "src/cli/quorumlog.ts": [],
   "src/cli/dlog.ts": [],

@@ -74,10 +74,11 @@ export function clockSuite(make: MakeIoWorld): void {
       expect(same).to.equal(true);
     });
 
-    it("counts whole microseconds forwards", async () => {
+    it("advances in whole microseconds", async () => {
       const { clock } = world.host;
       const seen: number[] = [];
-      // Each is set by the one before: timers that fall due together on a busy machine share a turn, and so its time.
+      // Each timer is set by the previous one, because timers that fall due together on a busy machine share
+      // a turn and its time.
       const next = (): void => {
         clock.at(clock.monotonic() + 1_000, () => {
           if (seen.push(clock.monotonic()) < 5) next();
@@ -91,7 +92,7 @@ export function clockSuite(make: MakeIoWorld): void {
       }
     });
 
-    it("calls `soon` after the present turn, in order, and before time that is far off", async () => {
+    it("calls `soon` after the current turn, in order, and before distant timers", async () => {
       const { clock } = world.host;
       const order: string[] = [];
       clock.at(clock.monotonic() + 60_000, () => order.push("timer"));

@@ -16,8 +16,8 @@ const readAll = (world: IoWorld, file: DiskFile): Promise<Uint8Array> =>
   completes<Uint8Array>(world, (done) => file.read(0, 1 << 20, done));
 
 /**
- * The contract of `core/io/disk.ts`, as far as it can be seen without a crash.
- * @param shared false for a disk that keeps in memory what is written: another process sees none of it.
+ * The contract of `core/io/disk.ts`, as far as it is observable without a crash.
+ * @param shared false for a disk that keeps writes in memory, so that another process sees none of them.
  */
 export function diskSuite(make: MakeIoWorld, shared = true): void {
   describe("disk", () => {
@@ -35,7 +35,7 @@ export function diskSuite(make: MakeIoWorld, shared = true): void {
 }
 
 function fileTests(world: () => IoWorld): void {
-  it("reads back what was written, all parts behind each other", async () => {
+  it("reads back what was written, with all parts concatenated", async () => {
     const file = await create(world(), "a");
     await completes<void>(world(), (done) => file.write(0, [bytes(1, 2), bytes(), bytes(3)], done));
     await completes<void>(world(), (done) => file.write(3, [bytes(4, 5)], done));
@@ -45,7 +45,7 @@ function fileTests(world: () => IoWorld): void {
     ]);
   });
 
-  it("overwrites in place, across sector and page bounds", async () => {
+  it("overwrites in place, across sector and page boundaries", async () => {
     const content = Uint8Array.from({ length: 200_000 }, (_, i) => (i * 7) & 255);
     const file = await create(world(), "a", content);
     const patch = new Uint8Array(70_001).fill(9);
@@ -61,14 +61,14 @@ function fileTests(world: () => IoWorld): void {
     expect([...(await completes<Uint8Array>(world(), (done) => file.read(9, 10, done)))]).to.deep.equal([]);
   });
 
-  it("fills a gap with zeros when a write begins behind the end", async () => {
+  it("fills the gap with zeros when a write starts past the end", async () => {
     const file = await create(world(), "a", bytes(1));
     await completes<void>(world(), (done) => file.write(4, [bytes(2)], done));
     expect([...(await readAll(world(), file))]).to.deep.equal([1, 0, 0, 0, 2]);
     expect(await completes<number>(world(), (done) => file.size(done))).to.equal(5);
   });
 
-  it("sets the length: what is cut is gone, what is added is zero", async () => {
+  it("sets the length: truncated bytes are discarded, and added ones are zero", async () => {
     const file = await create(world(), "a", bytes(1, 2, 3, 4));
     await completes<void>(world(), (done) => file.truncate(2, done));
     await completes<void>(world(), (done) => file.truncate(4, done));
@@ -76,7 +76,7 @@ function fileTests(world: () => IoWorld): void {
     expect(await completes<number>(world(), (done) => file.size(done))).to.equal(4);
   });
 
-  it("gives the reader bytes that no later write changes", async () => {
+  it("returns bytes that no later write changes", async () => {
     const before = new Uint8Array(8_192).fill(1);
     const file = await create(world(), "a", before);
     const read = await readAll(world(), file);
@@ -105,7 +105,7 @@ function fileTests(world: () => IoWorld): void {
     expect(order).to.deep.equal(["write", "sync", "answer"]);
   });
 
-  it("writes durably what a later write goes on behind, and extends the file", async () => {
+  it("extends the file with a synced write, after which a later write continues", async () => {
     const file = await create(world(), "a", bytes(1, 2, 3));
     await completes<void>(world(), (done) => file.writeSynced(2, [bytes(4), bytes(5, 6)], done));
     await completes<void>(world(), (done) => file.write(5, [bytes(7)], done));
@@ -113,7 +113,7 @@ function fileTests(world: () => IoWorld): void {
     expect(await completes<number>(world(), (done) => file.size(done))).to.equal(6);
   });
 
-  it("keeps a closed file's content for the next opening", async () => {
+  it("keeps a closed file's content for the next open", async () => {
     const file = await create(world(), "a", bytes(7));
     await completes<void>(world(), (done) => file.close(done));
     const again = await completes<DiskFile>(world(), (done) => world().host.disk.open("a", "existing", done));
@@ -126,7 +126,7 @@ function nameTests(world: () => IoWorld): void {
     completes<readonly string[]>(world(), (done) => world().host.disk.list(path, done));
   const disk = () => world().host.disk;
 
-  it("refuses to open what is missing, and to make what exists", async () => {
+  it("refuses to open a missing file, and to create an existing one", async () => {
     const missing = await fails<DiskFile>(world(), (done) => disk().open("a", "existing", done));
     expect(missing).to.be.instanceOf(DiskFault);
     expect(missing.code).to.equal("missing");
@@ -145,13 +145,13 @@ function nameTests(world: () => IoWorld): void {
     expect(missing.code).to.equal("missing");
   });
 
-  it("makes a directory with its parents, and does not mind one that exists", async () => {
+  it("creates a directory with its parents, and accepts an existing one", async () => {
     await completes<void>(world(), (done) => disk().makeDirectory("x/y/z", done));
     await completes<void>(world(), (done) => disk().makeDirectory("x/y", done));
     expect(await list("x/y")).to.deep.equal(["z"]);
   });
 
-  it("renames over an existing file, whose content is replaced at once", async () => {
+  it("renames over an existing file, whose content is replaced immediately", async () => {
     await create(world(), "old", bytes(1));
     await create(world(), "new", bytes(2));
     await completes<void>(world(), (done) => disk().rename("new", "old", done));
@@ -173,7 +173,7 @@ function nameTests(world: () => IoWorld): void {
 }
 
 function lossTests(world: () => IoWorld): void {
-  it("tells once of a file that somebody else removed, and of none that it renamed, removed or closed itself", async () => {
+  it("reports once a file that was removed externally, but none that it renamed, removed or closed itself", async () => {
     const lost: DiskFault[] = [];
     const { disk } = world().host;
     disk.watch((fault) => lost.push(fault));
@@ -192,7 +192,7 @@ function lossTests(world: () => IoWorld): void {
     expect(lost[0]).to.be.instanceOf(DiskFault);
     expect(lost[0]?.code).to.equal("missing");
     expect(lost[0]?.message).to.contain("taken/deep/file");
-    // Nothing else tells of it.
+    // No other call reports the loss.
     await completes<void>(world(), (done) => file.writeSynced(0, [bytes(1)], done));
     world().removeAll("renamed");
     await world().pass(1_500_000);
@@ -201,7 +201,7 @@ function lossTests(world: () => IoWorld): void {
 }
 
 function lockTests(world: () => IoWorld): void {
-  it("lets one process hold a directory, and the next one once it was released", async () => {
+  it("lets one process lock a directory, and the next one once it was released", async () => {
     await completes<void>(world(), (done) => world().host.disk.makeDirectory("d", done));
     const lock = await completes<DiskLock>(world(), (done) => world().host.disk.lock("d", done));
     const refused = await fails<DiskLock>(world(), (done) => world().other.disk.lock("d", done));
@@ -209,7 +209,7 @@ function lockTests(world: () => IoWorld): void {
     expect(refused.code).to.equal("locked");
     await completes<void>(world(), (done) => lock.release(done));
     const next = await completes<DiskLock>(world(), (done) => world().other.disk.lock("d", done));
-    // Held on, it would keep out whoever makes a directory that the file system gives the same inode.
+    // An unreleased lock would block a later directory that the file system gives the same inode.
     await completes<void>(world(), (done) => next.release(done));
   });
 }

@@ -1,6 +1,6 @@
 import type { AcceptedEvents, WireConnection } from "#core/io/wire";
 
-/** Answers each frame with itself. It reads no more while the client does not take the answers. */
+/** Echoes each frame. It stops reading while the client does not read the responses. */
 export class EchoConnection implements AcceptedEvents {
   readonly connection: WireConnection;
   readonly log: string[] = [];

@@ -2,7 +2,7 @@ import { Ensemble } from "../e2e/support/ensemble.ts";
 import { metadataSuite } from "./metadata.suite.ts";
 import { socketWorld } from "./metadata-prod-world.ts";
 
-describe("metadata through node-zookeeper-client, kept by our server", function () {
+describe("metadata through node-zookeeper-client, on our server", function () {
   this.timeout(60_000);
   metadataSuite(async () => {
     const ensemble = await Ensemble.create(1);

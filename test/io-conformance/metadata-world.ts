@@ -5,18 +5,20 @@ import type { Metadata } from "#core/io/metadata";
 export interface MetadataWorld {
   /** A client with a session of its own. */
   open(): Promise<Metadata>;
-  /** A client that vanishes: nobody hears of it any more, and its session ends by its time-out. */
+  /** Makes a client vanish without closing, so that its session expires by timeout. */
   vanish(client: Metadata): void;
   /** Longest time from a client's disappearance to the end of its session, in microseconds. */
   readonly expiry: number;
-  /** Lets the world go on until `until` holds. Rejects when it does not within a few seconds of the world's time. */
+  /**
+   * Runs the world until `until` holds. Rejects if that takes more than a few seconds of the world's time.
+   */
   settle(until: () => boolean, within?: number): Promise<void>;
   dispose(): Promise<void>;
 }
 
 export type MakeMetadataWorld = () => Promise<MetadataWorld>;
 
-/** Waits for one call, and checks that it completes once and not inside itself. */
+/** Waits for one call, and checks that it completes once and not synchronously. */
 export async function answered<T>(world: MetadataWorld, call: (done: Done<T>) => void): Promise<T> {
   const outcomes: { error: Error | undefined; value: T }[] = [];
   call((error, value) => outcomes.push({ error, value }));

@@ -8,11 +8,11 @@ import { answered, refused } from "./metadata-world.ts";
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
-/** What core may count on, whoever keeps the metadata. */
+/** What core may rely on, whichever implementation stores the metadata. */
 export function metadataSuite(make: MakeMetadataWorld): void {
   let world: MetadataWorld;
   let client: Metadata;
-  /** A node of its own for each test. */
+  /** Each test has its own znode. */
   let base: string;
   let tests = 0;
 
@@ -39,7 +39,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     base = `/t${tests}`;
   });
 
-  it("keeps data with a version that every write raises, and lists children in order", async () => {
+  it("stores data with a version that every write increments, and lists children in order", async () => {
     expect(await create("/b", "one")).to.equal(`${base}/b`);
     await create("/a");
     const stat = await answered(world, (done: Done<{ version: number; childrenCount: number }>) =>
@@ -51,7 +51,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     expect(names).to.deep.equal(["a", "b"]);
   });
 
-  it("refuses by name what the tree does not allow", async () => {
+  it("rejects invalid operations with a specific code", async () => {
     await create("/here");
     const refusal = async (call: (done: Done<never>) => void): Promise<string> =>
       (await refused(world, call)).code;
@@ -83,14 +83,14 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     expect(await versionOf("/no")).to.equal(undefined);
   });
 
-  it("keeps the largest data that it allows", async () => {
+  it("stores data of the maximum size", async () => {
     const large = new Uint8Array(metadataBytesMax).fill(7);
     await answered(world, (done) => client.set(base, large, anyVersion, done));
     const { data } = await answered(world, (done: Done<{ data: Uint8Array }>) => client.get(base, done));
     expect(data).to.deep.equal(large);
   });
 
-  it("numbers sequential nodes upwards, and never gives a number twice", async () => {
+  it("numbers sequential nodes in increasing order, and never reuses a number", async () => {
     const first = await create("/n-", "", "persistent-sequential");
     expect(first).to.match(/\/n-\d{10}$/);
     await answered(world, (done) => client.remove(first, anyVersion, done));
@@ -98,7 +98,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     expect(second > first, `${second} behind ${first}`).to.equal(true);
   });
 
-  it("carries out a multi as a whole or not at all, version 0 included", async () => {
+  it("applies a multi atomically, including conditions on version 0", async () => {
     await create("/a", "one");
     const results = await answered(world, (done: Done<readonly object[]>) =>
       client.multi(
@@ -133,7 +133,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     expect([await versionOf("/c"), await get("/b")]).to.deep.equal([undefined, "y"]);
   });
 
-  it("tells a watch of one change, before this client can read it", async () => {
+  it("notifies a watch of one change, before this client can read it", async () => {
     const other = await world.open();
     const events: WatchEvent[] = [];
     await answered(world, (done) => client.exists(`${base}/w`, done, (event) => events.push(event)));
@@ -168,7 +168,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     await answered(world, (done) => other.close(done));
   });
 
-  it("takes calls in the order in which they were made, many at a time", async () => {
+  it("executes many concurrent calls in the order in which they were made", async () => {
     const versions: number[] = [];
     for (let n = 0; n < 50; n++)
       client.set(base, bytes(`${n}`), n, (error, stat) =>
@@ -178,7 +178,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     expect(versions).to.deep.equal(Array.from({ length: 50 }, (_, n) => n + 1));
   });
 
-  it("removes what is ephemeral when its client closes, and when it vanishes, not before", async () => {
+  it("removes ephemeral nodes when their client closes or vanishes, not before", async () => {
     for (const how of ["closes", "vanishes"] as const) {
       const other = await world.open();
       await answered(world, (done) => other.create(`${base}/e`, bytes(""), "ephemeral", done));
@@ -199,7 +199,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
     }
   });
 
-  it("refuses calls of a client that is closed", async () => {
+  it("rejects calls on a closed client", async () => {
     const other = await world.open();
     await answered(world, (done) => other.close(done));
     expect((await refused(world, (done) => other.get("/", done))).code).to.equal("closed");

@@ -3,7 +3,7 @@ import type { CloseReason, Connection, ConnectionEvents, Listener, Service } fro
 import { frameBytesMax } from "#core/io/network";
 import type { IoHost, IoWorld, MakeIoWorld } from "./world.ts";
 
-/** One end of a connection that remembers what happened to it. */
+/** One end of a connection that records its events. */
 class End implements ConnectionEvents {
   readonly frames: Uint8Array[] = [];
   readonly log: string[] = [];
@@ -111,7 +111,7 @@ export function networkSuite(make: MakeIoWorld): void {
 }
 
 function streamTests(world: () => IoWorld): void {
-  it("delivers the frames of a stream in order and once, those sent before it opened too", async () => {
+  it("delivers the frames of a stream in order and once, including those sent before it opened", async () => {
     const server = await listen(world(), world().host);
     const client = dial(world(), world().address, "client");
     const sent = 300;
@@ -142,7 +142,7 @@ function streamTests(world: () => IoWorld): void {
     expect(frames[1]?.[frameBytesMax - 1]).to.equal(77);
   });
 
-  it("breaks the connection at a frame above the largest size", async () => {
+  it("breaks the connection on a frame above the maximum size", async () => {
     await listen(world(), world().host);
     const client = dial(world(), world().address, "client");
     await world().settle(() => client.opens === 1);
@@ -152,7 +152,7 @@ function streamTests(world: () => IoWorld): void {
     expect(client.closes).to.deep.equal(["protocol"]);
   });
 
-  it("takes no frame when its buffer is full, and says when there is room again", async () => {
+  it("accepts no frame while its buffer is full, and signals when it has drained", async () => {
     const server = await listen(world(), world().host);
     const client = dial(world(), world().address, "client");
     await world().settle(() => client.opens === 1);
@@ -169,14 +169,14 @@ function streamTests(world: () => IoWorld): void {
 }
 
 function endTests(world: () => IoWorld): void {
-  it("refuses when nobody listens", async () => {
+  it("refuses a connection when nothing listens", async () => {
     const client = dial(world(), world().silentAddress, "client");
     expect(client.closes).to.deep.equal([]);
     await world().settle(() => client.closes.length > 0);
     expect(client.log).to.deep.equal(["closed refused"]);
   });
 
-  it("tells the other side of a close, behind the frames sent before, and this side nothing more", async () => {
+  it("reports a close to the other side after the earlier frames, and nothing more to this side", async () => {
     const server = await listen(world(), world().host);
     const client = dial(world(), world().address, "client");
     await world().settle(() => client.opens === 1);
@@ -190,7 +190,7 @@ function endTests(world: () => IoWorld): void {
     expect(client.log).to.deep.equal(["opened"]);
   });
 
-  it("calls nothing on an end that was closed inside its own frame", async () => {
+  it("makes no more callbacks on an end that was closed inside its own frame handler", async () => {
     const server = await listen(world(), world().host);
     const client = dial(world(), world().address, "client");
     await world().settle(() => client.opens === 1);

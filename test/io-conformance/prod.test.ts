@@ -63,13 +63,13 @@ async function untouched(): Promise<IoWorld> {
     host: { ...world.host, disk: new OverlayDisk(root) },
     async dispose() {
       await world.dispose();
-      // It can only be removed as long as nothing is in it.
+      // The removal succeeds only if the directory is still empty.
       fs.rmdirSync(root);
     },
   };
 }
 
-describe("io-conformance: a directory that stays as it is", () => diskSuite(untouched, false));
+describe("io-conformance: an overlay that leaves its directory unchanged", () => diskSuite(untouched, false));
 
 describe("io-conformance: real", () => {
   clockSuite(real);

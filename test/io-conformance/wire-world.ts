@@ -1,16 +1,16 @@
 import type { Address } from "#core/io/network";
 import type { WireNetwork, WireProtocol } from "#core/io/wire";
 
-/** A client that knows nothing of frames: bytes as they are. */
+/** A client that sends raw bytes, without framing. */
 export interface RawClient {
   write(bytes: Uint8Array): void;
-  /** Sends a FIN and goes on reading. */
+  /** Sends a FIN and keeps reading. */
   end(): void;
   /** Breaks the connection. */
   reset(): void;
   pause(): void;
   resume(): void;
-  /** All that came. */
+  /** All bytes received. */
   readonly received: Uint8Array[];
   /** Whether the other end has sent its FIN, or the connection is gone. */
   readonly isOver: boolean;

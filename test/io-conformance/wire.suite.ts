@@ -85,7 +85,7 @@ async function echo(world: WireWorld, options: Partial<WireListenOptions> = {}):
   return { ...(await listen(world, accept, options)), accepted };
 }
 
-/** A client of the port that remembers what happened. */
+/** A client of the port that records its events. */
 function dial(world: WireWorld, address: Address) {
   const frames: Uint8Array[] = [];
   const log: string[] = [];
@@ -120,7 +120,7 @@ function frameTests(world: () => WireWorld): void {
     return unframed(client.received);
   };
 
-  it("reads frames that arrive byte by byte, and many in one piece", async () => {
+  it("reads frames that arrive byte by byte, and many in one chunk", async () => {
     const { address } = await echo(world());
     const frames = [text("a"), text(""), text("frame"), new Uint8Array(0), text("end")];
     const bytes = framed(...frames);
@@ -149,7 +149,7 @@ function frameTests(world: () => WireWorld): void {
     expect(differing).to.equal(-1);
   });
 
-  it("stops reading from a client that does not take its answers, and goes on when it does", async () => {
+  it("stops reading from a client that does not read its responses, and resumes when it does", async () => {
     const { address, accepted } = await echo(world());
     const client = world().raw(address, protocol);
     const frames = [text("hello"), ...numbered(400, 64 * 1_024)];
@@ -166,7 +166,7 @@ function frameTests(world: () => WireWorld): void {
     expect(answers.slice(1).every((frame, i) => getU32(frame, 0) === i)).to.equal(true);
   });
 
-  it("carries frames of its own client, those sent before it opened too", async () => {
+  it("carries frames of its own client, including those sent before it opened", async () => {
     const { address, accepted } = await echo(world());
     const { connection, frames, log } = dial(world(), address);
     for (const frame of numbered(200)) connection.send(frame.subarray(0, 3), [frame.subarray(3)]);
@@ -178,7 +178,7 @@ function frameTests(world: () => WireWorld): void {
     expect(accepted[0]?.connection.remote.port).to.be.greaterThan(0);
   });
 
-  it("answers a word in bare text and closes", async () => {
+  it("answers a four-letter word in plain text and closes", async () => {
     const { address } = await echo(world());
     const nc = world().raw(address, protocol);
     nc.write(text("ru"));
@@ -203,7 +203,7 @@ function limitTests(world: () => WireWorld): void {
     return { client, server: accepted[0] as EchoConnection };
   };
 
-  it("breaks the connection at a first frame above its limit, and says why", async () => {
+  it("breaks the connection on a first frame above its limit, and reports why", async () => {
     const { server } = await refused(framed(new Uint8Array(protocol.firstFrameBytesMax + 1)));
     expect(server.frames).to.equal(0);
     expect(server.log).to.deep.equal([
@@ -212,7 +212,7 @@ function limitTests(world: () => WireWorld): void {
     ]);
   });
 
-  it("breaks it at a later frame above the limit of all, after the answers to those before", async () => {
+  it("breaks the connection on a later frame above the general limit, after the responses to earlier ones", async () => {
     const oversized = new Uint8Array(4);
     putU32(oversized, 0, protocol.frameBytesMax + 1);
     const { client, server } = await refused(concatBytes([framed(text("one"), text("two")), oversized]));
@@ -220,7 +220,7 @@ function limitTests(world: () => WireWorld): void {
     expect(server.log[1]).to.equal("a frame of 1048577 bytes, and echo allows 1048576");
   });
 
-  it("takes no word for a frame, and a word only at the beginning", async () => {
+  it("does not mistake text for a frame, and accepts a word only at the start", async () => {
     expect((await refused(text("GET / HTTP/1.1\r\n\r\n"))).server.log[1]).to.contain('("GET ")');
     const { server } = await refused(concatBytes([framed(text("one")), text("ruok")]));
     expect(server.log[0]).to.equal("closed protocol");
@@ -238,7 +238,7 @@ function limitTests(world: () => WireWorld): void {
 }
 
 function endTests(world: () => WireWorld): void {
-  it("still answers a client that has sent its FIN, late answers too", async () => {
+  it("still responds to a client that has sent its FIN, even with late responses", async () => {
     const asked: Uint8Array[] = [];
     let ended = 0;
     let server: WireConnection | undefined;
@@ -265,7 +265,7 @@ function endTests(world: () => WireWorld): void {
     expect(unframed(raw.received).map((frame) => textOf([frame]))).to.deep.equal(["one", "two"]);
   });
 
-  it("tells its own client of the end after the last answer", async () => {
+  it("notifies its own client of the close after the last response", async () => {
     const { address } = await echo(world());
     const { connection, frames, log } = dial(world(), address);
     for (const frame of numbered(100)) connection.send(frame);
@@ -275,7 +275,7 @@ function endTests(world: () => WireWorld): void {
     expect(log).to.deep.equal(["opened", "closed closed"]);
   });
 
-  it("delivers what came before the end to a server that had paused", async () => {
+  it("delivers the data that preceded the FIN to a server that had paused", async () => {
     const log: string[] = [];
     let server: WireConnection | undefined;
     const { address } = await listen(world(), (connection) => {
@@ -303,7 +303,7 @@ function endTests(world: () => WireWorld): void {
     await world().settle(() => raw.isOver);
   });
 
-  it("drops half a frame that ends, and reports a connection that is reset", async () => {
+  it("drops a partial frame at a FIN, and reports a connection that is reset", async () => {
     const { address, accepted } = await echo(world());
     const half = world().raw(address, protocol);
     half.write(framed(text("whole"), text("half")).slice(0, -2));
@@ -318,7 +318,7 @@ function endTests(world: () => WireWorld): void {
     expect(accepted[1]?.log[0]).to.equal("closed reset");
   });
 
-  it("calls nothing on a side that closed, not for frames that are already here", async () => {
+  it("makes no more callbacks on a side that closed, even for frames already received", async () => {
     const log: string[] = [];
     const { address } = await listen(world(), (connection) => ({
       frame: (frame) => {
@@ -354,7 +354,7 @@ function listenTests(world: () => WireWorld): void {
     expect(late.log).to.deep.equal(["closed refused"]);
   });
 
-  it("closes connections above its limit, takes the next when one has left, and those it does not want", async () => {
+  it("closes connections above its limit and unwanted ones, and accepts the next when one has left", async () => {
     const away: string[] = [];
     const turnedAway = (host: string, why: string): void => void away.push(`${host} ${why}`);
     const { address, accepted } = await echo(world(), { connectionsMax: 1, turnedAway });

@@ -16,20 +16,22 @@ export interface IoWorld {
   readonly other: IoHost;
   /** Where the host may listen. */
   readonly address: Address;
-  /** An address where nobody listens. */
+  /** An address where nothing listens. */
   readonly silentAddress: Address;
-  /** Lets the world go on until `until` holds. Rejects when it does not within a few seconds of the world's time. */
+  /**
+   * Runs the world until `until` holds. Rejects if that takes more than a few seconds of the world's time.
+   */
   settle(until: () => boolean): Promise<void>;
-  /** Lets the world's time pass. */
+  /** Advances the world's time. */
   pass(micros: number): Promise<void>;
-  /** Removes a directory with all in it, as somebody else would, whoever has files of it open. */
+  /** Removes a directory and its contents, as an external process would, even if files in it are open. */
   removeAll(directory: string): void;
   dispose(): Promise<void>;
 }
 
 export type MakeIoWorld = () => Promise<IoWorld>;
 
-/** Waits for one slow call, and checks that it did not complete inside the call. */
+/** Waits for one asynchronous call, and checks that it did not complete synchronously. */
 export async function completes<T>(world: IoWorld, call: (done: Done<T>) => void): Promise<T> {
   let outcome: { error: Error | undefined; value: T } | undefined;
   let inside = true;
@@ -49,7 +51,7 @@ export async function completes<T>(world: IoWorld, call: (done: Done<T>) => void
   return value;
 }
 
-/** The error of a slow call that must fail. */
+/** The error of an asynchronous call that must fail. */
 export async function fails<T>(
   world: IoWorld,
   call: (done: Done<T>) => void,

@@ -19,7 +19,7 @@ const limits: CommitLogLimits = {
   appendEntriesMax: 4,
 };
 
-/** The gate of a leader whose log is `log`, all of it applied. */
+/** The `Admission` of a leader that has applied all of `log`. */
 function gateOf(log: LogBuilder): Admission {
   return new Admission(machineOf(log.entries).sessions, log.lastIndex, limits);
 }
@@ -30,14 +30,14 @@ function machineOf(entries: readonly Entry[]): CommitLog {
   return machine;
 }
 
-/** How a leader stands to one append: where it is already, "fresh", or why it is refused. */
+/** The leader's verdict on one append: its existing index, "fresh", or why it is rejected. */
 function standing(log: LogBuilder, session: number, sequence: number): string {
   const admitted = gateOf(log).admit({ session, firstSequence: sequence, bodies: [bytes("x")] });
   if (admitted.kind === "refused") return admitted.error.code;
   return admitted.known.length > 0 ? `at ${admitted.known.join()}` : "fresh";
 }
 
-/** A client before a model cluster, whose scripted nodes take the place of the harness's own. */
+/** A client of a model cluster, whose scripted nodes replace the harness's own. */
 function withCluster(size: number): { h: Harness; cluster: ModelCluster } {
   const h = new Harness(new Array<Script>(size).fill(notLeader), { inFlightMax: 4, appendEntriesMax: 4 });
   const network: FakeNetwork = h.network;
@@ -93,7 +93,7 @@ describe("Raft §8, client interaction", () => {
     h.run(second);
     const a = h.append("x", 20 * second);
     h.run(second / 1_000);
-    // n0 is gone without a word: nothing that it is sent arrives, nothing comes back.
+    // n0 fails silently: it receives nothing and sends nothing.
     h.network.peers.delete(addressOf("n0"));
     cluster.elect(2, 0);
     for (let i = 0; i < 20; i++) {
@@ -110,7 +110,7 @@ describe("Raft §8, client interaction", () => {
     h.run(second);
     cluster.commit(9);
     h.run(second);
-    // The append is in the log; its answer is lost with the leader.
+    // The append is in the log, but its response is lost with the leader.
     for (const link of h.network.links) link.mute = true;
     cluster.commit(9);
     for (const link of [...h.network.links]) link.reset();
@@ -166,7 +166,7 @@ describe("dissertation §6.2, routing requests to the leader", () => {
     h.run(second / 1_000);
     const a = h.append("y");
     h.run(second);
-    // The session is one that n1 does not know, so the append moved on to a new one there.
+    // n1 does not know the session, so the append moved to a new one there.
     expect(codeOf(a)).to.equal("ok");
     expect(h.node(1).appends.length).to.be.greaterThan(0);
   });

@@ -13,7 +13,7 @@ function transfer(m: Machine, to: number | string): void {
 }
 
 describe("Dissertation §3.10, leadership transfer", () => {
-  it("§3.10: a target that is up to date is told to campaign at once", () => {
+  it("§3.10: a target that is up to date is sent TimeoutNow immediately", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     transfer(m, 1);
@@ -36,7 +36,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.sent("timeout-now")).to.have.length(1);
   });
 
-  it("§3.10: meanwhile the leader takes no proposals", () => {
+  it("§3.10: the leader accepts no proposals during a transfer", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     transfer(m, 1);
@@ -44,7 +44,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.last).to.deep.equal([{ type: "propose-failed", request: 1, code: "leader-transferring" }]);
   });
 
-  it("§3.10: TimeoutNow is sent again while nothing happens, and the transfer is given up in the end", () => {
+  it("§3.10: TimeoutNow is resent while nothing happens, and the transfer is eventually aborted", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     const begun = m.now;
@@ -70,7 +70,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.trace.of("transfer").at(-1)?.change).to.equal("failed");
   });
 
-  it("§3.10: the target campaigns without pre-vote and says why", () => {
+  it("§3.10: the target campaigns without pre-vote and marks its requests as a transfer", () => {
     const m = new Machine({ term: 3, log: [3] });
     m.receive(1, heartbeatOf(3));
     m.receive(1, { type: "timeout-now", term: 3 });
@@ -92,7 +92,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.raft.view).to.include({ role: "follower", term: 3 });
   });
 
-  it("§3.10: a campaign that the leader asked for is heard in spite of a live leader", () => {
+  it("§3.10: a campaign that the leader requested gets votes despite a live leader", () => {
     const m = new Machine({ term: 3 });
     m.receive(1, heartbeatOf(3));
     m.receive(2, requestVote(4, 5, 3, true));
@@ -102,7 +102,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     transfer(leader, 1);
     leader.receive(1, requestVote(2, 0, 1, true));
     expect(leader.raft.view).to.include({ role: "follower", term: 2, votedFor: node(1) });
-    // That the target asks for votes does not make it the leader yet.
+    // Requesting votes does not make the target the leader yet.
     expect(leader.effects("transferred")).to.deep.equal([]);
     leader.receive(1, heartbeatOf(2));
     expect(leader.effects("transferred")).to.deep.equal([{ type: "transferred", request: 9, code: "ok" }]);
@@ -116,7 +116,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.sent("request-vote-result")[0]).to.include({ granted: false, term: 4 });
   });
 
-  it("§3.10: requests that cannot be met are answered at once", () => {
+  it("§3.10: requests that cannot be met are answered immediately", () => {
     const m = new Machine();
     transfer(m, 1);
     expect(m.last).to.deep.equal([{ type: "transferred", request: 9, code: "not-leader" }]);
@@ -136,7 +136,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.last).to.deep.equal([{ type: "transferred", request: 9, code: "leader-transferring" }]);
   });
 
-  it("§3.10: a target that does not answer is refused quickly", () => {
+  it("§3.10: a transfer to an unresponsive target is rejected quickly", () => {
     const m = new Machine({ voters: 3 });
     m.becomeReadyLeader();
     for (let i = 0; i < 9; i++) {
@@ -149,7 +149,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
     expect(m.effects("proposed")).to.have.length(1);
   });
 
-  it("§3.10: when somebody else takes over the transfer has failed", () => {
+  it("§3.10: the transfer fails when another node becomes leader", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     transfer(m, 1);
@@ -160,7 +160,7 @@ describe("Dissertation §3.10, leadership transfer", () => {
   });
 
   for (const voters of [2, 3, 5]) {
-    it(`§3.10: leadership moves where it is sent, under load, with ${voters} voters`, () => {
+    it(`§3.10: leadership moves to the target, under load, with ${voters} voters`, () => {
       const network = new RaftNetwork(voters);
       let leader = network.elect();
       for (let i = 0; i < voters * 2; i++) {

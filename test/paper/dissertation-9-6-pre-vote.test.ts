@@ -23,7 +23,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view).to.include({ role: "candidate", term: 4 });
   });
 
-  it("§9.6: an answer to the question of another term does not count", () => {
+  it("§9.6: a response to the pre-vote of another term does not count", () => {
     const m = new Machine({ term: 3 });
     m.tick(electionMin);
     m.receive(1, { type: "pre-vote-result", term: 3, granted: true });
@@ -31,7 +31,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view).to.include({ role: "pre-candidate", term: 3 });
   });
 
-  it("§9.6: answers that come when the question is over start no campaign", () => {
+  it("§9.6: responses that arrive after the pre-vote has ended start no campaign", () => {
     const m = new Machine({ voters: 5, term: 3 });
     m.tick(electionMin);
     m.receive(1, heartbeatOf(3));
@@ -42,7 +42,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view).to.include({ role: "leader", term: 4 });
   });
 
-  it("§9.6: votes of a campaign that failed are no pre-votes of the next", () => {
+  it("§9.6: votes from a failed campaign do not count as pre-votes of the next", () => {
     const m = new Machine({ voters: 5, term: 3 });
     m.becomeCandidate();
     m.saved();
@@ -52,7 +52,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view).to.include({ role: "pre-candidate", term: 4 });
   });
 
-  it("§9.6: granting a pre-vote changes nothing at the one that grants", () => {
+  it("§9.6: granting a pre-vote does not change the voter's state", () => {
     const m = new Machine({ term: 3, log: [1, 3] });
     const deadline = m.raft.deadline();
     m.now += 1_000;
@@ -66,7 +66,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.deadline()).to.equal(deadline);
   });
 
-  it("§9.6: nobody grants a pre-vote to a log that is behind", () => {
+  it("§9.6: no server grants a pre-vote to a log that is behind", () => {
     const m = new Machine({ term: 3, log: [1, 3, 3] });
     for (const [lastIndex, lastTerm, granted] of [
       [1, 3, false],
@@ -83,7 +83,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     }
   });
 
-  it("§9.6: nobody who hears a leader grants a pre-vote, before the minimum election timeout is over", () => {
+  it("§9.6: no server grants a pre-vote within the minimum election timeout of hearing from a leader", () => {
     const m = new Machine({ term: 3 });
     m.receive(1, heartbeatOf(3));
     m.now += electionMin - 1;
@@ -94,14 +94,14 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.sent("pre-vote-result")[0]).to.include({ granted: true, term: 4 });
   });
 
-  it("§9.6: a leader grants none", () => {
+  it("§9.6: a leader grants no pre-vote", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.receive(2, preVote(2, 5, 1));
     expect(m.sent("pre-vote-result")[0]).to.include({ granted: false, term: 1 });
   });
 
-  it("§9.6: a question of an older term is refused with the newer one, and the asker takes it over", () => {
+  it("§9.6: a pre-vote for an older term is rejected with the newer one, which the sender adopts", () => {
     const m = new Machine({ term: 8 });
     m.receive(1, preVote(7, 9, 6));
     expect(m.sent("pre-vote-result")[0]).to.include({ granted: false, term: 8 });
@@ -111,7 +111,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(behind.raft.view).to.include({ role: "follower", term: 8 });
   });
 
-  it("§9.6: in a term whose vote is given, only the one that got it would get it", () => {
+  it("§9.6: in a term in which a server has voted, it grants a pre-vote only to the same candidate", () => {
     const m = new Machine({ term: 4, votedFor: node(1) });
     m.receive(2, preVote(4, 9, 3));
     expect(m.sent("pre-vote-result")[0]).to.include({ granted: false, term: 4 });
@@ -127,7 +127,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view).to.include({ role: "follower", term: 3, leader: node(1) });
   });
 
-  it("§9.6: a pre-candidate that votes for somebody else gives up its own campaign", () => {
+  it("§9.6: a pre-candidate that votes for another server abandons its own campaign", () => {
     const m = new Machine({ term: 3 });
     m.tick(electionMin);
     m.receive(1, { type: "request-vote", term: 3, lastIndex: -1, lastTerm: 0, transfer: false });
@@ -145,7 +145,7 @@ describe("Dissertation §9.6, pre-vote", () => {
     expect(m.raft.view.term).to.equal(0);
   });
 
-  it("§9.6: a partitioned server does not disturb the leader when it comes back", () => {
+  it("§9.6: a partitioned server does not disrupt the leader when it rejoins", () => {
     const network = new RaftNetwork(3);
     const leader = network.elect();
     const { term } = leader.raft.view;

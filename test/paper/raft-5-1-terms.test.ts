@@ -10,7 +10,7 @@ import {
 } from "../support/raft-machine.ts";
 
 describe("Raft §5.1, terms", () => {
-  it("§5.1: a server begins as a follower of the term that its disk holds", () => {
+  it("§5.1: a server starts as a follower in the term that its disk holds", () => {
     const m = new Machine({ term: 4, votedFor: node(2), log: [1, 4] });
     expect(m.raft.view.role).to.equal("follower");
     expect(m.raft.view.term).to.equal(4);
@@ -19,7 +19,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.view.commitIndex).to.equal(-1);
   });
 
-  it("§5.1: a server that sees a larger term takes it over and makes it durable", () => {
+  it("§5.1: a server that sees a larger term adopts it and makes it durable", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, heartbeatOf(5));
     expect(m.raft.view.term).to.equal(5);
@@ -43,7 +43,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.view.votedFor).to.equal("");
   });
 
-  it("§5.1: entries of a newer term that outlived a crash without it raise the term, without a vote", () => {
+  it("§5.1: entries that survived a crash without their newer term raise the term, without a vote", () => {
     const m = new Machine({ term: 3, votedFor: node(1), log: [1, 5] });
     expect(m.raft.view.term).to.equal(5);
     expect(m.raft.view.votedFor).to.equal("");
@@ -56,7 +56,7 @@ describe("Raft §5.1, terms", () => {
     ["RequestVote", { type: "request-vote-result", term: 9, granted: false }],
     ["PreVote", { type: "pre-vote-result", term: 9, granted: false }],
   ] as const) {
-    it(`§5.1: a leader that finds a larger term in the answer to ${name} becomes a follower`, () => {
+    it(`§5.1: a leader that finds a larger term in the response to ${name} becomes a follower`, () => {
       const m = new Machine();
       m.becomeReadyLeader();
       m.receive(1, answer);
@@ -68,7 +68,7 @@ describe("Raft §5.1, terms", () => {
     });
   }
 
-  it("§5.1: a candidate that finds a larger term becomes a follower of it", () => {
+  it("§5.1: a candidate that finds a larger term becomes a follower in that term", () => {
     const m = new Machine();
     m.becomeCandidate();
     m.receive(1, { type: "request-vote-result", term: 7, granted: false });
@@ -78,7 +78,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.deadline()).to.be.finite;
   });
 
-  it("§5.1: AppendEntries and heartbeats of an older term are refused with the newer one, and change nothing", () => {
+  it("§5.1: AppendEntries and heartbeats of an older term are rejected with the newer one, and change nothing", () => {
     const m = new Machine({ term: 5, log: [1, 1] });
     const deadline = m.raft.deadline();
     m.now += 1_000;
@@ -95,7 +95,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.deadline()).to.equal(deadline);
   });
 
-  it("§5.1: RequestVote of an older term is refused with the newer one", () => {
+  it("§5.1: RequestVote of an older term is rejected with the newer one", () => {
     const m = new Machine({ term: 5 });
     m.receive(1, requestVote(4, 9, 4));
     expect(m.sent("request-vote-result")).to.deep.equal([
@@ -104,7 +104,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.view.votedFor).to.equal("");
   });
 
-  it("§5.1: answers of an older term never count", () => {
+  it("§5.1: responses of an older term never count", () => {
     const m = new Machine({ term: 1 });
     m.becomeCandidate();
     m.saved();
@@ -125,7 +125,7 @@ describe("Raft §5.1, terms", () => {
     expect(m.raft.view.commitIndex).to.equal(0);
   });
 
-  it("§5.1: messages of nodes that are no voters are ignored", () => {
+  it("§5.1: messages from nodes that are not voters are ignored", () => {
     const m = new Machine({ term: 1 });
     expect(m.receive(9, heartbeatOf(5))).to.deep.equal([]);
     expect(m.receive(0, heartbeatOf(5))).to.deep.equal([]);

@@ -14,7 +14,7 @@ import {
 } from "../support/raft-machine.ts";
 
 describe("Raft §5.2, leader election", () => {
-  it("§5.2: a follower that hears nobody for its election timeout campaigns, and not before", () => {
+  it("§5.2: a follower that hears nothing for its election timeout campaigns, and not before", () => {
     const m = new Machine({ draw: () => 1_234 });
     expect(m.raft.deadline()).to.equal(m.now + electionMin + 1_234);
     m.tick(electionMin + 1_233);
@@ -23,7 +23,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.raft.view.role).to.equal("pre-candidate");
   });
 
-  it("§5.2: election timeouts are drawn anew each time, out of the whole interval", () => {
+  it("§5.2: each election timeout is chosen at random from the whole interval", () => {
     const keys: number[] = [];
     fc.assert(
       fc.property(fc.nat(0xffff_ffff), (draw) => {
@@ -57,7 +57,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.raft.deadline()).to.equal(m.now + electionMin);
   });
 
-  it("§5.2: a candidate raises its term, votes for itself and asks everybody", () => {
+  it("§5.2: a candidate raises its term, votes for itself and requests votes from all peers", () => {
     const m = new Machine({ voters: 5, term: 3, log: [1, 3] });
     m.becomeCandidate();
     expect(m.raft.view.term).to.equal(4);
@@ -67,7 +67,7 @@ describe("Raft §5.2, leader election", () => {
     expect(asked.map((sent) => sent.to)).to.deep.equal([node(1), node(2), node(3), node(4)]);
     for (const sent of asked)
       expect(sent).to.include({ term: 4, lastIndex: 1, lastTerm: 3, transfer: false });
-    // What asks for votes leaves behind the save that it builds on.
+    // The vote requests are sent after the save that they depend on.
     expect(m.last.findIndex((e) => e.type === "save")).to.be.lessThan(
       m.last.findIndex((e) => e.type === "send"),
     );
@@ -85,7 +85,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.trace.of("vote")[0]).to.include({ term: 1, candidate: node(0) });
   });
 
-  it("§5.2: a vote that became durable after its term is over counts for nothing", () => {
+  it("§5.2: a vote that becomes durable after its term has ended does not count", () => {
     const m = new Machine();
     m.becomeCandidate();
     m.receive(1, heartbeatOf(2));
@@ -115,7 +115,7 @@ describe("Raft §5.2, leader election", () => {
     });
   }
 
-  it("§5.2: a group of one elects itself at once and commits on its own sync", () => {
+  it("§5.2: a group of one elects itself immediately and commits on its own sync", () => {
     const m = new Machine({ voters: 1 });
     expect(m.raft.deadline()).to.equal(m.now);
     m.tick();
@@ -126,7 +126,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.raft.view.commitIndex).to.equal(0);
   });
 
-  it("§5.2: a server votes for at most one candidate a term, first come first served", () => {
+  it("§5.2: a server votes for at most one candidate per term, first come first served", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, requestVote(2, -1, 0));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true, term: 2 });
@@ -136,20 +136,20 @@ describe("Raft §5.2, leader election", () => {
     );
     m.receive(2, requestVote(2, 5, 1));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: false, term: 2 });
-    // The answer may have been lost: the same candidate gets it again.
+    // The response may have been lost, so the same candidate gets the vote again.
     m.receive(1, requestVote(2, -1, 0));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true, term: 2 });
     expect(m.effects("save")).to.deep.equal([]);
   });
 
-  it("§5.2: a vote in a term that is known already is made durable as well", () => {
+  it("§5.2: a vote in an already known term is also made durable", () => {
     const m = new Machine({ term: 2 });
     m.receive(1, requestVote(2, -1, 0));
     expect(m.effects("save")).to.deep.equal([{ type: "save", hardState: { term: 2, votedFor: node(1) } }]);
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true });
   });
 
-  it("§5.2: nobody votes in a term whose leader it knows", () => {
+  it("§5.2: a server does not vote in a term whose leader it knows", () => {
     const m = new Machine({ term: 2 });
     m.receive(1, heartbeatOf(2));
     m.now += electionMax;
@@ -157,7 +157,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.sent("request-vote-result")[0]).to.include({ granted: false, term: 2 });
   });
 
-  it("§5.2: a vote outlives a crash", () => {
+  it("§5.2: a vote survives a crash", () => {
     const m = new Machine({ term: 2, votedFor: node(1) });
     m.receive(2, requestVote(2, 5, 1));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: false });
@@ -202,7 +202,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.sent("append-entries-result")[0]).to.include({ accepted: true, matchIndex: 1 });
   });
 
-  it("§5.2: a candidate that hears a leader of an earlier term goes on", () => {
+  it("§5.2: a candidate that hears a leader of an earlier term keeps campaigning", () => {
     const m = new Machine({ term: 4 });
     m.becomeCandidate();
     m.receive(2, appendFrom(4, makeLog([4]), -1));
@@ -220,12 +220,12 @@ describe("Raft §5.2, leader election", () => {
     expect(m.raft.view.term).to.equal(2);
     expect(m.raft.deadline() - m.now).to.be.greaterThan(first);
     m.saved();
-    // Votes of the campaign before do not help this one.
+    // Votes from the previous campaign do not count in this one.
     m.receive(1, { type: "request-vote-result", term: 1, granted: true });
     expect(m.raft.view.role).to.equal("candidate");
   });
 
-  it("§5.2: a leader sends heartbeats at once and then at each interval", () => {
+  it("§5.2: a leader sends heartbeats immediately and then at each interval", () => {
     const m = new Machine();
     const won = m.becomeLeader();
     expect(m.sent("heartbeat", won).map((sent) => sent.to)).to.deep.equal([node(1), node(2)]);
@@ -246,7 +246,7 @@ describe("Raft §5.2, leader election", () => {
     expect(() => m.receive(1, heartbeatOf(1))).to.throw(/at most one leader/);
   });
 
-  it("§5.2: a node whose data is lost or damaged neither votes nor campaigns, but follows", () => {
+  it("§5.2: a node whose data is lost or corrupt neither votes nor campaigns, but follows", () => {
     const m = new Machine({ term: 1 });
     m.step({ type: "participation", now: m.now, participation: "none" });
     m.receive(1, requestVote(2, 3, 1));
@@ -268,7 +268,7 @@ describe("Raft §5.2, leader election", () => {
     expect(m.sent("append-entries-result")[0]).to.include({ accepted: true, matchIndex: 1 });
   });
 
-  it("§5.2: a leader or candidate that may not take part any more steps down", () => {
+  it("§5.2: a leader or candidate that may no longer participate steps down", () => {
     const leader = new Machine();
     leader.becomeLeader();
     leader.step({ type: "participation", now: leader.now, participation: "none" });
@@ -283,7 +283,7 @@ describe("Raft §5.2, leader election", () => {
     expect(candidate.raft.view.role).to.equal("follower");
   });
 
-  it("§5.2: the vote of a peer that does not count elects nobody, and nobody votes for it", () => {
+  it("§5.2: the vote of a peer that does not count elects no leader, and no server votes for it", () => {
     const m = new Machine({ voters: 3 });
     m.step({ type: "peer-counts", now: m.now, peer: node(1), counts: false });
     m.tick(electionMin);
@@ -307,7 +307,7 @@ describe("Raft §5.2, leader election", () => {
     expect(other.sent("request-vote-result")[0]).to.include({ granted: true, term: 2 });
   });
 
-  it("§5.2: a lost connection to the leader is a reason to ask soon", () => {
+  it("§5.2: a lost connection to the leader shortens the election timer", () => {
     const m = new Machine({ term: 1, draw: () => 20_000 });
     m.receive(1, heartbeatOf(1));
     m.step({ type: "peer-lost", now: m.now, peer: node(2) });
@@ -339,7 +339,7 @@ describe("Dissertation §6.2, check-quorum", () => {
     expect(m.raft.deadline(), "its election timer runs again").to.equal(m.now + electionMin);
   });
 
-  it("§6.2: answers of a peer that does not count keep nobody in office", () => {
+  it("§6.2: responses from a peer that does not count do not keep a leader in office", () => {
     const m = new Machine({ voters: 3 });
     m.becomeReadyLeader();
     m.step({ type: "peer-counts", now: m.now, peer: node(1), counts: false });
@@ -351,7 +351,7 @@ describe("Dissertation §6.2, check-quorum", () => {
     expect(m.raft.view.role).to.equal("follower");
   });
 
-  it("§6.2: a leader of a group of one stays", () => {
+  it("§6.2: the leader of a group of one never steps down", () => {
     const m = new Machine({ voters: 1 });
     m.tick();
     m.saved();
@@ -372,14 +372,14 @@ describe("Dissertation §4.2.3, disruptive servers", () => {
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true, term: 7 });
   });
 
-  it("§4.2.3: a leader itself is not disturbed by a candidate that nobody needs", () => {
+  it("§4.2.3: a leader ignores a disruptive candidate", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     expect(m.receive(2, requestVote(7, 9, 1))).to.deep.equal([]);
     expect(m.raft.view.role).to.equal("leader");
   });
 
-  it("§4.2.3: a lost connection to the leader ends the loyalty to it", () => {
+  it("§4.2.3: a server that loses its connection to the leader may vote immediately", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, heartbeatOf(1));
     m.step({ type: "peer-lost", now: m.now, peer: node(1) });

@@ -2,12 +2,13 @@ import { expect } from "chai";
 import { electionMax, heartbeat, Machine, makeLog, node, refusal } from "../support/raft-machine.ts";
 import { RaftNetwork } from "../support/raft-network.ts";
 
-describe("Raft §5.3, bringing logs to agree", () => {
-  it("§5.3: the leader begins with nextIndex behind its log and steps back on a refusal, over whole terms", () => {
+describe("Raft §5.3, making logs consistent", () => {
+  it("§5.3: the leader starts with nextIndex just after its log, and backs up by whole terms on a rejection", () => {
     const m = new Machine({ term: 6, log: [1, 1, 1, 4, 4, 5, 5, 6, 6] });
     const won = m.becomeLeader();
     expect(m.sent("append-entries", won)[0]).to.include({ prevIndex: 8, prevTerm: 6 });
-    // Figure 7 (f): 1 1 1 2 2 2 3 3 3 3 3. Its last index of a term up to 6 is its end, cut to prevIndex.
+    // Figure 7 (f): 1 1 1 2 2 2 3 3 3 3 3. Its last index with a term of at most 6 is its end, capped at
+    // prevIndex.
     m.receive(1, refusal(7, 8, 8, 3));
     expect(m.effects("load"), "what left memory is read").to.deep.equal([
       { type: "load", peer: node(1), first: 3, bytes: 1 },
@@ -24,7 +25,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     expect(m.raft.view.progress(node(1))).to.include({ state: "load", matchIndex: 2, nextIndex: 3 });
   });
 
-  it("§5.3: a late refusal is told from a fresh one", () => {
+  it("§5.3: a stale rejection is distinguished from a fresh one", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a", "b");
@@ -40,11 +41,11 @@ describe("Raft §5.3, bringing logs to agree", () => {
     expect(m.raft.view.progress(node(1))).to.include({ state: "probe", nextIndex: 3 });
     expect(m.sent("append-entries")[0]).to.include({ prevIndex: 2 });
     expect(m.sent("append-entries")[0]?.entries).to.have.length(2);
-    // While one probe is out only its own refusal matters.
+    // While a probe is in flight, only its own rejection matters.
     expect(m.receive(1, refusal(1, 3, 0, 1))).to.deep.equal([]);
   });
 
-  it("§5.3: the leader never steps back behind what the follower holds", () => {
+  it("§5.3: the leader never backs up past what the follower is known to hold", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a", "b");
@@ -54,7 +55,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     expect(m.raft.view.progress(node(1))).to.include({ nextIndex: 2, matchIndex: 1 });
   });
 
-  it("§5.3: what was not answered in time is sent again from the match index on", () => {
+  it("§5.3: entries that are not acknowledged in time are resent from the match index", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");
@@ -74,7 +75,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     ).to.deep.equal([node(2)]);
   });
 
-  it("§5.3: an answer to one message does not answer for those behind it", () => {
+  it("§5.3: the response to one message does not acknowledge later ones", () => {
     const m = new Machine({ voters: 2 });
     m.becomeReadyLeader();
     m.propose("a");
@@ -88,7 +89,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     expect(m.sent("append-entries")[0]?.entries).to.have.length(1);
   });
 
-  it("§5.3: a silent follower is asked without entries", () => {
+  it("§5.3: a silent follower is probed without entries", () => {
     const m = new Machine({ voters: 3 });
     m.becomeReadyLeader();
     m.propose("a");
@@ -102,7 +103,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     ]);
   });
 
-  it("§5.3: a follower that restarted on an idle group is asked again where the logs agree", () => {
+  it("§5.3: a follower that restarted in an idle group is probed again for where the logs agree", () => {
     const network = new RaftNetwork(3);
     const leader = network.elect();
     network.propose(leader, "a", "b");
@@ -116,7 +117,7 @@ describe("Raft §5.3, bringing logs to agree", () => {
     expect(leader.raft.view.term).to.equal(follower.raft.view.term);
   });
 
-  it("§5.3: a connection that is up again is used at once, from the match index on", () => {
+  it("§5.3: a restored connection is used immediately, from the match index", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");

@@ -11,7 +11,7 @@ import {
 } from "../support/raft-machine.ts";
 
 describe("Raft §5.3, log replication: the follower", () => {
-  it("§5.3: a follower refuses AppendEntries unless its log holds prevIndex with prevTerm", () => {
+  it("§5.3: a follower rejects AppendEntries unless its log holds prevIndex with prevTerm", () => {
     const m = new Machine({ term: 3, log: [1, 1, 2] });
     m.receive(1, appendFrom(3, makeLog([1, 1, 2, 3, 3]), 3));
     expect(m.sent("append-entries-result")).to.deep.equal([{ ...refusal(3, 3, 2, 2), to: node(1) }]);
@@ -35,7 +35,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.sent("heartbeat-result")[0]).to.include({ matchIndex: -1 });
     m.synced(0);
     expect(m.sent("append-entries-result")).to.deep.equal([{ ...accepted(1, 0), to: node(1) }]);
-    // A doubled message is no reason to assert what is not durable.
+    // A duplicate message must not trigger an acknowledgement of entries that are not durable.
     m.receive(1, appendFrom(1, log, -1, -1, 2));
     expect(m.sent("append-entries-result")).to.deep.equal([]);
     m.receive(1, appendFrom(1, log, 1, -1, 0));
@@ -49,7 +49,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.effects("append")).to.deep.equal([]);
   });
 
-  it("§5.3: a follower asserts no more of its log than it has checked against this term's leader", () => {
+  it("§5.3: a follower acknowledges no more of its log than it has checked against this term's leader", () => {
     const m = new Machine({ term: 2, log: [1, 1, 1, 1] });
     m.receive(1, heartbeatOf(2, 3));
     expect(m.sent("heartbeat-result")[0]).to.include({ matchIndex: -1 });
@@ -62,7 +62,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.raft.view.commitIndex).to.equal(1);
   });
 
-  it("§5.3: what was asserted to the leader of one term is asserted anew to the next", () => {
+  it("§5.3: entries acknowledged to the leader of one term are acknowledged afresh to the next", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, appendFrom(1, makeLog([1, 1, 1, 1]), -1));
     m.synced();
@@ -77,7 +77,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.sent("heartbeat-result")[0], "nothing to the old one").to.include({ term: 2, matchIndex: -1 });
   });
 
-  it("§5.3: an entry that conflicts, and all behind it, give way to the leader's", () => {
+  it("§5.3: a conflicting entry and all that follow it are replaced by the leader's", () => {
     const m = new Machine({ term: 4, log: [1, 1, 2, 2, 2] });
     const log = makeLog([1, 1, 3, 3]);
     m.receive(1, appendFrom(4, log, 0));
@@ -96,7 +96,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.raft.termAt(4)).to.equal(undefined);
   });
 
-  it("§5.3: a conflict right behind prevIndex cuts to prevIndex, in memory or not", () => {
+  it("§5.3: a conflict right after prevIndex truncates to prevIndex, whether or not it is in memory", () => {
     const m = new Machine({ term: 4, log: [1, 1, 2, 2] });
     const log = makeLog([1, 1, 3]);
     m.receive(1, appendFrom(4, log, 1));
@@ -108,7 +108,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.raft.entriesFrom(1, 1_000)).to.equal(undefined);
   });
 
-  it("§5.3: without a conflict nothing is cut, however old or short the message", () => {
+  it("§5.3: without a conflict nothing is truncated, however old or short the message", () => {
     const m = new Machine({ term: 1 });
     const log = makeLog([1, 1, 1, 1, 1]);
     m.receive(1, appendFrom(1, log, -1));
@@ -123,7 +123,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     }
   });
 
-  it("§5.3: of entries that are partly there only the rest is appended", () => {
+  it("§5.3: if some of the entries are already present, only the rest are appended", () => {
     const m = new Machine({ term: 1, log: [1, 1] });
     const log = makeLog([1, 1, 1, 1]);
     m.receive(1, appendFrom(1, log, -1));
@@ -143,7 +143,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(m.raft.view.commitIndex, "it never goes back").to.equal(2);
   });
 
-  it("§5.3: entries of one index and term with other content are no conflict but a lie, and nothing is taken", () => {
+  it("§5.3: different content at the same index and term is divergence, not a conflict, and nothing is accepted", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, appendFrom(1, makeLog([1, 1]), -1));
     m.synced();
@@ -160,7 +160,7 @@ describe("Raft §5.3, log replication: the follower", () => {
     expect(restarted.effects("diverged")).to.deep.equal([{ type: "diverged", index: 1 }]);
   });
 
-  it("§5.3: entries that the own disk falls behind with are refused by silence, and taken once it caught up", () => {
+  it("§5.3: entries are silently dropped while the follower's disk lags, and accepted once it has caught up", () => {
     const m = new Machine({ term: 1, config: { uncommittedBytesMax: 100 } });
     const log = makeLog([1, 1, 1, 1]);
     m.receive(1, appendFrom(1, log, -1, -1, 3));

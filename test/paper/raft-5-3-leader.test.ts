@@ -86,7 +86,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.raft.view.commitIndex).to.equal(1);
   });
 
-  it("§5.3: match indexes only grow within a term, however late answers come", () => {
+  it("§5.3: match indexes only grow within a term, however late responses arrive", () => {
     const m = new Machine({ voters: 5 });
     m.becomeReadyLeader();
     m.propose("a");
@@ -100,7 +100,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.raft.view.commitIndex).to.equal(2);
   });
 
-  it("§5.3: a refusal is never taken for an acknowledgement", () => {
+  it("§5.3: a rejection is never mistaken for an acknowledgement", () => {
     const m = new Machine();
     m.becomeLeader();
     m.synced();
@@ -109,7 +109,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.raft.view.progress(node(1))?.matchIndex).to.equal(-1);
   });
 
-  it("§5.3: an answer beyond the leader's log is not believed", () => {
+  it("§5.3: an acknowledgement beyond the leader's log is ignored", () => {
     const m = new Machine();
     m.becomeLeader();
     m.synced();
@@ -118,14 +118,14 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.raft.view.progress(node(1))?.matchIndex).to.equal(-1);
   });
 
-  it("§5.3: the leader tells the commit index in the next AppendEntries, or at once when there is none", () => {
+  it("§5.3: the leader sends the commit index in the next AppendEntries, or immediately if there is none", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");
     m.synced();
     m.accept(1, 1);
     const told = m.sent("heartbeat");
-    // The other follower is not known to hold entry 1: it is told no more than it holds.
+    // The other follower is not known to hold entry 1, so it is not sent that commit index.
     expect(told.map((sent) => [sent.to, sent.commitIndex])).to.deep.equal([[node(1), 1]]);
     m.accept(2, 1);
     expect(m.sent("heartbeat").map((sent) => [sent.to, sent.commitIndex])).to.deep.equal([[node(2), 1]]);
@@ -134,7 +134,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.sent("heartbeat")).to.deep.equal([]);
   });
 
-  it("§5.3: a heartbeat never tells a follower of a commit beyond what it is known to hold", () => {
+  it("§5.3: a heartbeat never carries a commit index beyond what the follower is known to hold", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a", "b");
@@ -145,13 +145,13 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.sent("heartbeat").map((sent) => sent.commitIndex)).to.deep.equal([2, 1]);
   });
 
-  it("§5.3: a proposal at a node that does not lead is refused", () => {
+  it("§5.3: a proposal at a node that does not lead is rejected", () => {
     const m = new Machine();
     m.propose("a");
     expect(m.last).to.deep.equal([{ type: "propose-failed", request: 1, code: "not-leader" }]);
   });
 
-  it("§5.3: what is not committed yet is bounded, in bytes and in entries, and a proposal is refused as a whole", () => {
+  it("§5.3: uncommitted entries are bounded, in bytes and in count, and a proposal is rejected as a whole", () => {
     const m = new Machine({ config: { uncommittedEntriesMax: 3 } });
     m.becomeReadyLeader();
     m.propose("a", "b", "c");
@@ -176,7 +176,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(bytes.effects("proposed")).to.have.length(1);
   });
 
-  it("§5.3: an entry beyond the limit is refused, one of exactly the limit is taken", () => {
+  it("§5.3: an entry beyond the limit is rejected, and one of exactly the limit is accepted", () => {
     const m = new Machine({ config: { uncommittedBytesMax: 16 << 20 } });
     m.becomeReadyLeader();
     const limit = 4 * 1_024 * 1_024;
@@ -193,7 +193,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     expect(m.sent("append-entries").map((sent) => sent.entries.length)).to.deep.equal([1, 1]);
   });
 
-  it("§5.3: a leader never overwrites or cuts its own log", () => {
+  it("§5.3: a leader never overwrites or truncates its own log", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a", "b");
@@ -212,7 +212,7 @@ describe("Raft §5.3, log replication: the leader", () => {
     m.receive(1, heartbeatOf(2));
     expect(m.raft.view).to.include({ role: "follower", lastIndex: 2 });
     expect(m.effects("truncate")).to.deep.equal([]);
-    // It knows nothing of the others' logs any more and sends them nothing.
+    // It no longer tracks the others' logs, and sends them nothing.
     expect(m.raft.view.progress(node(1))).to.equal(undefined);
     expect(m.step({ type: "peer-up", now: m.now, peer: node(1) })).to.deep.equal([]);
   });

@@ -44,13 +44,13 @@ describe("Raft §5.4, safety", () => {
     );
   });
 
-  it("§5.4.1: a candidate shows the log that it has, with the term of its last entry", () => {
+  it("§5.4.1: a candidate advertises its last index and the term of its last entry", () => {
     const m = new Machine({ term: 9, log: [1, 3, 3] });
     m.becomeCandidate();
     expect(m.sent("request-vote")[0]).to.include({ term: 10, lastIndex: 2, lastTerm: 3 });
   });
 
-  it("§5.4.1: after a cut the log is as long as it is, not as it was", () => {
+  it("§5.4.1: after a truncation, votes use the log's new length", () => {
     const m = new Machine({ term: 4, log: [1, 2, 2, 2] });
     m.receive(1, appendFrom(4, makeLog([1, 3]), 0));
     m.now += 10_000_000;
@@ -128,7 +128,7 @@ describe("Raft §5.4, safety", () => {
     expect(converge(network)).to.deep.equal(Array(5).fill({ term: 2, commitIndex: 3 }));
   });
 
-  it("§5.4.3: committed entries are never cut: a leader that asks for it is not obeyed", () => {
+  it("§5.4.3: committed entries are never truncated, even if a leader demands it", () => {
     const m = new Machine({ term: 2, log: [1, 1] });
     m.receive(1, appendFrom(2, makeLog([1, 1, 2]), 1, 2));
     expect(m.raft.view.commitIndex).to.equal(2);
@@ -140,7 +140,7 @@ describe("Raft §5.4, safety", () => {
     expect(m.raft.view.lastIndex).to.equal(2);
   });
 
-  it("§5.4.3: what was appended but not committed may be cut right down to the commit index", () => {
+  it("§5.4.3: uncommitted entries may be truncated right down to the commit index", () => {
     const m = new Machine({ term: 2, log: [1, 1] });
     m.receive(1, appendFrom(2, makeLog([1, 1, 2]), 1, 1));
     expect(m.raft.view.commitIndex).to.equal(1);
@@ -192,7 +192,7 @@ describe("Raft §5.5, follower and candidate crashes", () => {
 
 describe("Raft §5.6, timing and availability", () => {
   for (const voters of [2, 3, 5, 7]) {
-    it(`§5.6: ${voters} voters go on while a majority is up, and stop without one`, () => {
+    it(`§5.6: ${voters} voters make progress while a majority is up, and stop without one`, () => {
       const network = new RaftNetwork(voters);
       for (let failed = 0; failed < voters - Math.floor(voters / 2) - 1; failed++)
         network.crash(network.elect());
@@ -211,7 +211,7 @@ describe("Raft §5.6, timing and availability", () => {
     });
   }
 
-  it("§5.6: a new leader is there within a few election timeouts of the old one's death", () => {
+  it("§5.6: a new leader is elected within a few election timeouts of the old one's crash", () => {
     fc.assert(
       fc.property(fc.nat(1 << 30), (salt) => {
         const draw = (member: number, key: number): number =>

@@ -64,7 +64,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.trace.of("read")[0]).to.include({ term: 1, index: 0 });
   });
 
-  it("§6.4: a late answer to an earlier round takes nothing back", () => {
+  it("§6.4: a late response to an earlier round does not revoke a confirmation", () => {
     const m = new Machine({ voters: 5 });
     m.becomeReadyLeader();
     read(m, 1);
@@ -74,7 +74,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready")).to.have.length(1);
   });
 
-  it("§6.4: a read that comes while a round is out waits for the next one, and many share one", () => {
+  it("§6.4: a read that arrives while a round is in flight waits for the next one, which many reads share", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     read(m, 1);
@@ -91,7 +91,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready").map((ready) => ready.request)).to.deep.equal([2, 3, 4]);
   });
 
-  it("§6.4: a read is answered with the commit index of the moment it came", () => {
+  it("§6.4: a read is answered with the commit index at its arrival", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     read(m, 1);
@@ -105,7 +105,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready")).to.deep.equal([{ type: "read-ready", request: 2, index: 1 }]);
   });
 
-  it("§6.4: a read does not wait for what is appended and not committed", () => {
+  it("§6.4: a read does not wait for uncommitted entries", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");
@@ -114,7 +114,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready")).to.deep.equal([{ type: "read-ready", request: 1, index: 0 }]);
   });
 
-  it("§6.4: when the answers of a round are lost the next heartbeats confirm", () => {
+  it("§6.4: when the responses of a round are lost, the next heartbeats confirm the reads", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     read(m, 1);
@@ -125,7 +125,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready").map((ready) => ready.request)).to.deep.equal([1, 2]);
   });
 
-  it("§6.4: an answer to a round that was never begun confirms nothing", () => {
+  it("§6.4: a response to a round that never started confirms nothing", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     read(m, 1);
@@ -133,7 +133,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready")).to.deep.equal([]);
   });
 
-  it("§6.4: the answers of a peer that does not count confirm nothing", () => {
+  it("§6.4: the responses of a peer that does not count confirm nothing", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.step({ type: "peer-counts", now: m.now, peer: node(1), counts: false });
@@ -144,7 +144,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.effects("read-ready")).to.have.length(1);
   });
 
-  it("§6.4: a group of one answers at once", () => {
+  it("§6.4: a group of one answers immediately", () => {
     const m = new Machine({ voters: 1 });
     m.tick();
     m.saved();
@@ -153,7 +153,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.last).to.deep.equal([{ type: "read-ready", request: 1, index: 0 }]);
   });
 
-  it("§6.4: a leader that steps down refuses the reads that wait", () => {
+  it("§6.4: a leader that steps down fails its waiting reads", () => {
     const early = new Machine();
     early.becomeLeader();
     read(early, 1);
@@ -196,7 +196,7 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
 });
 
 describe("Dissertation §6.4, reads at followers", () => {
-  it("§6.4: a follower asks its leader for a read index, and the leader confirms it as its own reads", () => {
+  it("§6.4: a follower asks its leader for a read index, which the leader confirms like its own reads", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.receive(2, { type: "read-index", term: 1, request: 5 });
@@ -208,7 +208,7 @@ describe("Dissertation §6.4, reads at followers", () => {
     ]);
   });
 
-  it("§6.4: reads that come while the question is out are asked in the next one", () => {
+  it("§6.4: reads that arrive while a request is in flight are covered by the next one", () => {
     const m = new Machine({ term: 1 });
     m.receive(1, heartbeatOf(1));
     read(m, 1);
@@ -232,7 +232,7 @@ describe("Dissertation §6.4, reads at followers", () => {
     ]);
   });
 
-  it("§6.4: a question whose answer is lost is asked again, and given up in the end", () => {
+  it("§6.4: a request whose response is lost is resent, and eventually abandoned", () => {
     const m = new Machine({ term: 1, draw: () => 299_999 });
     m.receive(1, heartbeatOf(1));
     read(m, 1);
@@ -269,7 +269,7 @@ describe("Dissertation §6.4, reads at followers", () => {
     ]);
   });
 
-  it("§6.4: a late answer to a question of the life before a restart is told apart", () => {
+  it("§6.4: a late response to a request from before a restart is recognized as stale", () => {
     const before = new Machine({ term: 1 });
     before.receive(1, heartbeatOf(1));
     read(before, 1);
@@ -282,7 +282,7 @@ describe("Dissertation §6.4, reads at followers", () => {
     expect(m.effects("read-ready")).to.deep.equal([]);
   });
 
-  it("§6.4: a node that does not lead refuses a peer's read", () => {
+  it("§6.4: a node that does not lead rejects a peer's read", () => {
     const m = new Machine({ term: 1 });
     m.receive(2, { type: "read-index", term: 1, request: 5 });
     expect(m.sent("read-index-result")).to.deep.equal([

@@ -3,7 +3,10 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { projectRoot } from "./sources.ts";
 
-/** Every package that users install with quorumlog. A new name is a decision: add it here, with the reason in the commit. */
+/**
+ * Every package that users install with quorumlog. To approve a new one, add it here and give the reason in
+ * the commit.
+ */
 const productionPackages: readonly string[] = [
   "@colors/colors",
   "@grpc/grpc-js",
@@ -97,16 +100,16 @@ function readJson<Shape>(name: string): Shape {
 describe("dependencies", () => {
   const lock = readJson<Lock>("package-lock.json");
 
-  it("the production tree holds no package that was not decided on", () => {
+  it("the production tree contains only approved packages", () => {
     expect(unexpected(lock)).to.deep.equal([]);
   });
 
-  it("the list of decided packages names none that is gone", () => {
+  it("the approved list contains no package that is no longer used", () => {
     const names = productionNames(lock);
     expect(productionPackages.filter((name) => !names.includes(name))).to.deep.equal([]);
   });
 
-  it("fails when a package is planted in the production tree, and not for a development one", () => {
+  it("fails when a package is injected into the production tree, but not for a development one", () => {
     const planted = { "node_modules/a/node_modules/left-pad": {}, "node_modules/only-dev": { dev: true } };
     expect(unexpected({ packages: { ...lock.packages, ...planted } })).to.deep.equal(["left-pad"]);
   });

@@ -7,23 +7,25 @@ import { emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
 import type { StoreOptions } from "#core/storage/log-store";
 
-/** One thing that a test does to a log. */
+/** One operation that a test performs on a log. */
 export type LogStep =
   | { readonly do: "append"; readonly lengths: readonly number[]; readonly newTerm: boolean }
-  /** Cuts the last `back` entries. */
+  /** Truncates the last `back` entries. */
   | { readonly do: "truncate"; readonly back: number }
   | { readonly do: "save" }
   | { readonly do: "mark" }
-  /** Carries out so many disk calls; all that wait if undefined. */
+  /** Executes this many disk calls, or all pending ones if undefined. */
   | { readonly do: "disk"; readonly calls: number | undefined }
   | { readonly do: "kill" }
   | { readonly do: "power" };
 
-/** A log beside a model of what it promised, which every recovery is held against. */
+/** A log together with a model of its guarantees, against which every recovery is checked. */
 export class ModelledLog {
   log: TestLog;
   private readonly options: StoreOptions;
-  /** What the log may be after a crash: the log of now, and those that a cut not known to be done may have left. */
+  /**
+   * The valid logs after a crash: the current one, and those that an unconfirmed truncation may have left.
+   */
   private versions: Entry[][] = [[]];
   private term = 1;
   private salt = 0;
@@ -47,7 +49,7 @@ export class ModelledLog {
     return endOfAll(this.entries, emptyLogEnd);
   }
 
-  /** The disk's call number `calls` from now fails, if it is one that writes or syncs. */
+  /** Fails the disk call that is `calls` calls from now, if it is a write or a sync. */
   failAfter(calls: number): void {
     this.mayFail = true;
     let left = calls;
@@ -59,7 +61,7 @@ export class ModelledLog {
     };
   }
 
-  /** Whether the store has told of a failure. */
+  /** Whether the store has reported a failure. */
   get failed(): boolean {
     return this.log.failures.length > 0;
   }
@@ -100,7 +102,7 @@ export class ModelledLog {
   private runDisk(calls: number | undefined): void {
     for (let n = 0; n !== calls; n++) {
       if (!this.log.disk.step()) {
-        // Nothing is under way: every cut is done.
+        // Nothing is in flight, so every truncation is complete.
         if (!this.failed) this.versions = [this.entries];
         break;
       }
@@ -110,7 +112,7 @@ export class ModelledLog {
     if (!this.mayFail) expect(this.log.failures).to.deep.equal([]);
   }
 
-  /** What is reported synced is of the log of now, and never more than was appended. */
+  /** A synced index refers to the current log, and never exceeds what was appended. */
   private noteSynced(): void {
     for (; this.syncedSeen < this.log.synced.length; this.syncedSeen++) {
       const index = this.log.synced[this.syncedSeen] ?? -1;

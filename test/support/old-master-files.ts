@@ -3,9 +3,9 @@ import * as path from "node:path";
 import { gunzipSync } from "node:zlib";
 
 interface Recorded {
-  /** By path; text as it is. */
+  /** Plain text, by path. */
   readonly texts: { readonly [file: string]: string };
-  /** By path; packed by gzip, in base64. */
+  /** Gzipped and Base64-encoded, by path. */
   readonly packed: { readonly [file: string]: string };
 }
 

@@ -104,14 +104,14 @@ export interface MachineOptions {
   /** Terms of the entries that the log begins with. */
   readonly log?: readonly number[];
   readonly config?: Partial<RaftConfig>;
-  /** Its own directory, and the members as the log names them. */
+  /** Its own directory, and the members that the log lists. */
   readonly start?: Pick<RaftStart, "directory" | "members">;
   readonly draw?: (key: number) => number;
 }
 
 type Sent<T extends Message["type"]> = Extract<Message, { type: T }> & { readonly to: NodeId };
 
-/** One machine, n0, without any world around it: the test plays disk, clock and peers. */
+/** One Raft machine, n0, in isolation. The test acts as its disk, clock and peers. */
 export class Machine {
   readonly raft: Raft;
   readonly trace: TraceLog = new TraceLog();
@@ -181,7 +181,10 @@ export class Machine {
     return effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
   }
 
-  /** Lets the election timer run out and wins the pre-vote: a candidate whose vote is not durable yet. */
+  /**
+   * Lets the election timer expire and wins the pre-vote. The result is a candidate whose vote is not durable
+   * yet.
+   */
   becomeCandidate(): Effect[] {
     this.now = Math.max(this.now, this.raft.deadline());
     this.tick();
@@ -240,7 +243,7 @@ export function refusal(
   };
 }
 
-/** AppendEntries behind the first `prev + 1` entries of `log`, with those after it. */
+/** An AppendEntries with the entries of `log` after index `prev`. */
 export function appendFrom(
   term: number,
   log: readonly Entry[],

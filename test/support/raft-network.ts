@@ -21,7 +21,7 @@ type DiskOperation =
   | { readonly type: "truncate"; readonly from: number }
   | { readonly type: "load"; readonly peer: NodeId; readonly first: number; readonly bytes: number };
 
-/** A machine with a disk of its own: what was synced survives a crash, the rest does not. */
+/** A machine with its own disk. Only synced data survives a crash. */
 export class Member {
   readonly id: NodeId;
   raft: Raft;
@@ -31,13 +31,13 @@ export class Member {
   durable: Entry[] = [];
   /** The log as the machine has it. */
   log: Entry[] = [];
-  /** What was handed to the disk and not done yet, in order. */
+  /** Pending disk operations, in order. */
   readonly disk: DiskOperation[] = [];
-  /** Messages behind a save that is not durable yet, with the number of saves to wait for. */
+  /** Messages held until a save is durable, with the number of saves to wait for. */
   readonly held: { packet: Packet; saves: number }[] = [];
   saves = 0;
   commitIndex = -1;
-  /** Effects that are answers: proposed, read-ready, transferred, ... */
+  /** Effects that answer requests: proposed, read-ready, transferred, ... */
   answers: Effect[] = [];
 
   constructor(id: NodeId, raft: Raft) {
@@ -62,14 +62,14 @@ export class RaftNetwork {
   readonly trace: TraceLog = new TraceLog();
   now = 0;
   packets: Packet[] = [];
-  /** Messages that left, by type. */
+  /** The number of messages sent, by type. */
   readonly sentOf: Map<Message["type"], number> = new Map();
   /** Decides whether a packet arrives. */
   link: (from: NodeId, to: NodeId, message: Message) => boolean = () => true;
   private readonly options: NetworkOptions;
   private readonly writer = new ByteWriter();
   private readonly leaders = new Map<number, NodeId>();
-  /** chainCrc of every index that anybody committed. */
+  /** The chainCrc of every index that any member committed. */
   readonly committed: number[] = [];
 
   constructor(voters: number, options: NetworkOptions = {}) {
@@ -147,7 +147,7 @@ export class RaftNetwork {
     else member.held.push({ packet, saves: member.saves });
   }
 
-  /** Does the next thing that the disk was asked for. */
+  /** Executes the next pending disk operation. */
   diskStep(member: Member, tell = true): void {
     const operation = member.disk.shift();
     if (operation === undefined) return;
@@ -203,7 +203,7 @@ export class RaftNetwork {
     this.step(member, { type: "receive", now: this.now, from: packet.from, message });
   }
 
-  /** Delivers and syncs everything until nothing moves, without letting time pass. */
+  /** Delivers and syncs everything until the group is idle, without advancing time. */
   settle(stepsMax = 20_000): void {
     for (let steps = 0; steps < stepsMax; steps++) {
       const busy = this.members.find((member) => member.up && member.disk.length > 0);
@@ -227,7 +227,7 @@ export class RaftNetwork {
     }
   }
 
-  /** Lets time pass, with everything delivered at once. */
+  /** Advances time, delivering every message immediately. */
   advance(micros: number): void {
     const end = this.now + micros;
     this.settle();
@@ -256,7 +256,7 @@ export class RaftNetwork {
     this.step(member, { type: "propose", now: this.now, request: 1, contents: texts.map(content) });
   }
 
-  /** Ends the process; `done` operations at the front of the disk's queue still reach it. */
+  /** Kills the process. The first `done` operations in the disk's queue still complete. */
   crash(member: Member, done = 0): void {
     for (let i = 0; i < done; i++) this.diskStep(member, false);
     member.up = false;
@@ -266,10 +266,11 @@ export class RaftNetwork {
   }
 
   restart(member: Member): void {
-    // A process takes time to come back, and by its clock tells the questions of its lives apart.
+    // A restart takes time. The node uses its clock to distinguish its requests from those before the
+    // restart.
     this.now += 1_000;
     member.log = member.durable.slice();
-    // Raft figure 2: the commit index is volatile and learnt anew.
+    // Raft figure 2: the commit index is volatile and is learned again.
     member.commitIndex = -1;
     member.raft = this.machine(this.members.indexOf(member), member.hardState, member.durable);
     member.up = true;
@@ -292,7 +293,7 @@ export class RaftNetwork {
     }
   }
 
-  /** Committed entries are the same everywhere, for ever, and durable on a majority. */
+  /** Committed entries are the same on every member, never change, and are durable on a majority. */
   private checkCommit(member: Member, index: number): void {
     if (index <= member.commitIndex) throw new Error(`${member.id}: commit index went back to ${index}`);
     for (let i = Math.max(0, member.commitIndex); i <= index; i++) {

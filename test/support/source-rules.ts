@@ -1,7 +1,7 @@
 import type { ParserOptions } from "@babel/parser";
 import { parse } from "@babel/parser";
 
-/** One hand-written source: its path from the project's root, with forward slashes, and its text. */
+/** One source file: its path from the project's root, with forward slashes, and its text. */
 export interface Source {
   readonly path: string;
   readonly text: string;
@@ -61,7 +61,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/core/client/": ["src/core/client/", "src/core/base/", "src/core/io/", "src/core/commitlog/"],
   "src/core/node/": ["src/core/"],
   "src/sim/": ["src/sim/", "src/core/", "package:seedrandom"],
-  // It knows no protocol: every service lives on the same clocks, disks and wires.
+  // The simulated world is protocol-independent: every service uses the same clocks, disks and network.
   "src/sim/world/": [
     "src/sim/world/",
     "src/core/base/",
@@ -104,10 +104,13 @@ function childrenOf(node: Node): Node[] {
   return children;
 }
 
-/** Of the source that was parsed last: rule after rule asks for the same one, and all together would fill the memory. */
+/**
+ * Caches only the source that was parsed last. Consecutive rules ask for the same one, and all of them would
+ * not fit in memory.
+ */
 let latest: { readonly source: Source; readonly nodes: readonly Node[] } | undefined;
 
-/** Every node of the source, parents first. A fault of syntax throws: such a file proves nothing. */
+/** Every node of the source, parents first. A syntax error throws, because such a file cannot be checked. */
 function nodesOf(source: Source): readonly Node[] {
   if (latest?.source !== source) latest = { source, nodes: parsed(source) };
   return latest.nodes;
@@ -162,7 +165,7 @@ function allowed(target: string, list: readonly string[]): boolean {
   });
 }
 
-/** Imports that leave the source's own corner of the architecture table. */
+/** Imports that the architecture table does not allow for this source. */
 export function importViolations(source: Source): string[] {
   const folder = Object.keys(mayImport)
     .filter((prefix) => source.path.startsWith(prefix))
@@ -177,7 +180,7 @@ export function importViolations(source: Source): string[] {
     if (specifier === undefined) continue;
     const target = resolveSpecifier(source.path, specifier);
     if (!allowed(target, list)) found.push(`${at(source, node)}: ${folder} may not import ${specifier}`);
-    // Relative paths between roots do not hold in dist.
+    // Relative paths between roots do not resolve in dist.
     const crossesRoots = specifier.startsWith(".") && target.split("/")[0] !== source.path.split("/")[0];
     const hashWithinRoot = specifier.startsWith("#") && target.split("/")[0] === source.path.split("/")[0];
     if (hashWithinRoot)
@@ -202,7 +205,7 @@ export function loadedFirst(source: Source): string[] {
   });
 }
 
-/** Promises, and the words that make them, where only step machines and drivers may stand. */
+/** Promises, and the syntax that creates them, in folders that may contain only step machines and drivers. */
 export function asyncViolations(source: Source): string[] {
   if (!under(source, syncOnly)) return [];
   return nodesOf(source).flatMap((node) => {
@@ -240,7 +243,7 @@ function bothLiteral(node: Node): boolean {
   return [node["left"], node["right"]].every((side) => isNode(side) && side.type.endsWith("Literal"));
 }
 
-/** What erasable TypeScript leaves out. (`any`, `!` and default exports are the linter's.) */
+/** Syntax that erasable TypeScript forbids. The linter checks `any`, `!` and default exports. */
 export function syntaxViolations(source: Source): string[] {
   const banned: Readonly<Record<string, string>> = {
     TSEnumDeclaration: "enum",

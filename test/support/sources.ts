@@ -5,7 +5,10 @@ import type { Source } from "./source-rules.ts";
 
 export const projectRoot: string = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
 
-/** Every file under a folder of the project whose name passes, sorted by path; none when the folder is absent. */
+/**
+ * Every file under a project folder whose name `accepts` matches, sorted by path. Empty if the folder is
+ * absent.
+ */
 export function sourcesUnder(folder: string, accepts: (name: string) => boolean): Source[] {
   const full = path.join(projectRoot, folder);
   if (!fs.existsSync(full)) return [];

@@ -5,7 +5,7 @@ import * as path from "node:path";
 import { harmlessDiagnostics } from "#cli/mutants/scratch";
 import { projectRoot } from "./sources.ts";
 
-/** A file of `src/core`, as its path in the project, with another text. */
+/** A file of `src/core`, by its path in the project, with edited text. */
 export interface EditedFile {
   readonly name: string;
   readonly file: string;
@@ -13,10 +13,10 @@ export interface EditedFile {
 }
 
 /**
- * Checks the types of many edits of `src/core` at once: each edited file stands beside the others under a name of its own, and
- * so does an unedited copy of it. What is wrong with that one too (its classes are not those of the file that it copies)
- * is no fault of the edit.
- * @returns of each edit that does not compile what is wrong, by its name.
+ * Type-checks many edits of `src/core` in one run. Each edited file is placed next to the others under its
+ * own name, along with an unedited copy. Errors that the copy also has (its classes differ from those of the
+ * source file) are not attributed to the edit.
+ * @returns the errors of each edit that does not compile, by name.
  */
 export function typeFaults(edits: readonly EditedFile[]): ReadonlyMap<string, readonly string[]> {
   const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-types-"));

@@ -52,7 +52,7 @@ describe("bytes", () => {
     );
   });
 
-  it("cut short anywhere, or with some left over, are a malformed frame", () => {
+  it("are a malformed frame if truncated anywhere or followed by extra bytes", () => {
     fc.assert(
       fc.property(fc.array(field, { minLength: 1, maxLength: 6 }), fc.nat(), (fields, cut) => {
         const writer = new ByteWriter();
@@ -75,7 +75,7 @@ describe("bytes", () => {
     );
   });
 
-  it("hold numbers up to 2^53 - 1, and larger ones are refused", () => {
+  it("hold numbers up to 2^53 - 1, and larger ones are rejected", () => {
     const bytes = new Uint8Array(8);
     for (const value of [0, 1, 2 ** 32 - 1, 2 ** 32, 2 ** 52 + 1, Number.MAX_SAFE_INTEGER]) {
       putU64(bytes, 0, value);
@@ -88,7 +88,7 @@ describe("bytes", () => {
     expect(() => new ByteReader(bytes).u64()).to.throw(LogError, "2^53");
   });
 
-  it("longer than their limit, and flags that are neither 0 nor 1, are refused", () => {
+  it("longer than their limit, and flags that are neither 0 nor 1, are rejected", () => {
     const writer = new ByteWriter();
     expect(() => new ByteReader(writer.bytes(new Uint8Array(9)).finish()).bytes(8)).to.throw(
       LogError,

@@ -25,7 +25,7 @@ describe("crc32c", () => {
     expect(crc32c(new Uint8Array(0))).to.equal(0);
   });
 
-  it("equals the bit by bit definition for any bytes and any part of them", () => {
+  it("equals the bitwise definition for any bytes and any range of them", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), fc.nat(200), (bytes, a, b) => {
         const start = Math.min(a, b, bytes.length);
@@ -35,7 +35,7 @@ describe("crc32c", () => {
     );
   });
 
-  it("equals it for long ones too, at any place of their buffer", () => {
+  it("equals the bitwise definition for long inputs, at any offset in their buffer", () => {
     const buffer = Uint8Array.from({ length: 2_100 }, (_, n) => (n * 2_654_435_761) >>> 13);
     for (const length of [511, 512, 513, 527, 528, 1_024, 2_000]) {
       for (let start = 0; start < 18; start++) {
@@ -45,7 +45,7 @@ describe("crc32c", () => {
     }
   });
 
-  it("goes on from the checksum of the bytes before", () => {
+  it("continues from the checksum of the preceding bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(80), (bytes, at) => {
         const middle = Math.min(at, bytes.length);
@@ -54,7 +54,7 @@ describe("crc32c", () => {
     );
   });
 
-  it("takes a number as its four bytes, most significant first", () => {
+  it("treats a number as its four big-endian bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.nat(0xffff_ffff), (bytes, value) => {
         const four = Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);

@@ -61,7 +61,7 @@ describe("entry record", () => {
     expect(hex.slice(72, 80)).to.equal(crc32c(chained).toString(16).padStart(8, "0"));
   });
 
-  it("of version 1 is read for ever", () => {
+  it("of version 1 stays readable", () => {
     const block = new Uint8Array(readFileSync(new URL("../../golden/entry/v1-records.bin", import.meta.url)));
     const entries = decodeAll(block, emptyLogEnd);
     expect(
@@ -100,7 +100,7 @@ describe("entry record", () => {
     );
   });
 
-  it("with any byte changed is refused", () => {
+  it("with any byte changed is rejected", () => {
     const [entry] = encodeEntries({ index: 6, term: 2, chainCrc: 99, pos: 400 }, 3, [
       { ...hello, session: 5, sequence: 2 },
     ]);
@@ -115,7 +115,7 @@ describe("entry record", () => {
     }
   });
 
-  it("is refused behind any end but its own, and when it is short", () => {
+  it("is rejected if it does not follow the given log end, or is truncated", () => {
     const end: LogEnd = { index: 6, term: 2, chainCrc: 99, pos: 400 };
     const block = encodeEntries(end, 3, [hello])[0]?.block as Uint8Array;
     expect(decodeEntry(block, 0, block.length, end)).to.be.an("object");
@@ -128,7 +128,7 @@ describe("entry record", () => {
     expect(decodeEntry(new Uint8Array(100), 0, 100, end)).to.equal("magic");
   });
 
-  it("of exactly the limit is encoded and decoded; one byte more is a bug of the caller", () => {
+  it("of exactly the limit is encoded and decoded; one byte more is a bug in the caller", () => {
     const largest = { ...hello, body: new Uint8Array(entryBodyBytesMax).fill(7), session: 1, sequence: 1 };
     const [entry] = encodeEntries(emptyLogEnd, 1, [largest]);
     expect(entry?.size).to.equal(recordBytesMax);

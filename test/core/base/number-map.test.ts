@@ -26,7 +26,7 @@ function expectAlike(all: readonly Step[]): void {
 }
 
 describe("a map of numbers", () => {
-  it("holds what a Map would, for numbers that crowd, lie far apart or follow each other", () => {
+  it("behaves like a Map for dense, sparse and consecutive keys", () => {
     for (const keys of [
       fc.nat(40),
       fc.nat(60).map((n) => n * 16),
@@ -36,7 +36,7 @@ describe("a map of numbers", () => {
       fc.assert(fc.property(steps(keys), expectAlike), { numRuns: 300 });
   });
 
-  it("keeps its slots while the numbers move on", () => {
+  it("does not grow while the range of keys advances", () => {
     const map = new NumberMap<number>();
     for (let key = 0; key < 100_000; key++) {
       map.set(key, -key);
@@ -48,7 +48,7 @@ describe("a map of numbers", () => {
     expect((map as unknown as { keys: number[] }).keys.length).to.equal(512);
   });
 
-  it("finds what an empty slot behind it might hide", () => {
+  it("finds colliding keys after a deletion in their probe sequence", () => {
     const map = new NumberMap<string>();
     for (const key of [0, 16, 32, 1, 15, 31]) map.set(key, `v${key}`);
     map.delete(0);
@@ -57,10 +57,10 @@ describe("a map of numbers", () => {
     expect(map.values()).to.deep.equal(["v1", "v16", "v31", "v32"]);
   });
 
-  it("lets go of the oldest of many without looking at the others", () => {
+  it("deletes the oldest of many keys without scanning the others", () => {
     const map = new NumberMap<number>();
     for (let key = 0; key < 10_000; key++) map.set(key, key);
-    // What is looked at: the keys' array, told by its reads.
+    // Count the reads of the key array.
     const inner = map as unknown as { keys: number[] };
     let reads = 0;
     inner.keys = new Proxy(inner.keys, {
@@ -77,7 +77,7 @@ describe("a map of numbers", () => {
     expect(reads).to.be.lessThan(10_000);
   });
 
-  it("refuses what is no whole number from 0", () => {
+  it("rejects a key that is not a non-negative safe integer", () => {
     for (const key of [-1, 1.5, Number.NaN, 2 ** 53])
       expect(() => new NumberMap<number>().set(key, 1)).to.throw();
   });

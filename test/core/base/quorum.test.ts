@@ -4,12 +4,12 @@ import { AssertionError } from "#core/base/assert";
 import { failuresTolerated, majority, quorumValue } from "#core/base/quorum";
 
 describe("quorum arithmetic", () => {
-  it("knows the majorities of the sizes that groups have", () => {
+  it("computes the majorities of common group sizes", () => {
     expect([1, 2, 3, 4, 5, 6, 7].map(majority)).to.deep.equal([1, 2, 2, 3, 3, 4, 4]);
     expect([1, 2, 3, 4, 5, 6, 7].map(failuresTolerated)).to.deep.equal([0, 0, 1, 1, 2, 2, 3]);
   });
 
-  it("makes any two majorities share a voter, and no smaller sets do so always", () => {
+  it("makes any two majorities intersect, which smaller sets do not guarantee", () => {
     for (let voters = 1; voters <= 7; voters++) {
       const sets = Array.from({ length: 2 ** voters }, (_, bits) => bits);
       const count = (bits: number): number => [...bits.toString(2)].filter((bit) => bit === "1").length;
@@ -21,7 +21,7 @@ describe("quorum arithmetic", () => {
     }
   });
 
-  it("leaves a majority when as many fail as are tolerated, and none when one more does", () => {
+  it("leaves a majority after the tolerated number of failures, and none after one more", () => {
     for (let voters = 1; voters <= 50; voters++) {
       expect(voters - failuresTolerated(voters)).to.be.at.least(majority(voters));
       expect(voters - failuresTolerated(voters) - 1).to.be.lessThan(majority(voters));
@@ -39,7 +39,7 @@ describe("quorum arithmetic", () => {
     );
   });
 
-  it("has no meaning for a group without voters", () => {
+  it("is undefined for a group without voters", () => {
     expect(() => majority(0)).to.throw(AssertionError);
     expect(() => quorumValue([])).to.throw(AssertionError);
   });

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import type { Done, Task } from "#core/base/task";
 import { runTask, wait } from "#core/base/task";
 
-/** Calls that complete when the test says so. */
+/** Calls that the test completes explicitly. */
 class Calls {
   readonly open: Done<number>[] = [];
   readonly call = (done: Done<number>): void => {
@@ -11,7 +11,7 @@ class Calls {
 }
 
 describe("task", () => {
-  it("goes on with the result of each call, and tells its own at the end", () => {
+  it("resumes with the result of each call, and reports its own result at the end", () => {
     const calls = new Calls();
     const told: unknown[] = [];
     function* sum(): Task<number> {
@@ -28,7 +28,7 @@ describe("task", () => {
     expect(told).to.deep.equal([undefined, 7]);
   });
 
-  it("throws a call's error where it was waited for, so that it can be caught there", () => {
+  it("throws a call's error at the point of the wait, so that it can be caught there", () => {
     const calls = new Calls();
     const told: unknown[] = [];
     const fault = new Error("no room");
@@ -48,7 +48,7 @@ describe("task", () => {
     expect(told.slice(2)).to.deep.equal([fault, undefined]);
   });
 
-  it("that never waits is done at once", () => {
+  it("that never waits completes synchronously", () => {
     const told: unknown[] = [];
     // biome-ignore lint/correctness/useYield: that is what the test is about
     function* nothing(): Task<string> {
@@ -58,7 +58,7 @@ describe("task", () => {
     expect(told).to.deep.equal([undefined, "done"]);
   });
 
-  it("lets what its end throws go on up, instead of taking it for its own", () => {
+  it("propagates an exception from its completion callback instead of treating it as its own failure", () => {
     const calls = new Calls();
     let told = 0;
     runTask(wait<number>(calls.call), () => {

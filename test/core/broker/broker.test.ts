@@ -8,8 +8,8 @@ import { OwnBroker, textOf } from "./support/own-broker.ts";
 const texts = (messages: Parameters<typeof textOf>[0][] | readonly Parameters<typeof textOf>[0][]) =>
   messages.map(textOf);
 
-describe("a broker that leads", () => {
-  it("makes a topic for the first message to it, and gives messages by their tags", () => {
+describe("a leading broker", () => {
+  it("creates a topic on its first message, and filters messages by tag", () => {
     const broker = new OwnBroker();
     for (const tag of ["a", "b", "c"]) broker.send("t", tag, { TAGS: tag });
     expect(broker.state.topics.get("t")?.writeQueues).to.equal(4);
@@ -26,7 +26,7 @@ describe("a broker that leads", () => {
     expect([none.code, none.fields["nextBeginOffset"]], "it goes on behind them").to.deep.equal([20, "3"]);
   });
 
-  it("serves from the moment of its election to that of the next one, and wakes seldom meanwhile", () => {
+  it("serves from its election until the next one, and rarely wakes up in between", () => {
     const broker = new OwnBroker();
     broker.send("t", "first");
     const code = (): number => {
@@ -45,7 +45,7 @@ describe("a broker that leads", () => {
     expect(broker.clock.fired - fired).to.be.below(100);
   });
 
-  it("says how many messages it takes and gives a second, over ten seconds, a minute and ten", () => {
+  it("reports messages received and delivered per second, over ten seconds, one minute and ten minutes", () => {
     const broker = new OwnBroker();
     expect(broker.rates).to.deep.equal({ taken: "0.00 0.00 0.00", deliveryRate: "0.00 0.00 0.00" });
     for (let n = 0; n < 30; n++) broker.send("t", `${n}`, {}, { e: "0" });
@@ -58,7 +58,7 @@ describe("a broker that leads", () => {
     expect(broker.rates.taken).to.equal("0.00 0.00 0.00");
   });
 
-  it("gives a delayed message at its time, whoever leads then", () => {
+  it("delivers a delayed message when it is due, whichever node leads then", () => {
     const broker = new OwnBroker();
     broker.send("t", "by level", { DELAY: "2" });
     broker.send("t", "by time", { TIMER_DELAY_MS: "2000" });
@@ -73,7 +73,7 @@ describe("a broker that leads", () => {
       expect(broker.send("t", "never", { TIMER_DELAY_MS: delay }).code, delay).to.equal(13);
   });
 
-  it("counts a consumer no more once its process has ended, so that others get its queues", () => {
+  it("removes a consumer whose process has exited, so that others get its queues", () => {
     const broker = new OwnBroker();
     const heartbeat = JSON.stringify({ clientID: "c1", consumerDataSet: [{ groupName: "g" }] });
     broker.ask(requests.heartBeat, {}, new TextEncoder().encode(heartbeat));
@@ -84,7 +84,7 @@ describe("a broker that leads", () => {
     expect(members()).to.equal('{"consumerIdList":[]}');
   });
 
-  it("answers a consumer's position once it outlives the leader", () => {
+  it("returns a consumer's offset once it would survive a leader change", () => {
     const broker = new OwnBroker();
     broker.send("t", "one");
     const place = { consumerGroup: "g", topic: "t", queueId: "0" };
@@ -99,7 +99,7 @@ describe("a broker that leads", () => {
     expect(position()).to.equal("1");
   });
 
-  it("lets a message that is sent back come again, and then makes it a dead letter", () => {
+  it("redelivers a message that is sent back, and then makes it a dead letter", () => {
     const broker = new OwnBroker();
     const { fields } = broker.send("t", "hard", { KEYS: "k" });
     const place = (id = ""): string => String(Number.parseInt(id.slice(16), 16));
@@ -115,7 +115,7 @@ describe("a broker that leads", () => {
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["hard"]);
   });
 
-  it("gives up a message that nobody acknowledges after 17 attempts", () => {
+  it("gives up on an unacknowledged message after 17 attempts", () => {
     const broker = new OwnBroker();
     broker.send("t", "poison");
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "100", pollTime: "0" };
@@ -127,7 +127,7 @@ describe("a broker that leads", () => {
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["poison"]);
   });
 
-  it("refuses transactions by name", () => {
+  it("rejects transactions with an explicit error", () => {
     const broker = new OwnBroker();
     for (const refused of [
       broker.send("t", "half", { TRAN_MSG: "true" }),
@@ -139,7 +139,7 @@ describe("a broker that leads", () => {
       ]);
   });
 
-  it("goes on from a snapshot, without what the log has let go", () => {
+  it("resumes from a snapshot, without the messages that the log has deleted", () => {
     const broker = new OwnBroker();
     for (let n = 0; n < 40; n++) broker.send("t", `message ${n}`, { KEYS: `key ${n}` });
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "60000", pollTime: "0" };

@@ -8,7 +8,7 @@ const place = { group: "g", topic: "t" };
 const nameOf = ({ queue, offset }: Delivery): string => `${queue}:${offset}`;
 
 describe("deliveries of messages", () => {
-  it("give each message to one consumer at a time, again after its time, and never after its acknowledgement", () => {
+  it("deliver each message to one consumer at a time, again after its timeout, and never after its acknowledgement", () => {
     const step = fc.record({
       what: fc.constantFrom("take", "acknowledge", "extend", "restart"),
       pass: fc.nat({ max: 120 }),
@@ -68,8 +68,8 @@ describe("deliveries of messages", () => {
     );
   });
 
-  it("give the next message of a message group only once the one before it is acknowledged, and wanted tags alone", () => {
-    // Its order is 1 for even offsets, 2 for odd ones; its tag counts to 3.
+  it("deliver the next message of a message group only after the previous one is acknowledged, and only subscribed tags", () => {
+    // The message group is 1 for even offsets and 2 for odd ones. The tag is the offset modulo 3.
     const queue: Queued = {
       first: 0,
       end: 12,
@@ -90,7 +90,7 @@ describe("deliveries of messages", () => {
     expect(given).to.deep.equal([1, 2, 4, 5, 7, 8, 10, 11]);
   });
 
-  it("forget what a queue keeps no more", () => {
+  it("forget messages that the queue no longer retains", () => {
     const queue = { first: 0, end: 4, at: () => ({ tag: 0, order: 0 }) };
     const deliveries = new Deliveries();
     const take = { ...place, countMax: 2, now: 0, invisibleMs: 100 };

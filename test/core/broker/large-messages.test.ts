@@ -30,7 +30,7 @@ function stored(body: Uint8Array, properties: Record<string, string>, note: Mess
   return messageEntry(encodeMessage(message), { queues: 1, ...note });
 }
 
-/** Reads the messages of an answer as Java does, with a signed length of the properties. */
+/** Decodes the messages of a response as Java does, with a signed properties length. */
 function javaTexts(answer: Uint8Array): string[] {
   const bytes = Buffer.from(answer);
   const texts: string[] = [];
@@ -71,7 +71,7 @@ describe("a broker and long properties", () => {
   });
 
   for (const characters of [12_000, 30_000])
-    it(`delivers a stored message with ${3 * characters} bytes of them, and its neighbours`, () => {
+    it(`delivers a stored message with ${3 * characters} bytes of properties, and its neighbours`, () => {
       const broker = new OwnBroker();
       const note = "订".repeat(characters);
       broker.send("t", "before");
@@ -91,7 +91,7 @@ describe("a broker and long properties", () => {
       expect(propertiesOf(popped[1]?.properties ?? "").get("note"), "gRPC has no such limit").to.equal(note);
     });
 
-  it("delivers a dead letter whose added properties pass the limit", () => {
+  it("delivers a dead letter whose added properties exceed the limit", () => {
     const broker = new OwnBroker();
     const offset = `${commitLogOffsetOf(broker.send("t", "full", { note: "x".repeat(32_762) }).fields["msgId"] ?? "")}`;
     expect(broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" }).code).to.equal(
@@ -149,7 +149,7 @@ describe("a broker and large messages", () => {
     return broker;
   };
 
-  it("accepts only what it can also retry and make a dead letter of", () => {
+  it("accepts only messages that it can also retry and dead-letter", () => {
     const broker = new OwnBroker();
     const [topic, group] = ["t".repeat(127), "g".repeat(120)];
     const send = (bytes: number) =>
@@ -170,7 +170,7 @@ describe("a broker and large messages", () => {
     expect(["%RETRY%", "%DLQ%"].map((kind) => broker.state.queue(kind + group, 0).end)).to.deep.equal([1, 1]);
   });
 
-  it("goes on delivering a stored message that is too large for a dead letter", () => {
+  it("keeps delivering a stored message that is too large for a dead letter", () => {
     const broker = large(1, 4 * mebibyte - 120);
     for (let attempt = 1; attempt <= 19; attempt++)
       expect(broker.ask(requests.popMessage, { ...take, invisibleTime: "0" }).fields["receipts"]).to.equal(
@@ -178,7 +178,7 @@ describe("a broker and large messages", () => {
       );
   });
 
-  it("pops more than a frame holds in several answers, without using up their attempts", () => {
+  it("pops more than a frame holds in several responses, without using up delivery attempts", () => {
     const broker = large(32, mebibyte);
     const receipts: string[] = [];
     for (let pops = 0; pops < 5; pops++)
@@ -201,7 +201,7 @@ describe("a broker and large messages", () => {
     expect(broker.replayed().deliveries.save()).to.deep.equal(broker.state.deliveries.save());
   });
 
-  it("offers what did not fit into an answer at once after a restart", () => {
+  it("offers messages that did not fit into a response immediately after a restart", () => {
     const broker = large(3, 3_000_000);
     expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal("0:0:1 0:1:1");
     broker.restart();
@@ -218,7 +218,7 @@ describe("a broker and large messages", () => {
     expect(broker.reads).to.be.at.most(4);
   });
 
-  it("reads for a slow consumer only as fast as it takes its answers", () => {
+  it("reads for a slow consumer only as fast as it reads the responses", () => {
     const broker = large(1, 512 * kibibyte);
     const { peer } = broker;
     peer.reads = false;

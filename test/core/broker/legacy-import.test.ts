@@ -5,11 +5,11 @@ import { decodeMessages } from "#core/broker/message";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
 import { OwnBroker, textOf } from "./support/own-broker.ts";
 
-/** When the broker of these tests begins, in milliseconds. */
+/** The start time of the broker in these tests, in milliseconds. */
 const now = 1_700_000_000_000;
 
-describe("a group of brokers that goes on for an old master", () => {
-  it("gives its messages, counts on behind them, and lets consumers go on where they were", () => {
+describe("a broker group that takes over from an old master", () => {
+  it("serves its messages, continues their offsets, and lets consumers resume where they were", () => {
     const master = new OldMaster();
     const places = ["one", "two", "three"].map((text) =>
       master.store("t", text, { properties: { TAGS: text } }),
@@ -35,7 +35,7 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two", "three", "four"]);
   });
 
-  it("gives what was delayed at its time, and what had come already not again", () => {
+  it("delivers delayed messages when they are due, and does not redeliver those already released", () => {
     const master = new OldMaster();
     const waits = (id: string): { [name: string]: string } => ({
       UNIQ_KEY: id,
@@ -57,7 +57,7 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(broker.pull("t").map(textOf)).to.deep.equal(["had come", "timed", "by level"]);
   });
 
-  it("gives again what a consumer had taken and not acknowledged, at its time", () => {
+  it("redelivers popped but unacknowledged messages when their invisible time ends", () => {
     const master = new OldMaster();
     for (let n = 0; n < 5; n++) master.store("t", `m${n}`);
     const note = (tag: string, fields: object): void =>
@@ -66,7 +66,7 @@ describe("a group of brokers that goes on for an old master", () => {
       });
     note("ck", { so: 0, n: 4, bm: 1, pt: now, it: 60_000, d: [0, 1, 2, 3] });
     note("ack", { so: 0, ao: 1, pt: now });
-    // Taken for longer, and the former time given up.
+    // The consumer extended the invisible time, which cancels the earlier one.
     note("ck", { so: 2, n: 1, bm: 0, pt: now + 1, it: 5_000 });
     note("bAck", { so: 0, aol: [2], pt: now });
     const offsets = { offsetTable: { "t@g": { 0: 4 } } };
@@ -82,11 +82,11 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(pop()).to.deep.equal(["m3"]);
   });
 
-  it("knows which notes of such messages its master had done with", () => {
+  it("recognizes the pop checkpoints that the master had already processed", () => {
     const master = new OldMaster();
     for (let n = 0; n < 3; n++) master.store("t", `m${n}`);
     const log = "rmq_sys_REVIVE_LOG_c";
-    /** A note waits for its time first, and comes to the log of notes then. */
+    /** A checkpoint first waits until it is due, and then enters the revive log. */
     const taken = (so: number, isDue: boolean): void => {
       const body = JSON.stringify({ c: "g", t: "t", q: 0, so, n: 1, bm: 0, pt: now, it: 1_000 });
       const properties = { TAGS: "ck", REAL_TOPIC: log, REAL_QID: "0", TIMER_OUT_MS: String(now) };
@@ -102,7 +102,7 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(delayed).to.deep.equal([]);
   });
 
-  it("has the topics that the master had, whatever its files say of them", () => {
+  it("has the topics that the master had, whatever its files list", () => {
     const master = new OldMaster();
     master.store("deleted", "1", { storedAt: 1_000 });
     master.store("made after the copy", "2", { storedAt: 3_000, queue: 2 });
@@ -120,7 +120,7 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(master.leave().undecided).to.equal(1);
   });
 
-  it("takes queues as they are: begun anew, with a gap, or without their first messages", () => {
+  it("imports queues as they are: recreated, with a gap, or without their first messages", () => {
     const master = new OldMaster();
     master.store("t", "of a topic that was deleted");
     master.store("t", "first", { offset: 0 });
@@ -132,7 +132,7 @@ describe("a group of brokers that goes on for an old master", () => {
     expect(broker.send("u", "next").fields["queueOffset"]).to.equal("8");
   });
 
-  it("forgets old messages once they are too old, and its own no sooner", () => {
+  it("drops imported messages when they expire, without dropping its own early", () => {
     const master = new OldMaster();
     master.store("t", "old");
     const later = master.store("t", "less old");

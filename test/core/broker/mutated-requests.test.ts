@@ -116,7 +116,7 @@ describe("a broker that gets mutated requests", () => {
   const snapshotOf = (state: BrokerState): string =>
     Buffer.concat([...{ [Symbol.iterator]: () => state.snapshot() }]).toString("latin1");
 
-  /** `ask` throws without an answer, and when an exception had to be contained. */
+  /** `ask` throws if there is no response, or if the broker had to contain an exception. */
   function survives(samples: readonly Sample[], before: readonly Sample[] = brokerSamples.slice(0, 7)): void {
     const broker = new OwnBroker();
     for (const [code, request] of [...before, ...samples, ...brokerSamples]) {
@@ -137,7 +137,7 @@ describe("a broker that gets mutated requests", () => {
     expect(broker.pull("afterwards").map(textOf)).to.deep.equal(["hello"]);
   }
 
-  it("is given a valid request of every code to begin with", () => {
+  it("starts from a valid request for every code", () => {
     expect([...new Set(brokerSamples.map(([code]) => code))]).to.have.members([...brokerRules.keys()]);
     const broker = new OwnBroker();
     for (const [code, request] of brokerSamples)
@@ -157,7 +157,7 @@ describe("a broker that gets mutated requests", () => {
     );
   });
 
-  it("answers batches with any bytes changed or cut off", () => {
+  it("answers batches that are truncated or have any byte changed", () => {
     const changed = fc
       .tuple(fc.nat(batch.length - 1), fc.nat(255), fc.nat(batch.length))
       .map(([at, byte, cut]): Sample => {
@@ -171,7 +171,7 @@ describe("a broker that gets mutated requests", () => {
     );
   });
 
-  it("takes a null list of queues as an empty one, as Go writes it", () => {
+  it("treats a null list of queues, as Go writes it, as empty", () => {
     const { code, body } = new OwnBroker().ask(
       requests.lockQueues,
       {},

@@ -7,7 +7,7 @@ import type { WireConnection } from "#core/io/wire";
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 
 describe("RocketMQ's remoting protocol", () => {
-  it("reads headers in both forms, and says what is no header", () => {
+  it("decodes headers in both formats, and reports invalid ones", () => {
     // GET_ROUTEINFO_BY_TOPIC of TopicTest, as a client of 5.3.3 sends it in binary, without the frame's length.
     const binary = bytes(
       "0100004900690001df000000040000000000000000000000340005746f70696300000009546f7069635465737400166163636570745374616e646172644a736f6e4f6e6c790000000474727565",
@@ -23,7 +23,7 @@ describe("RocketMQ's remoting protocol", () => {
         .with.property("code", "malformed-frame");
   });
 
-  it("keeps of each group one leader, and forgets brokers with their connections", () => {
+  it("keeps one leader per group, and unregisters brokers when their connections close", () => {
     const service = new NameService();
     const open = () => {
       let said: Uint8Array = noBody;

@@ -8,8 +8,8 @@ import { OwnBroker, textOf } from "./support/own-broker.ts";
 const unknown = [1, "unknown"];
 const verdict = ({ code, fields }: ReturnType<OwnBroker["ask"]>) => [code, fields["outcome"]];
 
-describe("the answers of a broker", () => {
-  it("say that a send was refused only when nothing of it is stored", () => {
+describe("a broker's responses", () => {
+  it("report a send as rejected only if none of it is stored", () => {
     const broker = new OwnBroker();
     broker.faults.push("pending-full", "outcome-unknown");
     expect(verdict(broker.send("t", "refused"))).to.deep.equal([14, undefined]);
@@ -17,7 +17,7 @@ describe("the answers of a broker", () => {
     expect(broker.pull("t").map(textOf)).to.deep.equal(["uncertain"]);
   });
 
-  it("do not refuse a batch of which a part is stored", () => {
+  it("do not reject a batch that is partly stored", () => {
     const broker = new OwnBroker();
     const w = new ByteWriter();
     for (let n = 0; n < 100; n++) w.raw(new Uint8Array(16)).text("body").u16(0);
@@ -28,7 +28,7 @@ describe("the answers of a broker", () => {
     expect(broker.state.queue("t", 0).end).to.equal(64);
   });
 
-  it("refuse a send to a queue that does not exist, also while the topic is being created", () => {
+  it("reject a send to a queue that does not exist, even while the topic is being created", () => {
     const broker = new OwnBroker();
     broker.peer.post(requests.sendMessageV2, { b: "t", c: "TBW102", d: "2", e: "0" });
     expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(responseCodes.noTopic);
@@ -47,7 +47,7 @@ describe("the answers of a broker", () => {
     expect(broker.ask(requests.queryConsumerOffset, queue).fields["offset"]).to.equal("1");
   });
 
-  it("report an exception for its request alone, also after a read or a commit", () => {
+  it("fail only the request that threw, even after a read or a commit", () => {
     const broker = new OwnBroker();
     broker.send("t", "one");
     broker.mayThrow = true;
@@ -64,7 +64,7 @@ describe("the answers of a broker", () => {
     expect(broker.pull("t").map(textOf)).to.deep.equal(["one"]);
   });
 
-  it("share no memory with a Buffer that they were made from", () => {
+  it("share no memory with the Buffer that they were created from", () => {
     const request = {
       code: 10,
       opaque: 1,

@@ -6,7 +6,7 @@ import { codeOf, Harness, notLeader } from "./harness.ts";
 import type { Script } from "./scripted-node.ts";
 import { addressOf, fault, hintTo, refuse, soleLeader } from "./scripted-node.ts";
 
-/** Runs `first` on the first `times` appends, then goes on as `then`. */
+/** Handles the first `times` appends with `first`, and everything else with `then`. */
 function firstAppends(times: number, first: Script, then: Script): Script {
   let seen = 0;
   return (request, link, node) => {
@@ -35,7 +35,7 @@ describe("client appends", () => {
     expect(h.node(0).appends.map((append) => append.firstSequence)).to.deep.equal([1, 4]);
   });
 
-  it("puts the appends of one turn into one frame, up to the limits of count and bytes", () => {
+  it("batches the appends of one turn into one frame, up to the count and byte limits", () => {
     const h = new Harness([soleLeader()], { appendEntriesMax: 4, entryBodyBytesMax: 8, appendBytesMax: 10 });
     for (let i = 0; i < 10; i++) h.append("a");
     h.append("12345678");
@@ -44,7 +44,7 @@ describe("client appends", () => {
     expect(h.node(0).appends.map(({ bodies }) => bodies.length)).to.deep.equal([4, 4, 3, 1]);
   });
 
-  it("begins another frame at frameBytesMax, though one call may be larger", () => {
+  it("starts a new frame at frameBytesMax, though a single call may be larger", () => {
     const h = new Harness([soleLeader()], { frameBytesMax: 6 });
     const calls = ["abc", "def", "g", "too large for it", "h"].map((text) => h.append(text));
     h.run(second);
@@ -55,7 +55,7 @@ describe("client appends", () => {
     expect(sizes).to.deep.equal([2, 1, 1, 1]);
   });
 
-  it("pipelines without waiting for answers, up to inFlightMax entries", () => {
+  it("pipelines without waiting for responses, up to inFlightMax entries", () => {
     const h = new Harness([firstAppends(9, swallow, soleLeader())], { inFlightMax: 8, appendEntriesMax: 1 });
     h.node(0).limits = { ...h.node(0).limits, inFlightMax: 6 };
     const script = h.node(0).script;
@@ -66,7 +66,7 @@ describe("client appends", () => {
     expect(h.node(0).appends.map(({ firstSequence }) => firstSequence)).to.deep.equal([1, 2, 3, 4, 5, 6]);
   });
 
-  it("follows a redirect at once", () => {
+  it("follows a redirect immediately", () => {
     const h = new Harness([
       refuse("not-leader", hintTo("n2")),
       refuse("not-leader", hintTo("n2")),
@@ -77,7 +77,7 @@ describe("client appends", () => {
     expect(codeOf(a)).to.equal("ok");
   });
 
-  it("starts with the leader that a greeting names", () => {
+  it("starts with the leader named in the handshake", () => {
     const h = new Harness([notLeader, soleLeader(), notLeader]);
     for (const node of h.nodes) node.hint = hintTo("n1");
     h.append("x");
@@ -94,7 +94,7 @@ describe("client appends", () => {
     expect(codeOf(a)).to.equal("ok");
   });
 
-  it("does not spin between two nodes that name each other", () => {
+  it("does not spin between two nodes that redirect to each other", () => {
     const h = new Harness([refuse("not-leader", hintTo("n1")), refuse("not-leader", hintTo("n0"))]);
     const a = h.append("x", 2 * second);
     h.run(3 * second);
@@ -102,7 +102,7 @@ describe("client appends", () => {
     expect(h.node(0).requests.length + h.node(1).requests.length).to.be.lessThan(40);
   });
 
-  it("searches on when the leader it was told of is none and knows none", () => {
+  it("keeps searching when the hinted node is not the leader and knows no leader", () => {
     for (const seed of [1, 2, 3, 4]) {
       const other = new Harness([notLeader, notLeader, soleLeader()], {}, seed);
       for (const node of other.nodes.slice(0, 2)) node.hint = hintTo("n1");
@@ -112,14 +112,14 @@ describe("client appends", () => {
     }
   });
 
-  it("searches on while nodes are absent, refuse or know no leader", () => {
+  it("keeps searching while nodes are absent, reject it or know no leader", () => {
     const h = new Harness(["absent", notLeader, soleLeader()]);
     const a = h.append("x");
     h.run(second);
     expect(codeOf(a)).to.equal("ok");
   });
 
-  it("sends an append again with its sequence when the answer is lost, and takes the first index", () => {
+  it("resends an append with the same sequence when the response is lost, and returns the original index", () => {
     const leader = soleLeader();
     const lose: Script = (request, link, node) => {
       leader(request, link, node);
@@ -137,7 +137,7 @@ describe("client appends", () => {
   });
 
   for (const code of ["leader-not-ready", "leader-transferring", "pending-full", "disk-full"] as const) {
-    it(`waits and sends again after ${code}, with everything behind it in order`, () => {
+    it(`waits and resends after ${code}, followed by all later appends in order`, () => {
       const leader = soleLeader();
       const h = new Harness([firstAppends(2, refuse(code), leader)], { appendEntriesMax: 1 });
       const all = ["a", "b", "c"].map((text) => h.append(text));
@@ -146,20 +146,20 @@ describe("client appends", () => {
     });
   }
 
-  it("tells why no session was opened for as long as an append had", () => {
+  it("reports why no session could be opened before an append's deadline", () => {
     const h = new Harness([refuse("disk-full")]);
     const append = h.append("x");
     h.run(60 * second);
     expect(codeOf(append)).to.equal("disk-full");
   });
 
-  it("sends from the oldest unanswered append on after a sequence-gap", () => {
+  it("resends from the oldest unanswered append after a sequence-gap", () => {
     const leader = soleLeader();
     let lost = false;
     const h = new Harness(
       [
         (request, link, node) => {
-          // The first append vanishes, as one that a leader took and lost with its log's tail.
+          // The first append vanishes, as if a leader accepted it and then lost the suffix of its log.
           if (request.type === "append" && !lost) {
             lost = true;
             return undefined;
@@ -175,7 +175,7 @@ describe("client appends", () => {
     expect(all.map((a) => a.told)).to.deep.equal([1, 1, 1]);
   });
 
-  it("tells outcome-unknown for what may have been applied under an expired session, and moves the rest on", () => {
+  it("reports outcome-unknown for appends that an expired session may have applied, and moves the rest to a new session", () => {
     const leader = soleLeader();
     let session = 0;
     let resets = 0;
@@ -213,7 +213,7 @@ describe("client appends", () => {
     expect(new Set(h.node(0).appends.map((append) => append.session)).size).to.equal(2);
   });
 
-  it("never counts an answer that comes late from an earlier connection", () => {
+  it("ignores a late response from an earlier connection", () => {
     const held: { link: FakeLink; requestId: number }[] = [];
     const hold: Script = (request, link) => {
       held.push({ link, requestId: request.requestId });
@@ -231,7 +231,7 @@ describe("client appends", () => {
     expect(a.told).to.equal(1);
   });
 
-  it("gives up a connection whose answer does not fit the append", () => {
+  it("closes a connection whose response does not match the append", () => {
     const wrong: Script = (request) => ({
       type: "appended",
       requestId: request.requestId,
@@ -246,7 +246,7 @@ describe("client appends", () => {
 });
 
 describe("client deadlines of appends", () => {
-  it("ends as timeout when the append was never sent, or refused each time", () => {
+  it("fails with timeout when the append was never sent, or was rejected each time", () => {
     const unsent = new Harness(["absent"]);
     const a = unsent.append("x", second);
     unsent.run(2 * second);
@@ -263,14 +263,14 @@ describe("client deadlines of appends", () => {
     expect(b.error?.message).to.contain("pending-full");
   });
 
-  it("ends as outcome-unknown when an attempt may have landed", () => {
+  it("fails with outcome-unknown when an attempt may have been stored", () => {
     const h = new Harness([firstAppends(99, swallow, soleLeader())]);
     const a = h.append("x", second);
     h.run(2 * second);
     expect(codeOf(a)).to.equal("outcome-unknown");
   });
 
-  it("lets later appends through behind one that was given up in a refused state", () => {
+  it("lets later appends proceed after a rejected one has timed out", () => {
     const leader = soleLeader();
     let open = false;
     const h = new Harness([
@@ -288,7 +288,7 @@ describe("client deadlines of appends", () => {
     expect(landed?.bodies).to.deep.equal([bytes("b")]);
   });
 
-  it("settles the sequence of one that was given up in doubt, so later appends land once and in order", () => {
+  it("resolves the sequence of an append that timed out in doubt, so later appends are stored once and in order", () => {
     const leader = soleLeader();
     let open = false;
     const h = new Harness(
@@ -308,7 +308,7 @@ describe("client deadlines of appends", () => {
     expect(a.told).to.equal(1);
   });
 
-  it("starts a new session once all that is left of the old one is in doubt", () => {
+  it("starts a new session once all remaining appends of the old one are in doubt", () => {
     const leader = soleLeader();
     let open = false;
     const h = new Harness([
@@ -326,7 +326,7 @@ describe("client deadlines of appends", () => {
     expect(h.node(0).appends.at(-1)?.bodies).to.deep.equal([bytes("b")]);
   });
 
-  it("cancels: cancelled while it surely had no effect, outcome-unknown once it was sent", () => {
+  it("fails with cancelled if the append certainly had no effect, and with outcome-unknown once it was sent", () => {
     const h = new Harness([firstAppends(99, swallow, soleLeader())]);
     const a = h.append("a");
     a.handle.cancel();

@@ -6,7 +6,7 @@ import { codeOf, Harness } from "./harness.ts";
 import type { Script } from "./scripted-node.ts";
 import { addressOf, fault, refuse, soleLeader } from "./scripted-node.ts";
 
-/** Runs `first` on the first `times` appends, then goes on as `then`. */
+/** Handles the first `times` appends with `first`, and everything else with `then`. */
 function firstAppends(times: number, first: Script, then: Script): Script {
   let seen = 0;
   return (request, link, node) => {
@@ -16,7 +16,7 @@ function firstAppends(times: number, first: Script, then: Script): Script {
 }
 
 describe("client backpressure", () => {
-  it("refuses an append beyond its queue as pending-full, and tells once there is room", () => {
+  it("rejects an append with pending-full when the queue is full, and notifies when there is capacity", () => {
     const leader = soleLeader();
     let open = false;
     const h = new Harness(
@@ -38,7 +38,7 @@ describe("client backpressure", () => {
     expect(codeOf(h.append("y"))).to.equal("waiting");
   });
 
-  it("has room again when what filled it is more than the node takes at once", () => {
+  it("frees its queue when the appends that filled it exceed the node's limit per append", () => {
     const h = new Harness([soleLeader()], { pendingAppendsMax: 2 });
     h.node(0).limits = { ...h.node(0).limits, appendEntriesMax: 2 };
     const large = [h.append(["1", "2", "3"]), h.append(["4", "5", "6"])];
@@ -61,7 +61,7 @@ describe("client backpressure", () => {
     h.append("12345");
   });
 
-  it("refuses what can never pass at the door, by name", () => {
+  it("immediately rejects appends that can never succeed, with a specific code", () => {
     const h = new Harness([soleLeader()], { entryBodyBytesMax: 4, appendBytesMax: 6, appendEntriesMax: 3 });
     const code = (texts: string[]): string => {
       try {
@@ -88,7 +88,7 @@ describe("client backpressure", () => {
     expect(Math.max(...h.node(0).appends.map(({ bodies }) => bodies.length))).to.be.at.most(2);
   });
 
-  it("keeps frames that the connection has no room for, and sends them in order when it drains", () => {
+  it("buffers frames while the connection is full, and sends them in order when it drains", () => {
     const h = new Harness([soleLeader()], { appendEntriesMax: 1 });
     h.append("first");
     h.run(second);
@@ -97,7 +97,8 @@ describe("client backpressure", () => {
     const all = ["a", "b", "c"].map((text) => h.append(text));
     h.run(100 * millisecond);
     expect(h.node(0).appends.length).to.equal(1);
-    // Room again, but the connection has not said so: a later frame must not overtake those that wait.
+    // The connection has capacity again but has not signalled it. A later frame must not overtake the queued
+    // ones.
     link.room = 9;
     all.push(h.append("d"));
     h.run(100 * millisecond);
@@ -112,7 +113,7 @@ describe("client backpressure", () => {
 });
 
 describe("client appends without a session", () => {
-  it("sends them outside any session, and again only when a refusal says that nothing happened", () => {
+  it("sends them without a session, and resends only after a rejection that guarantees no effect", () => {
     const h = new Harness([firstAppends(1, refuse("leader-not-ready"), soleLeader())], { sessions: false });
     const a = h.append("x");
     h.run(second);
@@ -121,7 +122,7 @@ describe("client appends without a session", () => {
     expect(h.node(0).appends[0]).to.include({ session: 0, firstSequence: 0 });
   });
 
-  it("ends as outcome-unknown when the connection is lost before the answer, and is not sent again", () => {
+  it("fails with outcome-unknown, and does not resend, when the connection is lost before the response", () => {
     const reset: Script = (_request, link) => {
       link.reset();
       return undefined;
@@ -133,7 +134,7 @@ describe("client appends without a session", () => {
     expect(h.node(0).appends.length).to.equal(1);
   });
 
-  it("does not send again what is still under way when an earlier frame is refused", () => {
+  it("does not resend appends that are still in flight when an earlier frame is rejected", () => {
     const leader = soleLeader();
     const seen: string[] = [];
     const h = new Harness(

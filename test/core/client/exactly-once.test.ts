@@ -134,7 +134,7 @@ class Run {
     });
   }
 
-  /** A leader that takes and commits everything, for longer than any deadline. */
+  /** Runs a leader that accepts and commits everything, for longer than any deadline. */
   heal(): void {
     this.cluster.refusals = 0;
     this.network.delay = 0;
@@ -163,7 +163,7 @@ function indexesByText(run: Run): Map<string, number[]> {
 const history = fc.array(step, { minLength: 20, maxLength: 90 });
 
 describe("client appends over any history of leaders, connections and sessions", () => {
-  it("tells each call once, and of each acknowledged entry the one place where it is", () => {
+  it("completes each call once, and reports the only index of each acknowledged entry", () => {
     fc.assert(
       fc.property(history, fc.boolean(), fc.nat(1_000), (steps, sessions, seed) => {
         const run = play(steps, sessions, seed);
@@ -183,7 +183,7 @@ describe("client appends over any history of leaders, connections and sessions",
     );
   });
 
-  it("lands no entry twice, and none of which it said that nothing happened", () => {
+  it("stores no entry twice, and none that it reported as not stored", () => {
     fc.assert(
       fc.property(history, fc.boolean(), fc.nat(1_000), (steps, sessions, seed) => {
         const run = play(steps, sessions, seed);
@@ -198,7 +198,7 @@ describe("client appends over any history of leaders, connections and sessions",
     );
   });
 
-  it("keeps the order of the calls of one client, by its sessions", () => {
+  it("preserves the order of each client's calls when sessions are used", () => {
     fc.assert(
       fc.property(history, fc.nat(1_000), (steps, seed) => {
         const run = play(steps, true, seed);

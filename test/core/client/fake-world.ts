@@ -45,7 +45,7 @@ export class FakeClock implements Clock {
     this.at(this.now, fire);
   }
 
-  /** Fires what falls due within `micros`, in order. @returns how many turns there were. */
+  /** Fires the timers due within `micros`, in order. @returns the number of turns. */
   run(micros: Micros): number {
     const end = this.now + micros;
     for (let turns = 0; ; turns++) {
@@ -67,7 +67,7 @@ export class FakeClock implements Clock {
   }
 }
 
-/** What a listening node does with a frame; `answer` sends one back. */
+/** How a listening node handles a frame. `answer` sends a frame back. */
 export interface FakePeer {
   frame(frame: Uint8Array, link: FakeLink): void;
 }
@@ -78,12 +78,12 @@ export class FakeLink {
   private readonly events: ConnectionEvents;
   readonly address: Address;
   open = true;
-  /** What the client sent before a reset arrives all the same. */
+  /** Data that the client sent before a reset still arrives. */
   lingers = false;
   delay: Micros;
-  /** Answers do not arrive any more: the other half of a half-open connection. */
+  /** Responses no longer arrive, as on a half-open connection. */
   mute = false;
-  /** Frames that the client's side takes before it says that its buffer is full. */
+  /** The number of frames that the client's side accepts before it reports a full buffer. */
   room = Number.POSITIVE_INFINITY;
 
   constructor(world: FakeNetwork, address: Address, events: ConnectionEvents) {
@@ -102,7 +102,7 @@ export class FakeLink {
     this.later(() => this.events.drained());
   }
 
-  /** Breaks the connection; what is on its way in either direction is lost. */
+  /** Breaks the connection. Data in flight in either direction is lost. */
   reset(reason: CloseReason = "reset"): void {
     if (!this.open) return;
     this.open = false;
@@ -127,9 +127,9 @@ export class FakeNetwork implements Network {
   readonly peers = new Map<Address, FakePeer>();
   readonly links = new Set<FakeLink>();
   readonly dialled: Address[] = [];
-  /** Addresses that swallow the dial: neither opened nor refused. */
+  /** Addresses at which a connection attempt hangs: it is neither accepted nor refused. */
   readonly silent = new Set<Address>();
-  /** Addresses that name no machine. */
+  /** Addresses that do not resolve. */
   readonly noHosts = new Set<Address>();
   delay: Micros = 100;
 
@@ -155,7 +155,7 @@ export class FakeNetwork implements Network {
       send: (frame) => {
         if (link.room <= 0) return false;
         link.room -= 1;
-        // What was sent before the client closed its side still arrives, as bytes in a socket's buffer do.
+        // Data sent before the client closed its side still arrives, as bytes in a socket's buffer do.
         this.clock.at(this.clock.monotonic() + link.delay, () => {
           if (link.open || link.lingers) this.peers.get(address)?.frame(frame, link);
         });
@@ -170,7 +170,7 @@ export class FakeNetwork implements Network {
   }
 }
 
-/** Keyed chance from a small integer hash. */
+/** Keyed randomness from a small integer hash. */
 export function fakeRandom(seed: number): Random {
   return {
     draw(_stream, key) {

@@ -10,7 +10,7 @@ import { addressOf, hintTo, refuse, soleLeader } from "./scripted-node.ts";
 const nodes = ["n0", "n1", "n2"].map((id) => ({ node: nodeId(id), address: addressOf(id) }));
 const timeout = 5 * second;
 
-/** Three nodes, of which n1 leads, and a client that is told of some addresses only. */
+/** Three nodes led by n1, and a client that is configured with only some addresses. */
 function world(peers: readonly ClientPeer[], provenAt?: (address: string) => NodeId | undefined): Harness {
   const follower: Script = refuse("not-leader", hintTo("n1"));
   const parts = { peers, findsNodes: true, keepaliveInterval: 3_600 * second };
@@ -19,10 +19,10 @@ function world(peers: readonly ClientPeer[], provenAt?: (address: string) => Nod
   return harness;
 }
 
-describe("a client that is told of an address alone", () => {
+describe("a client that is given only an address", () => {
   const any = (id: string): ClientPeer => ({ node: "", address: addressOf(id) });
 
-  it("finds who leads, and the other nodes by their names", () => {
+  it("discovers the leader and the ids of the other nodes", () => {
     const harness = world([any("n2")]);
     const append = harness.append("x");
     harness.run(second);
@@ -30,7 +30,7 @@ describe("a client that is told of an address alone", () => {
     expect(harness.client.peers.map(({ node }) => node)).to.have.members(["n0", "n1", "n2"]);
   });
 
-  it("waits to be told of a node that it is asked about first, and knows then that there is none", () => {
+  it("waits for discovery when its first call names a node, and then fails if the node does not exist", () => {
     const harness = world([any("n2")]);
     const ask = (id: string) =>
       harness.call<void>((done) => harness.client.setReadOnly(nodeId(id), true, { timeout }, done));
@@ -41,11 +41,11 @@ describe("a client that is told of an address alone", () => {
     expect(codeOf(none)).to.equal("unknown-node");
   });
 
-  it("takes whichever node is there, another one after each loss, as behind one name for all", () => {
+  it("accepts whichever node answers, a different one after each disconnect, as behind a shared host name", () => {
     const harness = world([any("n0")]);
     expect(harness.append("x").told).to.equal(0);
     harness.run(second);
-    // The name leads to another node from now on.
+    // The name now resolves to another node.
     harness.network.peers.set(addressOf("n0"), harness.node(2));
     for (const link of harness.network.links) link.reset();
     const later = harness.append("y");
@@ -54,7 +54,7 @@ describe("a client that is told of an address alone", () => {
     expect(harness.client.peers.map(({ node }) => node)).to.have.members(["n0", "n1", "n2"]);
   });
 
-  it("dials what else an address may mean when it names no host", () => {
+  it("tries the alternative reading of an address whose host does not resolve", () => {
     const harness = world([{ node: nodeId("my"), address: "host:1", otherwise: any("n2") }]);
     harness.network.noHosts.add("host:1");
     const append = harness.append("x");
@@ -62,7 +62,7 @@ describe("a client that is told of an address alone", () => {
     expect(codeOf(append)).to.equal("ok");
   });
 
-  it("believes a certificate more than a greeting", () => {
+  it("trusts a certificate over the handshake", () => {
     const honest = world([any("n1")], () => nodeId("n1"));
     const other = world([any("n1")], () => nodeId("n2"));
     const outcomes = [honest, other].map((harness) => {
@@ -78,14 +78,14 @@ describe("a client of a group whose members change", () => {
   const told = (harness: Harness): unknown =>
     harness.client.peers.map(({ node, address }) => [node, address]);
 
-  it("knows those that the leader told, whatever its configuration says", () => {
+  it("uses the members that the leader reported, whatever its configuration lists", () => {
     const harness = world(nodes.slice(1));
     harness.append("x");
     harness.run(second);
     expect(told(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
   });
 
-  it("finds a node that has moved once its old address leads nowhere", () => {
+  it("finds a node that has moved once its old address is unreachable", () => {
     const moved = nodes.map((peer) => (peer.node === "n1" ? { ...peer, address: "old:1" } : peer));
     const harness = world(moved);
     const append = harness.append("x");

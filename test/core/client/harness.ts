@@ -12,16 +12,16 @@ import { FakeClock, FakeNetwork, fakeRandom } from "./fake-world.ts";
 import type { Script } from "./scripted-node.ts";
 import { addressOf, group, refuse, ScriptedNode } from "./scripted-node.ts";
 
-/** The last word of a call; undefined while it waits. */
+/** The result of a call. Undefined while the call is pending. */
 export interface Outcome<T> {
   value?: T;
   error?: LogError;
-  /** How often it was told; more than once is a defect. */
+  /** How often the callback ran. More than once is a bug. */
   told: number;
   handle: CancelHandle;
 }
 
-/** A client before scripted nodes in a world of its own. */
+/** A client and scripted nodes on a private clock and network. */
 export class Harness {
   readonly clock = new FakeClock();
   readonly network: FakeNetwork = new FakeNetwork(this.clock);

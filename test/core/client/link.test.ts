@@ -35,7 +35,7 @@ class Silent {
     return { now: this.now, out: [] };
   }
 
-  /** How long a node is waited for that leaves a request unanswered, and answers pings. */
+  /** How long the client waits for a node that answers pings but not a request. */
   stuck(): Micros {
     this.greeted(1);
     const waited = this.untilGivenUp();
@@ -43,7 +43,7 @@ class Silent {
     return waited;
   }
 
-  /** @returns the ids of questions that were just asked. */
+  /** @returns the ids of the requests that were just sent. */
   greeted(questions: number): number[] {
     this.greet();
     const { turn } = this;
@@ -56,7 +56,7 @@ class Silent {
     this.link.frame({ type: "pong", requestId: answered } as never, this.turn);
   }
 
-  /** Of a node that answers pings from now on. */
+  /** How long until the client gives up on a node that answers pings from now on. */
   untilGivenUp(): Micros {
     const { link } = this;
     const from = this.now;
@@ -69,14 +69,14 @@ class Silent {
     throw new Error("it is waited for for ever");
   }
 
-  /** It cannot be dialled. */
+  /** Makes a connection attempt fail. */
   gone(): void {
     this.now += second;
     this.link.ensureConnected(this.turn);
     this.link.drop(this.turn, new LogError("unavailable", "refused"), false);
   }
 
-  /** How long a greeting is waited for. */
+  /** How long the client waits for the handshake. */
   ungreeted(): Micros {
     const { link } = this;
     this.now += second;
@@ -97,7 +97,7 @@ class Silent {
     link.onHandshake({ limits: {} as ServerLimits, cluster: "", leader: "" }, this.now);
   }
 
-  /** How long a node that says nothing after its greeting is waited for. */
+  /** How long the client waits for a node that is silent after the handshake. */
   patience(...requests: Parameters<Link["request"]>[0][]): Micros {
     const { link } = this;
     this.greet();
@@ -118,30 +118,30 @@ const append = (bytes: number): Parameters<Link["request"]>[0] => {
   return { type: "append", session: 1, firstSequence: 1, bodies: [new Uint8Array(bytes)] };
 };
 
-describe("a client's patience with a silent node", () => {
-  it("gives a greeting from far away more time at the second try, and no more than that", () => {
+describe("a client's timeout for a silent node", () => {
+  it("doubles for the second handshake attempt, to allow for a distant node, and grows no further", () => {
     const silent = new Silent();
     const { connectTimeout } = config;
     expect([1, 2, 3].map(() => silent.ungreeted())).to.deep.equal([1, 2, 2].map((n) => n * connectTimeout));
   });
 
-  it("is short for small appends, however often it was silent", () => {
+  it("is short for small appends, however often the node was silent", () => {
     const node = new Silent();
     for (let n = 0; n < 5; n++) expect(node.patience(append(1_000))).to.equal(800 * millisecond);
   });
 
-  it("is as long as a large append may be on its way", () => {
+  it("covers the transfer time of a large append", () => {
     expect(new Silent().patience(append(4 * mebibyte))).to.be.within(4 * second, 5 * second);
   });
 
-  it("grows while what was asked for may be large, up to a bound", () => {
+  it("grows while the response may be large, up to a bound", () => {
     const node = new Silent();
     const times = Array.from({ length: 8 }, () => node.patience(tail));
     expect(times.slice(0, 4)).to.deep.equal([800, 1_300, 2_300, 4_300].map((ms) => ms * millisecond));
     expect(Math.max(...times)).to.be.below(10 * second);
   });
 
-  it("begins anew for what was sent later when something is answered, and not for what was sent before", () => {
+  it("restarts on a response for requests sent later, but not for those sent earlier", () => {
     const node = new Silent();
     const ids = node.greeted(3);
     node.after(2 * second, ids[1]);
@@ -152,13 +152,13 @@ describe("a client's patience with a silent node", () => {
     expect(later.untilGivenUp()).to.equal(config.requestTimeout);
   });
 
-  it("has to do with the largest frame on its way, not with all of them together", () => {
+  it("depends on the largest frame in flight, not on their total size", () => {
     const node = new Silent();
     const frames = Array.from({ length: 40 }, () => append(100_000));
     expect(node.patience(...frames)).to.equal(900 * millisecond);
   });
 
-  it("is the usual one for a node that answers others meanwhile, or was gone in between", () => {
+  it("is the default for a node that answers other requests, or was unreachable in between", () => {
     const node = new Silent();
     for (let n = 0; n < 3; n++) node.patience(tail);
     expect(node.stuck()).to.equal(config.requestTimeout);

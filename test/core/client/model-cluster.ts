@@ -19,8 +19,8 @@ interface Pending {
 }
 
 /**
- * A group of nodes as far as clients can tell: one log, a leader that appends to it, entries that are committed later,
- * and changes of leader that keep as much of the uncommitted tail as they are told to. Sessions are the real ones.
+ * A model of a group as clients see it: one log, a leader that appends to it, entries that commit later, and
+ * leader changes that keep a chosen part of the uncommitted suffix. It uses the real session code.
  */
 export class ModelCluster {
   readonly nodes: ScriptedNode[];
@@ -32,7 +32,7 @@ export class ModelCluster {
   private term = 0;
   private pending: Pending[] = [];
   commitIndex = -1;
-  /** How many of the next appends the leader refuses as `pending-full`. */
+  /** How many of the next appends the leader rejects with `pending-full`. */
   refusals = 0;
 
   constructor(network: FakeNetwork, size: number, limits: CommitLogLimits) {
@@ -77,7 +77,7 @@ export class ModelCluster {
     return undefined;
   }
 
-  /** A session of somebody else, which may push out an old one. */
+  /** Opens a session for another client, which may evict an old one. */
   openStray(): void {
     if (this.gate !== undefined) this.gate.appended(this.append([this.gate.sessionContent()]));
   }
@@ -110,7 +110,7 @@ export class ModelCluster {
     node.send(link, { type: "appended", requestId, runs });
   }
 
-  /** The leader is gone; what it had not committed is in doubt. */
+  /** Removes the leader. Its uncommitted entries are in doubt. */
   depose(): void {
     const lost = new LogError("outcome-unknown", "leadership was lost");
     for (const { requestId, link, node } of this.pending) node.send(link, faultOf(requestId, lost));
@@ -119,7 +119,7 @@ export class ModelCluster {
     this.gate = undefined;
   }
 
-  /** Node `i` leads with all that is committed and `kept` entries of what was not. */
+  /** Elects node `i`, with all committed entries and `kept` uncommitted ones. */
   elect(i: number, kept: number): void {
     this.depose();
     this.log.truncate(Math.min(this.commitIndex + 1 + kept, this.log.lastIndex + 1));
@@ -127,7 +127,7 @@ export class ModelCluster {
     this.leader = i;
     this.append([noOp]);
     this.commit(Number.MAX_SAFE_INTEGER);
-    // As after a restart: the state is that of the log, applied from the start. Applying asserts the session rules.
+    // Rebuild the state from the whole log, as after a restart. Applying asserts the session rules.
     this.machine = new CommitLog(this.limits);
     this.machine.apply(this.log.entries);
     this.gate = new Admission(this.machine.sessions, this.log.lastIndex, this.limits);

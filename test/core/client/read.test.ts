@@ -21,7 +21,7 @@ function get(h: Harness, index: number, target: Target = "any"): Outcome<LogEntr
 }
 
 describe("client reads", () => {
-  it("gets an entry, and a read index, from whichever node is at hand", () => {
+  it("gets an entry, and a read index, from any available node", () => {
     const h = new Harness([soleLeader(), "absent"]);
     const entry = get(h, 4);
     const index = h.call<number>((done) => h.client.readIndex({ timeout }, done));
@@ -30,7 +30,7 @@ describe("client reads", () => {
     expect(index.value).to.equal(9);
   });
 
-  it("ends at once on a refusal that no retry mends, and retries any other until the deadline", () => {
+  it("fails immediately on a non-retryable error, and retries any other until the deadline", () => {
     const h = new Harness([soleLeader()]);
     const beyond = get(h, 10);
     h.run(second);
@@ -43,7 +43,7 @@ describe("client reads", () => {
     expect(never.node(0).requests.length).to.be.within(8, 60);
   });
 
-  it("does not begin with a node again that left the last question unanswered, though nobody waited for it any more", () => {
+  it("does not start with a node that left the last request unanswered, even if that call had already timed out", () => {
     const stuck: Script = () => undefined;
     for (let seed = 1; seed <= 6; seed++) {
       const h = new Harness([stuck, soleLeader(), stuck], {}, seed);
@@ -57,7 +57,7 @@ describe("client reads", () => {
     }
   });
 
-  it("asks for one read index on behalf of all that want one at the same moment", () => {
+  it("requests one read index for all concurrent callers", () => {
     const h = new Harness([soleLeader()]);
     get(h, 1);
     h.run(second);
@@ -75,7 +75,7 @@ describe("client reads", () => {
     expect(all.length, "a later one is asked for on its own").to.equal(asked.length + 1);
   });
 
-  it("lets one read go ahead while none can be answered, and all of them once one was", () => {
+  it("retries only one read while none succeeds, and all of them once one does", () => {
     const h = new Harness([refuse("no-quorum")]);
     const reads = Array.from({ length: 50 }, (_, i) => get(h, i % 9));
     h.run(3 * second);
@@ -86,14 +86,14 @@ describe("client reads", () => {
     expect(reads.map(codeOf)).to.deep.equal(reads.map(() => "ok"));
   });
 
-  it("goes to the next node when one cannot answer", () => {
+  it("tries the next node when one cannot answer", () => {
     const h = new Harness([refuse("no-quorum"), soleLeader(), refuse("no-quorum")]);
     const entry = get(h, 4);
     h.run(second);
     expect(codeOf(entry)).to.equal("ok");
   });
 
-  it("reads where it is told to: from the leader, a follower, or a named node", () => {
+  it("reads from the requested target: the leader, a follower or a named node", () => {
     const h = new Harness([soleLeader(), soleLeader(), soleLeader()]);
     for (const node of h.nodes) node.hint = hintTo("n1");
     h.append("x");
@@ -112,7 +112,7 @@ describe("client reads", () => {
     expect(codeOf(nobody)).to.equal("unknown-node");
   });
 
-  it("asks the leader for a transfer, following redirects, and hands its refusal on", () => {
+  it("asks the leader for a transfer, follows redirects, and passes on its rejection", () => {
     const h = new Harness([refuse("not-leader", hintTo("n1")), soleLeader()]);
     const done = h.call<void>((tell) => h.client.transfer(nodeId("n0"), { timeout }, tell));
     h.run(second);
@@ -123,7 +123,7 @@ describe("client reads", () => {
     expect(codeOf(failed)).to.equal("transfer-failed");
   });
 
-  it("fails the status of a node that is down at once, and that of another one not", () => {
+  it("immediately fails a status request to a node that is down, but not one to another node", () => {
     const status = { ...anyStatus, group, voters: [] };
     const h = new Harness([
       "absent",
@@ -151,8 +151,8 @@ describe("client reads", () => {
   });
 });
 
-describe("client and nodes that fall silent", () => {
-  it("drops a node that takes a request and never answers, and asks the next", () => {
+describe("client and silent nodes", () => {
+  it("drops a node that accepts a request and never responds, and tries the next", () => {
     const h = new Harness([() => undefined, () => undefined, soleLeader()], {
       requestTimeout: 300 * millisecond,
     });
@@ -161,7 +161,7 @@ describe("client and nodes that fall silent", () => {
     expect(codeOf(entry)).to.equal("ok");
   });
 
-  it("gives up a dial that is neither opened nor greeted", () => {
+  it("abandons a connection that does not open or does not complete its handshake", () => {
     for (const mode of ["silent", "ungreeted"]) {
       const h = new Harness([soleLeader()], { connectTimeout: 100 * millisecond });
       if (mode === "silent") h.network.silent.add(addressOf("n0"));
@@ -177,7 +177,7 @@ describe("client and nodes that fall silent", () => {
     }
   });
 
-  it("notices a half-open connection by a ping without an answer, even with nothing asked", () => {
+  it("detects a half-open connection by an unanswered ping, even when idle", () => {
     const h = new Harness([soleLeader()]);
     get(h, 4);
     h.run(10 * second);
@@ -191,7 +191,7 @@ describe("client and nodes that fall silent", () => {
     expect(codeOf(entry)).to.equal("ok");
   });
 
-  it("finds out within a second that a node has stopped whose answer it awaits", () => {
+  it("detects within a second that a node has stopped while a response is pending", () => {
     const h = new Harness([soleLeader()]);
     get(h, 4);
     h.run(10 * second);
@@ -203,7 +203,7 @@ describe("client and nodes that fall silent", () => {
     expect(h.network.dialled.length).to.equal(2);
   });
 
-  it("breaks a connection on which garbage arrives, and goes on with another", () => {
+  it("closes a connection on which garbage arrives, and continues on another", () => {
     let garbage = true;
     const leader = soleLeader();
     const h = new Harness([
@@ -221,8 +221,8 @@ describe("client and nodes that fall silent", () => {
   });
 });
 
-describe("client greetings", () => {
-  it("fails every call by name once all nodes refuse the greeting for good", () => {
+describe("client handshakes", () => {
+  it("fails every call with the specific code once all nodes permanently reject the handshake", () => {
     const h = new Harness([soleLeader(), soleLeader()], { cluster: "mine" });
     for (const node of h.nodes) node.cluster = "theirs";
     const entry = get(h, 1);
@@ -231,7 +231,7 @@ describe("client greetings", () => {
     expect([codeOf(entry), codeOf(append)]).to.deep.equal(["wrong-cluster", "wrong-cluster"]);
   });
 
-  it("goes on with the others when one node is not what it should be", () => {
+  it("continues with the other nodes when one belongs to another cluster", () => {
     const h = new Harness([soleLeader(), soleLeader()], { cluster: "mine" });
     h.node(0).cluster = "theirs";
     h.node(1).cluster = "mine";
@@ -241,7 +241,7 @@ describe("client greetings", () => {
     expect(h.node(0).requests).to.deep.equal([]);
   });
 
-  it("stays with the first cluster that it met when none was named: another log stands elsewhere", () => {
+  it("pins the first cluster that it meets if none is configured, because another cluster has a different log", () => {
     const h = new Harness([soleLeader()]);
     h.node(0).cluster = "first";
     const before = get(h, 1);
@@ -254,7 +254,7 @@ describe("client greetings", () => {
     expect([codeOf(before), codeOf(after)]).to.deep.equal(["ok", "wrong-cluster"]);
   });
 
-  it("does not stay with a stray node of another cluster, whichever it meets first", () => {
+  it("does not pin a stray node of another cluster, whichever node it meets first", () => {
     for (let seed = 1; seed <= 6; seed++) {
       const h = new Harness([notLeader, soleLeader()], {}, seed);
       h.node(0).cluster = "left over";
@@ -265,7 +265,7 @@ describe("client greetings", () => {
     }
   });
 
-  it("refuses a node that answers under another name", () => {
+  it("rejects a node that answers with another id", () => {
     const h = new Harness([soleLeader()]);
     h.network.peers.set(addressOf("n0"), new Harness([notLeader, soleLeader()]).node(1));
     const entry = get(h, 1);
@@ -275,7 +275,7 @@ describe("client greetings", () => {
 });
 
 describe("client closing", () => {
-  it("ends every call once, closes every connection and refuses what comes after", () => {
+  it("completes every call once, closes every connection and rejects later calls", () => {
     const silent: Script = (request, link, node) =>
       request.type === "open-session" ? soleLeader()(request, link, node) : undefined;
     const h = new Harness([silent]);
@@ -296,7 +296,7 @@ describe("client closing", () => {
 });
 
 describe("client machine", () => {
-  it("ignores frames and closings of any connection but the latest one to a node", () => {
+  it("ignores frames and close events from all but the latest connection to a node", () => {
     const peers = [{ node: nodeId("n0"), address: "n0:1" }];
     const machine = new ClientMachine(clientConfig({ group, peers }), (key) => key);
     const out: ClientEffect[] = [];
@@ -328,14 +328,14 @@ describe("client machine", () => {
 });
 
 describe("client configuration", () => {
-  it("lets one client alone send no more than a leader takes, whatever the size of its appends", () => {
+  it("does not let a single client send more than a leader accepts, whatever the size of its appends", () => {
     const { pendingBytesMax, pendingAppendsMax } = defaultClientConfig;
     expect(pendingBytesMax + pendingAppendsMax * recordOverheadBytes).to.be.at.most(
       defaultLimits.uncommittedBytesMax,
     );
   });
 
-  it("is refused by the name of the key that is wrong", () => {
+  it("is rejected with the name of the invalid key", () => {
     const peers = [{ node: nodeId("n0"), address: "n0:1" }];
     for (const bad of [
       { peers: [] },

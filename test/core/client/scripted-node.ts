@@ -33,14 +33,14 @@ export type Script = (
   node: ScriptedNode,
 ) => ClientResponse | undefined;
 
-/** A node that greets properly and for the rest does what its script says. */
+/** A node that completes the handshake and otherwise follows its script. */
 export class ScriptedNode implements FakePeer {
   readonly id: NodeId;
-  /** Everything it was sent, greetings and pings aside. */
+  /** All requests received, except handshakes and pings. */
   readonly requests: ClientRequest[] = [];
   script: Script;
   hint: LeaderHint = noLeader;
-  /** What it knows of its group. */
+  /** The group members that it reports. */
   nodes: readonly NodeAddress[] = [];
   cluster = "";
   greets = true;
@@ -95,7 +95,7 @@ export function refuse(code: FaultCode, hint?: LeaderHint): Script {
   return (request) => fault(request, code, hint);
 }
 
-/** Answers as a leader that has the log to itself: sessions, duplicates and gaps as they should be. */
+/** Responds as the only leader of a log, with correct handling of sessions, duplicates and gaps. */
 export function soleLeader(): Script {
   let next = 10;
   const sessions = new Map<number, number[]>();

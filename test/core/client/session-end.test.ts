@@ -11,7 +11,7 @@ interface Held {
   readonly link: FakeLink;
 }
 
-/** A leader that opens sessions 10, 20, ... and answers an append only when it is told to. */
+/** A leader that opens sessions 10, 20, ... and holds each append until the test answers it. */
 class HoldingLeader {
   readonly h: Harness;
   readonly held: Held[] = [];
@@ -33,7 +33,7 @@ class HoldingLeader {
     );
   }
 
-  /** Sessions and sequences of the attempts that a text had. */
+  /** The session and sequence of each attempt to append `text`. */
   attempts(text: string): string[] {
     return this.held
       .filter(({ request }) => new TextDecoder().decode(request.bodies[0]) === text)
@@ -60,7 +60,7 @@ class HoldingLeader {
 }
 
 describe("the end of a client's session", () => {
-  it("waits for attempts under way: one that still lands is not sent again", () => {
+  it("waits for attempts in flight, and does not resend one that still succeeds", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const [a, b] = ["a", "b"].map((text) => h.append(text, 50 * second));
@@ -82,7 +82,7 @@ describe("the end of a client's session", () => {
     expect([b && codeOf(b), codeOf(c)]).to.deep.equal(["ok", "ok"]);
   });
 
-  it("sends nothing more under a session that expired, not even what was to be sent again", () => {
+  it("sends nothing more under an expired session, not even pending retries", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     for (const text of ["a", "b", "c"]) h.append(text, 50 * second);
@@ -104,7 +104,7 @@ describe("the end of a client's session", () => {
     ]);
   });
 
-  it("ends an attempt under way as outcome-unknown when its connection is lost", () => {
+  it("fails an attempt in flight with outcome-unknown when its connection is lost", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const [a, b] = ["a", "b"].map((text) => h.append(text, 50 * second));
@@ -118,7 +118,7 @@ describe("the end of a client's session", () => {
     expect(b && codeOf(b)).to.equal("waiting");
   });
 
-  it("binds nothing new to a session with a hole, and uses it on for what stands before the hole", () => {
+  it("assigns no new appends to a session with a gap, but keeps using it for those before the gap", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const a = h.append("a", 50 * second);
@@ -126,7 +126,7 @@ describe("the end of a client's session", () => {
     const b = h.append("b", 50 * second);
     h.run(10 * millisecond);
     leader.refuse("b", "pending-full");
-    // Refused, and not sent again yet, so surely not in the log: b's sequence stays empty for ever.
+    // b was rejected and not yet resent, so it is certainly not in the log. Its sequence is never used.
     b.handle.cancel();
     h.run(millisecond);
     expect(codeOf(b)).to.equal("cancelled");
@@ -142,7 +142,7 @@ describe("the end of a client's session", () => {
     expect([codeOf(a), codeOf(c)]).to.deep.equal(["ok", "waiting"]);
   });
 
-  it("does not count the late answer of an attempt under the old session against the new one", () => {
+  it("does not attribute a late response under the old session to the new one", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const a = h.append("a", 5 * second);
@@ -154,12 +154,12 @@ describe("the end of a client's session", () => {
     expect(leader.attempts("b")).to.deep.equal(["10/2", "20/1"]);
     leader.refuse("b", "sequence-gap", 0);
     h.run(3 * second);
-    // Its attempt under the new session is still under way, so nobody knows.
+    // The attempt under the new session is still in flight, so the outcome is unknown.
     expect([codeOf(a), codeOf(b)]).to.deep.equal(["cancelled", "outcome-unknown"]);
     expect(leader.attempts("b")).to.deep.equal(["10/2", "20/1"]);
   });
 
-  it("does not count it either when the append has the same sequence under the new session", () => {
+  it("ignores that late response even if the append has the same sequence under the new session", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const a = h.append("a", 50 * second);
@@ -174,11 +174,11 @@ describe("the end of a client's session", () => {
     ]);
     leader.refuse("b", "sequence-gap", 0);
     h.run(3 * second);
-    // Its attempt under the new session is still under way, so nobody knows.
+    // The attempt under the new session is still in flight, so the outcome is unknown.
     expect([codeOf(a), codeOf(b)]).to.deep.equal(["waiting", "outcome-unknown"]);
   });
 
-  it("takes the answer of any attempt of an append that was sent again under the same session", () => {
+  it("accepts the response to any attempt of an append that was resent under the same session", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     const [a, b] = ["a", "b"].map((text) => h.append(text, 50 * second));
@@ -196,7 +196,7 @@ describe("the end of a client's session", () => {
     expect(b?.value?.indexes).to.deep.equal([12]);
   });
 
-  it("starts the next session with sequence 1 and the bodies as they were", () => {
+  it("starts the next session with sequence 1 and unchanged bodies", () => {
     const leader = new HoldingLeader();
     const { h } = leader;
     h.append("a", 50 * second);
@@ -211,8 +211,8 @@ describe("the end of a client's session", () => {
   });
 });
 
-describe("appends that ended because every node refused this client", () => {
-  it("leave a session that has a hole now: what is appended later goes into another", () => {
+describe("appends that failed because every node rejected this client", () => {
+  it("leave a gap in their session, so later appends use a new one", () => {
     const leader = soleLeader();
     const swallowed: FakeLink[] = [];
     let swallows = false;

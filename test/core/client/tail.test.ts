@@ -7,7 +7,7 @@ import { Harness } from "./harness.ts";
 import type { Script } from "./scripted-node.ts";
 import { fault, hintTo, refuse } from "./scripted-node.ts";
 
-/** A log of `size` entries, every third one internal, that grows only by `size`. */
+/** A log of `size` entries, every third one internal. It grows only when the test raises `size`. */
 function logOf(log: { size: number }, perAnswer = 2): Script {
   const answer = (request: Tail, link: Parameters<Script>[1], node: Parameters<Script>[2]): void => {
     const entries: LogEntry[] = [];
@@ -71,7 +71,7 @@ describe("client tails", () => {
     waits = [];
   });
 
-  it("hands over every data entry from an index on, in order, each once, and waits for more", () => {
+  it("delivers every data entry from an index on, in order and once, and waits for more", () => {
     const log = { size: 20 };
     const h = new Harness([logOf(log)]);
     const tail = follow(h, 4);
@@ -84,7 +84,7 @@ describe("client tails", () => {
     expect(tail.nexts.at(-1)).to.equal(30);
   });
 
-  it("goes on where it stood when nodes and connections come and go", () => {
+  it("resumes at its position when nodes and connections fail", () => {
     const log = { size: 200 };
     let answers = 0;
     const flaky: Script = (request, link, node) => {
@@ -101,7 +101,7 @@ describe("client tails", () => {
     expect(h.network.dialled.length).to.be.greaterThan(10);
   });
 
-  it("leaves a node that hears of nothing new, and does not go back to it after each answer of another", () => {
+  it("leaves a node that receives no new entries, and does not return to it after each response from another", () => {
     const log = { size: 200 };
     for (let seed = 1; seed <= 4; seed++) {
       const h = new Harness([refuse("unavailable"), logOf(log), refuse("unavailable")], {}, seed);
@@ -113,7 +113,7 @@ describe("client tails", () => {
     }
   });
 
-  it("hands nothing over while it is paused, asks for nothing, and holds one answer at most", () => {
+  it("delivers and requests nothing while paused, and buffers at most one response", () => {
     const log = { size: 40 };
     const h = new Harness([logOf(log)]);
     const tail = follow(h, 0, {}, (f) => {
@@ -137,7 +137,7 @@ describe("client tails", () => {
     expect(new Set(tail.seen).size).to.equal(tail.seen.length);
   });
 
-  it("hands over what arrived during the pause, once it is resumed", () => {
+  it("delivers what arrived during the pause once it is resumed", () => {
     const log = { size: 3 };
     const h = new Harness([logOf(log)]);
     const tail = follow(h, 3);
@@ -153,7 +153,7 @@ describe("client tails", () => {
     expect(tail.seen).to.deep.equal([4, 5]);
   });
 
-  it("asks for as much as it is told to, of the node it is told to", () => {
+  it("requests the configured amount from the configured target", () => {
     const h = new Harness([logOf({ size: 9 }), logOf({ size: 9 })]);
     for (const node of h.nodes) node.hint = hintTo("n1");
     follow(h, 0, { target: "follower", entriesMax: 1, bytesMax: 77, wait: 5 });
@@ -162,7 +162,7 @@ describe("client tails", () => {
     expect(first).to.include({ entriesMax: 1, bytesMax: 77, waitMicros: 5, linearizable: false });
   });
 
-  it("waits a node's long poll out before it counts as silent", () => {
+  it("waits for a long poll to end before it considers the node silent", () => {
     const h = new Harness([() => undefined], { requestTimeout: 500 * millisecond });
     follow(h, 0, { wait: 4 * second });
     h.run(4 * second);
@@ -171,7 +171,7 @@ describe("client tails", () => {
     expect(h.network.dialled.length).to.equal(2);
   });
 
-  it("fails when a node refuses it for good, and ends without a word when it is closed", () => {
+  it("fails on a permanent rejection, and ends silently when it is closed", () => {
     const h = new Harness([refuse("index-out-of-range")]);
     const tail = follow(h, 10);
     h.run(second);
@@ -183,7 +183,7 @@ describe("client tails", () => {
     expect(closed.failures).to.deep.equal([]);
   });
 
-  it("breaks with a node whose answer goes back or leaves its range", () => {
+  it("disconnects from a node whose response goes backwards or out of range", () => {
     const wrong: Script = (request) => ({
       type: "entries",
       requestId: request.requestId,

@@ -41,7 +41,7 @@ function fresh(admitted: Admitted): string[] {
 }
 
 describe("admission", () => {
-  it("lets into the log only what every node will find to be the next sequence of a live session", () => {
+  it("admits only entries that every node will see as the next sequence of a live session", () => {
     const request = fc.record({
       pick: fc.nat(5),
       offset: fc.integer({ min: -8, max: 2 }),
@@ -70,7 +70,7 @@ describe("admission", () => {
           known(admitted).forEach((index, i) => {
             expect(landed.get(`${session}/${firstSequence + i}`)).to.equal(index);
           });
-          // Raft may refuse what was admitted: then nothing may be left of it.
+          // Raft may reject an admitted append, which must then leave no trace.
           if (admitted.kind === "refused" || !taken) continue;
           const entries = log.append(1, admitted.contents);
           gate.appended(entries);
@@ -82,7 +82,7 @@ describe("admission", () => {
             last.set(sessionOf(entry), sequenceOf(entry));
           }
         }
-        // Applying asserts that each is fresh; the tables end equal.
+        // Applying asserts that no entry is a duplicate. The two tables must end up equal.
         const machine = new CommitLog(limits);
         machine.apply(log.entries);
         for (const session of opened) {
@@ -102,7 +102,7 @@ describe("admission", () => {
     );
   });
 
-  it("answers a retry of an append that is not committed yet with its place in the log", () => {
+  it("answers a retry of an uncommitted append with its index", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     const gate = leaderAfter(log);
@@ -114,7 +114,7 @@ describe("admission", () => {
     expect(fresh(retry)).to.deep.equal([]);
   });
 
-  it("takes a batch of which the first part is in the log already and the rest is new", () => {
+  it("accepts a batch whose first part is already in the log and whose rest is new", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening, data("a", 1, 1), data("b", 1, 2)]);
     const admitted = admit(leaderAfter(log), 1, 2, "b", "c", "d");
@@ -122,7 +122,7 @@ describe("admission", () => {
     expect(fresh(admitted)).to.deep.equal(["1/3", "1/4"]);
   });
 
-  it("refuses a batch behind a gap, of an unknown session, or older than what is kept, as a whole", () => {
+  it("rejects a whole batch that follows a gap, has an unknown session, or is older than the retained sequences", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     for (let s = 1; s <= 8; s++) log.append(1, [data("x", 1, s)]);
@@ -133,7 +133,7 @@ describe("admission", () => {
     expect(known(admit(gate, 1, 3, "x"))).to.deep.equal([4]);
   });
 
-  it("forgets an append that Raft refused", () => {
+  it("forgets an append that Raft rejected", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     const gate = leaderAfter(log);
@@ -141,7 +141,7 @@ describe("admission", () => {
     expect(fresh(admit(gate, 1, 1, "a"))).to.deep.equal(["1/1"]);
   });
 
-  it("judges by the last entry of the log: an opening that is not committed yet evicts already", () => {
+  it("decides by the end of the log, so an uncommitted session entry already evicts", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening, opening, opening]);
     const gate = leaderAfter(log);
@@ -150,7 +150,7 @@ describe("admission", () => {
     expect(codeOf(admit(gate, 1, 1, "a"))).to.equal("session-expired");
   });
 
-  it("puts its own limit into the entries that open sessions, and takes what others put there", () => {
+  it("writes its own limit into session entries, and honours the limits that other leaders wrote", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, ...new Array(5).fill(openingOf(5))]);
     const gate = leaderAfter(log);
@@ -169,7 +169,7 @@ describe("admission", () => {
       expect(codeOf(admit(gate, session, 1, "a")), `session ${session}`).to.equal(code);
   });
 
-  it("leaves the applied sessions as they are: only entries that are applied change them", () => {
+  it("leaves the applied sessions unchanged: only applied entries change them", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     const machine = new CommitLog(limits);
@@ -182,7 +182,7 @@ describe("admission", () => {
     expect([...machine.sessions.ids()]).to.deep.equal([1, 3]);
   });
 
-  it("takes appends outside a session as they come", () => {
+  it("admits appends without a session unconditionally", () => {
     const log = new LogBuilder();
     log.append(1, [noOp]);
     const gate = leaderAfter(log);
@@ -206,7 +206,7 @@ describe("admission", () => {
     );
   });
 
-  it("takes an entry and a batch of exactly the limits, and refuses one byte or one entry more by name", () => {
+  it("accepts an entry and a batch of exactly the limits, and rejects one more byte or entry with a specific code", () => {
     const gate = leaderAfter(new LogBuilder());
     const max = new Uint8Array(limits.entryBodyBytesMax);
     const send = (bodies: Uint8Array[]): string =>

@@ -31,7 +31,7 @@ function snapshotOf(machine: CommitLog): Uint8Array[] {
 describe("commit log", () => {
   const picks = fc.array(fc.nat(20), { maxLength: 60 });
 
-  it("has the same state however the log is cut into batches", () => {
+  it("has the same state however the log is split into batches", () => {
     fc.assert(
       fc.property(picks, fc.integer({ min: 1, max: 7 }), (chosen, size) => {
         const { entries } = plausibleLog(chosen);
@@ -45,7 +45,7 @@ describe("commit log", () => {
     );
   });
 
-  it("goes on from a snapshot as if it had applied the log itself", () => {
+  it("resumes from a snapshot as if it had applied the log itself", () => {
     fc.assert(
       fc.property(picks, fc.double({ min: 0, max: 1, noNaN: true }), (chosen, share) => {
         const { entries } = plausibleLog(chosen);
@@ -62,7 +62,7 @@ describe("commit log", () => {
     );
   });
 
-  it("splits a large table into bounded chunks and puts them together again", () => {
+  it("splits a large table into bounded chunks and reassembles them", () => {
     const large = { sessionsMax: 10_000, inFlightMax: 1_024 };
     const machine = new CommitLog(large);
     const log = new LogBuilder();
@@ -96,7 +96,7 @@ describe("commit log", () => {
     expect(restored.appliedIndex).to.equal(1);
   });
 
-  it("refuses a snapshot of which any byte changed or any chunk is missing, and stays as it was", () => {
+  it("rejects a snapshot with any byte changed or any chunk missing, and keeps its state", () => {
     const machine = new CommitLog(limits);
     machine.apply(plausibleLog([5, 5, 0, 0, 1, 2]).entries);
     const chunks = snapshotOf(machine);
@@ -122,7 +122,7 @@ describe("commit log", () => {
     refused([...chunks, ...chunks]);
   });
 
-  it("gives a snapshot as of the point that asks for it, whatever is applied while it is written", () => {
+  it("snapshots the state at the snapshot marker, whatever is applied while it is written", () => {
     fc.assert(
       fc.property(picks, picks, (before, after) => {
         const log = plausibleLog([...before, ...after]);
@@ -164,7 +164,7 @@ describe("commit log", () => {
     }
   });
 
-  it("tells of sessions that are opened and evicted", () => {
+  it("reports opened and evicted sessions", () => {
     const told: string[] = [];
     const machine = new CommitLog(limits, { session: (id, change) => told.push(`${id} ${change}`) });
     const log = new LogBuilder();

@@ -6,7 +6,7 @@ interface NaiveSession {
   readonly indexes: readonly number[];
 }
 
-/** The session rules at their plainest: every index is kept, every question is a scan. */
+/** A naive model of the session rules: it keeps every index and answers every query with a scan. */
 export class NaiveSessions {
   private readonly limits: SessionLimits;
   /** Every session ever opened, evicted ones too. */

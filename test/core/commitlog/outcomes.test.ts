@@ -10,7 +10,7 @@ import { bytes, data, LogBuilder, noOp } from "./log-builder.ts";
 
 const limits = { keptOutcomesMax: 32, keptOutcomeBytesMax: 8 * outcomeBytesMax };
 
-/** Answers each command with itself and its place among all commands. */
+/** Returns each command followed by its ordinal number. */
 class Counter implements Application {
   count = 0;
   appliedIndex = -1;
@@ -34,7 +34,7 @@ function textsOf(log: CommitLog, indexes: readonly number[]): (string | undefine
 }
 
 describe("outcomes", () => {
-  /** Outcomes by length, and how far apart their commands are. */
+  /** The length of each outcome, and the index gap between commands. */
   const plans = fc.array(
     fc.record({
       gap: fc.integer({ min: 1, max: 3 }),
@@ -43,7 +43,7 @@ describe("outcomes", () => {
     { maxLength: 80 },
   );
 
-  it("are those that were kept, or forgotten from the oldest on", () => {
+  it("are returned as they were stored, and evicted oldest first", () => {
     fc.assert(
       fc.property(plans, fc.nat(80), (plan, cut) => {
         const outcomes = new Outcomes(limits);
@@ -78,7 +78,7 @@ describe("outcomes", () => {
     );
   });
 
-  it("come back with a snapshot, for commands that are sent again", () => {
+  it("are restored from a snapshot, for retried commands", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, data("a"), data("b"), data("c")]);
     const first = new CommitLog({ sessionsMax: 3, inFlightMax: 4 }, undefined, new Counter());
@@ -92,7 +92,7 @@ describe("outcomes", () => {
     expect(textsOf(second, [1, 2, 3, 4])).to.deep.equal(["a1", "b2", "c3", "d4"]);
   });
 
-  it("are not known of commands that a program has on its own disk, which it is not given again", () => {
+  it("are unknown for commands that the application has persisted itself, which are not applied again", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, data("a"), data("b"), data("c")]);
     const counter = new Counter();
@@ -108,7 +108,7 @@ describe("outcomes", () => {
     expect(ahead.count, "an older snapshot does not replace the program's own state").to.equal(4);
   });
 
-  it("are not written with a snapshot that nobody could read again: the program has failed", () => {
+  it("are not written to a snapshot that would be unreadable: the application fails instead", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, data("a")]);
     const large = Object.assign(new Counter(), {
@@ -124,7 +124,7 @@ describe("outcomes", () => {
     expect(() => machine.apply(log.append(1, [data("b")]))).to.throw(LogError, failed);
   });
 
-  it("are none of a command at which the program fails: it is named, and nothing follows it", () => {
+  it("do not exist for a command that the application fails on: the error names it, and nothing more is applied", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, data("a"), data("b")]);
     const heard: number[] = [];

@@ -27,7 +27,7 @@ function responseFrame(message: ClientResponse): Uint8Array {
   return w.finish();
 }
 
-/** Whatever decodes is a message: it encodes, and decodes again. Whatever does not is refused by a typed fault. */
+/** A frame either decodes to a message that round-trips, or is rejected with a typed fault. */
 function decodesOrRefuses<T>(
   decode: (frame: Uint8Array) => T,
   encode: (message: T) => Uint8Array,
@@ -82,7 +82,7 @@ describe("client protocol codec", () => {
     );
   });
 
-  it("refuses every cut and every extension of a frame", () => {
+  it("rejects every truncation and every extension of a frame", () => {
     fc.assert(
       fc.property(anyRequest, anyResponse, fc.uint8Array({ minLength: 1, maxLength: 9 }), (m, n, more) => {
         for (const [frame, decode] of [
@@ -104,7 +104,7 @@ describe("client protocol codec", () => {
     );
   });
 
-  it("never fails otherwise than by a typed fault, whatever bytes come in", () => {
+  it("fails only with a typed fault, whatever the input", () => {
     const flips = fc.array(fc.tuple(fc.nat(4_000), fc.nat(255)), { minLength: 1, maxLength: 4 });
     const garbage = fc.uint8Array({ maxLength: 64 });
     fc.assert(
@@ -120,7 +120,7 @@ describe("client protocol codec", () => {
     );
   });
 
-  it("does not take a response for a request, nor the other way", () => {
+  it("does not decode a response as a request, or vice versa", () => {
     fc.assert(
       fc.property(anyRequest, anyResponse, (m, n) => {
         expect(() => decodeRequest(responseFrame(n))).to.throw(LogError, "in this direction");
@@ -135,7 +135,7 @@ describe("client protocol codec", () => {
     expect(() => decodeRequest(frame)).to.throw(LogError, "4294967295 items");
   });
 
-  it("refuses more bodies than any append may have, though the frame holds them", () => {
+  it("rejects more bodies than an append may have, even if the frame holds them", () => {
     const append = (count: number): Uint8Array => {
       const bodies = new Array<Uint8Array>(count).fill(new Uint8Array(0));
       return requestFrame({ type: "append", requestId: 1, session: 0, firstSequence: 0, bodies });
@@ -146,7 +146,7 @@ describe("client protocol codec", () => {
     expect(() => decodeRequest(append(frameItemsMax + 1))).to.throw(LogError, "exceed the limit of 65536");
   });
 
-  it("refuses a session without a sequence, a sequence without a session, and an append of nothing", () => {
+  it("rejects a session without a sequence, a sequence without a session, and an empty append", () => {
     const append = (session: number, firstSequence: number, bodies: Uint8Array[]): Uint8Array =>
       requestFrame({ type: "append", requestId: 1, session, firstSequence, bodies });
     const body = new Uint8Array(1);
@@ -158,7 +158,7 @@ describe("client protocol codec", () => {
     expect(() => decodeRequest(append(1, Number.MAX_SAFE_INTEGER, [body]))).to.throw(LogError);
   });
 
-  it("refuses a frame of another version by name", () => {
+  it("rejects a frame of another version with wrong-version", () => {
     const frame = requestFrame(hello);
     frame[2] = 2;
     expect(() => decodeRequest(frame))
@@ -182,13 +182,13 @@ describe("client protocol codec", () => {
     expect(tail.length).to.be.at.most(frameBytesMax);
   });
 
-  it("clips a long message of a fault, so that every fault fits", () => {
+  it("truncates a long fault message, so that every fault fits", () => {
     const fault = faultOf(1, new LogError("timeout", "x".repeat(10_000)));
     const decoded = decodeResponse(responseFrame(fault));
     expect(decoded.type === "fault" && decoded.message.length).to.equal(256);
   });
 
-  it("names the log's start where an entry is gone, and tells clients of before that it is out of range", () => {
+  it("reports the log's first index for a deleted entry, and out of range to older clients", () => {
     const fault = faultOf(1, new LogError("index-below-start", "gone", { firstIndex: 7 }));
     const told = (version: number): unknown => {
       const w = new ByteWriter();
@@ -201,7 +201,7 @@ describe("client protocol codec", () => {
       expect(told(version)).to.deep.equal(["index-out-of-range", undefined, "never"]);
   });
 
-  it("answers an append to a program with the outcomes, and clients of before as on a plain log", () => {
+  it("returns an application's outcomes for an append, and a plain log's response to older clients", () => {
     const runs = [{ first: 7, count: 3, term: 2 }];
     const outcomes = [bytes("done"), undefined, bytes("")];
     const told = (version: number): unknown => {
@@ -213,7 +213,7 @@ describe("client protocol codec", () => {
     expect(told(3)).to.deep.equal({ type: "appended", requestId: 1, runs });
   });
 
-  it("tells a node's intake to clients that know of it, and a flag to those of version 1", () => {
+  it("reports a node's write mode to newer clients, and a flag to clients of version 1", () => {
     const told = (status: Partial<NodeStatus>, version: number): unknown => {
       const w = new ByteWriter();
       encodeResponse(
@@ -245,7 +245,7 @@ describe("client protocol codec", () => {
 });
 
 describe("client handshake", () => {
-  it("settles on the highest version that both speak", () => {
+  it("negotiates the highest version that both sides support", () => {
     const answer = respondToHello(hello, self);
     expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 5, ...self });
     const nodes = [{ node: nodeId("n1"), address: "a:1" }];
@@ -260,7 +260,7 @@ describe("client handshake", () => {
     });
   });
 
-  it("refuses by name what does not match, and tells the leader all the same", () => {
+  it("rejects a mismatch with a specific code, and still reports the leader", () => {
     const code = (change: Partial<typeof hello>): string => {
       const answer = respondToHello({ ...hello, ...change }, self);
       return answer.type === "fault" ? `${answer.code} ${answer.leader}` : answer.type;
@@ -279,7 +279,7 @@ describe("client handshake", () => {
 });
 
 describe("runs of indexes", () => {
-  it("hold consecutive indexes of one term and give every index back in order", () => {
+  it("hold consecutive indexes of one term, and return every index in order", () => {
     fc.assert(
       fc.property(fc.array(fc.nat(30), { maxLength: 40 }), (picks) => {
         const indexes = [...new Set(picks)].sort((a, b) => a - b);

@@ -69,7 +69,7 @@ export const goldenResponses: { readonly [name: string]: ClientResponse } = {
   },
 };
 
-/** What a follower tells of itself. */
+/** The status of a follower. */
 export const anyStatus: NodeStatus = {
   id: nodeId("n1"),
   group: groupId("g0"),

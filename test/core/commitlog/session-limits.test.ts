@@ -8,7 +8,7 @@ import { bytes, data, LogBuilder, noOp, opening, openingOf } from "./log-builder
 
 const inFlightMax = 4;
 
-/** A node whose operator wants so many sessions kept. */
+/** A node configured with this session limit. */
 function node(sessionsMax: number): CommitLog {
   return new CommitLog({ sessionsMax, inFlightMax });
 }
@@ -19,13 +19,13 @@ function idsAfter(log: LogBuilder, sessionsMax: number): number[] {
   return [...machine.sessions.ids()];
 }
 
-/** What an entry with this body leaves open, at a node whose own limit is 7. */
+/** The limit that an entry with this body sets on a node whose own limit is 7. */
 function limitOf(body: Uint8Array): number {
   const [entry] = new LogBuilder().append(1, [openingOf(body)]);
   return entry === undefined ? Number.NaN : sessionsMaxOf(entry, 7);
 }
 
-/** One leader after the other, each with its own limit and a gate of its own, fills a log. */
+/** Builds a log with successive leaders, each with its own limit and its own `Admission`. */
 function ledLog(
   terms: readonly { readonly sessionsMax: number; readonly picks: readonly number[] }[],
 ): LogBuilder {
@@ -55,8 +55,8 @@ function ledLog(
   return log;
 }
 
-describe("the limit of sessions", () => {
-  it("may be lowered on every node: a log of before is replayed as it was", () => {
+describe("the session limit", () => {
+  it("may be lowered on every node: an existing log replays unchanged", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, openingOf(3), openingOf(3), openingOf(3), data("a", 1, 1)]);
     expect(idsAfter(log, 3)).to.deep.equal([2, 3, 1]);
@@ -65,13 +65,13 @@ describe("the limit of sessions", () => {
     for (const own of [1, 3]) expect(idsAfter(log, own)).to.deep.equal([6]);
   });
 
-  it("may be raised node by node: what a leader with a larger one admits is next of a live session everywhere", () => {
+  it("may be raised node by node: appends that a leader with a larger limit admits are valid on every node", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, openingOf(3), openingOf(3), openingOf(3), data("a", 1, 1)]);
     for (const own of [1, 2, 3, 9]) expect(idsAfter(log, own)).to.deep.equal([2, 3, 1]);
   });
 
-  it("evicts several at once where it was lowered, and tells of each", () => {
+  it("evicts several sessions together when it is lowered, and reports each", () => {
     const told: string[] = [];
     const machine = new CommitLog(
       { sessionsMax: 9, inFlightMax },
@@ -84,7 +84,7 @@ describe("the limit of sessions", () => {
     expect(told).to.deep.equal(["6 opened", "2 evicted", "3 evicted"]);
   });
 
-  it("is the leader's, whatever the limits of those that led before and of those that follow", () => {
+  it("is the leader's, whatever the limits of earlier leaders and of followers", () => {
     const term = fc.record({
       sessionsMax: fc.integer({ min: 1, max: 6 }),
       picks: fc.array(fc.nat(9), { maxLength: 30 }),
@@ -92,14 +92,14 @@ describe("the limit of sessions", () => {
     fc.assert(
       fc.property(fc.array(term, { maxLength: 5 }), (terms) => {
         const log = ledLog(terms);
-        // Applying asserts that every append is the next of a live session.
+        // Applying asserts that every append is the next sequence of a live session.
         const expected = idsAfter(log, 1);
         for (const own of [2, 4, 6, 100]) expect(idsAfter(log, own)).to.deep.equal(expected);
       }),
     );
   });
 
-  it("is the node's own where an entry tells none, as entries of earlier builds", () => {
+  it("is the node's own if an entry has none, as in entries of earlier builds", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening, opening, opening]);
     expect(idsAfter(log, 2)).to.deep.equal([2, 3]);
@@ -107,13 +107,13 @@ describe("the limit of sessions", () => {
     expect(limitOf(new Uint8Array(0))).to.equal(7);
   });
 
-  it("is read from four bytes, the most significant first", () => {
+  it("is read from four big-endian bytes", () => {
     for (const most of [1, 2, 256, 10_000, sessionsCeiling])
       expect(limitOf(openingBody(most))).to.equal(most);
     expect(openingBody(0x0102_0304)).to.deep.equal(Uint8Array.of(1, 2, 3, 4));
   });
 
-  it("is the nearest that is allowed where a body is out of bounds, and evicts nobody where it is no number", () => {
+  it("is clamped if a body is out of range, and evicts nothing if the body is not a number", () => {
     expect(limitOf(Uint8Array.of(0, 0, 0, 0))).to.equal(1);
     expect(limitOf(openingBody(sessionsCeiling + 1))).to.equal(sessionsCeiling);
     expect(limitOf(Uint8Array.of(255, 255, 255, 255))).to.equal(sessionsCeiling);
@@ -121,7 +121,7 @@ describe("the limit of sessions", () => {
       expect(limitOf(new Uint8Array(length)), `${length} bytes`).to.equal(sessionsCeiling);
   });
 
-  it("comes to the same sessions on every node whatever a body holds", () => {
+  it("yields the same sessions on every node, whatever a body contains", () => {
     const body = fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 6 }), fc.nat(5).map(openingBody));
     fc.assert(
       fc.property(fc.array(body, { maxLength: 20 }), (bodies) => {
@@ -132,7 +132,7 @@ describe("the limit of sessions", () => {
     );
   });
 
-  it("does not stand in a snapshot: one is the same on every node, and is taken by a node with less room", () => {
+  it("is not stored in a snapshot, which is the same on every node and is accepted by a node with a lower limit", () => {
     const log = new LogBuilder();
     const before = log.append(1, [noOp, ...new Array(5).fill(openingOf(5)), data("a", 2, 1)]);
     const [large, small] = [node(5), node(2)];

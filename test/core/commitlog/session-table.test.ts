@@ -7,7 +7,10 @@ import { NaiveSessions } from "./naive-sessions.ts";
 
 const limits = { sessionsMax: 4, inFlightMax: 5 };
 
-/** One step of a history: open a session where so many may be, or append the next sequence of the n-th one known. */
+/**
+ * One step of a history: open a session with a given limit, or append the next sequence of the n-th known
+ * session.
+ */
 type Action =
   | { readonly open: true; readonly most?: number }
   | { readonly open: false; readonly pick: number };
@@ -48,7 +51,7 @@ function compare(table: SessionTable, naive: NaiveSessions): void {
   }
 }
 
-/** What is left of a snapshot, by last use. */
+/** The remaining records of a snapshot, ordered by last use. */
 function rest(snapshot: Iterator<SessionRecord, undefined>): SessionRecord[] {
   const records: SessionRecord[] = [];
   for (let next = snapshot.next(); next.done !== true; next = snapshot.next()) records.push(next.value);
@@ -56,7 +59,7 @@ function rest(snapshot: Iterator<SessionRecord, undefined>): SessionRecord[] {
 }
 
 describe("session table", () => {
-  it("answers as a naive model that keeps everything, over any history", () => {
+  it("behaves like a naive model that keeps everything, over any history", () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 80 }), (actions) => {
         const table = new SessionTable(limits);
@@ -67,7 +70,7 @@ describe("session table", () => {
     );
   });
 
-  it("gives a clone that neither sees nor disturbs what the original does afterwards", () => {
+  it("returns a clone that is independent of the original", () => {
     fc.assert(
       fc.property(
         fc.array(action, { maxLength: 40 }),
@@ -91,7 +94,7 @@ describe("session table", () => {
     );
   });
 
-  it("evicts the session whose last entry is the oldest in the log, at the opening that exceeds the limit", () => {
+  it("evicts the session whose last entry is the oldest when a new session exceeds the limit", () => {
     const table = new SessionTable({ inFlightMax: 4 });
     expect(table.open(1, 2)).to.deep.equal([]);
     expect(table.open(2, 2)).to.deep.equal([]);
@@ -103,7 +106,7 @@ describe("session table", () => {
     expect([...table.ids()]).to.deep.equal([4, 6]);
   });
 
-  it("evicts as many as a lower limit asks for at the next opening, and none before", () => {
+  it("evicts down to a lower limit when the next session opens, and not before", () => {
     const table = new SessionTable({ inFlightMax: 4 });
     for (let id = 1; id <= 5; id++) table.open(id, 5);
     table.record(2, 1, 6);
@@ -122,7 +125,7 @@ describe("session table", () => {
     expect(table.open(4, 2)).to.deep.equal([1]);
   });
 
-  it("gives the first index to a retry of any of the last inFlightMax sequences, and refuses older ones", () => {
+  it("returns the original index for a retry of any of the last inFlightMax sequences, and rejects older ones", () => {
     const table = new SessionTable({ inFlightMax: 1_024 });
     table.open(1, 2);
     for (let s = 1; s <= 3_000; s++) table.record(1, s, 10 + s * 2);
@@ -134,12 +137,12 @@ describe("session table", () => {
     expect(table.admit(1, 3_002)).to.deep.equal({ kind: "refused", code: "sequence-gap" });
   });
 
-  it("never gives a session the id 0, which stands for none, and never evicts the one that it opens", () => {
+  it("never assigns the id 0, which means no session, and never evicts the session that it is opening", () => {
     expect(() => new SessionTable(limits).open(0, 2)).to.throw("a session's id is at least 1");
     expect(() => new SessionTable(limits).open(1, 0)).to.throw("session limit is at least 1");
   });
 
-  it("comes back the same from its snapshot, and goes on the same", () => {
+  it("is restored unchanged from its snapshot, and behaves the same afterwards", () => {
     fc.assert(
       fc.property(
         fc.array(action, { maxLength: 60 }),
@@ -157,7 +160,7 @@ describe("session table", () => {
     );
   });
 
-  it("gives a snapshot every session as it was when that began, however it is used meanwhile", () => {
+  it("snapshots every session as it was when the snapshot began, whatever changes meanwhile", () => {
     const history = fc.array(action, { maxLength: 40 });
     fc.assert(
       fc.property(history, fc.array(fc.tuple(fc.nat(3), history), { maxLength: 6 }), (before, meanwhile) => {
@@ -179,7 +182,7 @@ describe("session table", () => {
     );
   });
 
-  it("opens under any limit: of what was not kept it says that it is too old", () => {
+  it("is restored under any limit, and reports sequences that were not retained as too old", () => {
     const table = new SessionTable({ inFlightMax: 8 });
     table.open(1, 2);
     for (let s = 1; s <= 20; s++) table.record(1, s, 10 + s);
@@ -196,7 +199,7 @@ describe("session table", () => {
     }
   });
 
-  it("refuses sessions that no log makes", () => {
+  it("rejects sessions that no log can produce", () => {
     const record = { id: 3, lastSequence: 2, lastIndex: 7, indexes: [5, 7] };
     const refused = (...records: SessionRecord[]): void => {
       expect(() => SessionTable.from(limits, records))

@@ -9,8 +9,8 @@ const step = fc.oneof(
   fc.record({ do: fc.constant("next" as const), key, value: fc.constant(0) }),
 );
 
-describe("a map that is written out while it changes", () => {
-  it("gives what it held when the snapshot began, each key once, whatever changes meanwhile", () => {
+describe("a map that changes during its snapshot", () => {
+  it("yields its contents at the start of the snapshot, each key once, whatever changes meanwhile", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(key, fc.nat())),
@@ -46,7 +46,7 @@ describe("a map that is written out while it changes", () => {
     );
   });
 
-  it("walks thousands of keys in the order in which they were added, while some of them go", () => {
+  it("iterates over thousands of keys in insertion order while some are deleted", () => {
     const map = new SnapshotMap<number>();
     const model = new Map<string, number>();
     const set = (n: number): void => {
@@ -69,7 +69,7 @@ describe("a map that is written out while it changes", () => {
     expect(map.get(left[7] as string)).to.equal(model.get(left[7] as string));
   });
 
-  it("gives what was changed before the snapshot came to it, however much that is", () => {
+  it("yields the old values of keys that changed before the snapshot reached them, however many there are", () => {
     const map = new SnapshotMap<number>();
     for (let n = 0; n < 1_000; n++) map.set(`${n}`, n);
     const snapshot = map.snapshot();
@@ -79,7 +79,7 @@ describe("a map that is written out while it changes", () => {
     expect(given.map(([, value]) => value).sort((a, b) => a - b)).to.deep.equal([...new Array(1_000).keys()]);
   });
 
-  it("takes the next snapshot once one was left early, also before its first value", () => {
+  it("allows another snapshot after one is abandoned, even before its first value", () => {
     const map = new SnapshotMap<number>();
     map.set("a", 1);
     map.snapshot().return?.();

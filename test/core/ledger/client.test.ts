@@ -9,7 +9,7 @@ import { payloadBytesMax } from "#core/ledger/protocol/entry";
 import { faultOf, utf8 } from "./support/golden.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 
-/** Appends without waiting. @returns what came of each, in the order in which it came. */
+/** Appends without waiting. @returns the result of each append, in completion order. */
 function flood(writer: LedgerWriter, count: number, from = 0): (number | string)[] {
   const outcomes: (number | string)[] = [];
   for (let i = from; i < from + count; i++)
@@ -23,7 +23,7 @@ const texts = (count: number) => Array.from({ length: count }, (_, i) => `e${i}`
 const ids = (count: number) => Array.from({ length: count }, (_, i) => i);
 
 describe("ledger client", () => {
-  it("appends in order with many under way, closes, and reads everything back", () => {
+  it("appends in order with many adds in flight, closes, and reads everything back", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client);
@@ -36,7 +36,7 @@ describe("ledger client", () => {
     expect(cluster.texts(client, reader, { from: 5, to: 7 })).deep.equal(["e5", "e6", "e7"]);
   });
 
-  it("spreads entries over the ensemble as the protocol says", () => {
+  it("stripes entries across the ensemble as the protocol specifies", () => {
     const cluster = new LedgerCluster(5);
     const writer = cluster.create(cluster.client(), {
       ensembleSize: 5,
@@ -54,7 +54,7 @@ describe("ledger client", () => {
     }
   });
 
-  it("says which bookie fails, though its writer goes on without it", () => {
+  it("reports a failing bookie, even though the writer continues without it", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client());
     cluster.append(writer, "one");
@@ -66,7 +66,7 @@ describe("ledger client", () => {
     expect([...cluster.suspected]).deep.equal([lost?.id]);
   });
 
-  it("moves to another bookie when one dies, and tells the metadata where", () => {
+  it("switches to another bookie when one crashes, and records the change in the metadata", () => {
     const cluster = new LedgerCluster(5);
     const client = cluster.client();
     const writer = cluster.create(client);
@@ -100,7 +100,7 @@ describe("ledger client", () => {
     expect(last?.bookies).not.include(first).and.not.include(second);
   });
 
-  it("goes on with an ack quorum where no other bookie is left, and takes the lost one back", () => {
+  it("continues with an ack quorum when there is no spare bookie, and lets the lost one rejoin", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client());
     cluster.append(writer, "a");
@@ -116,13 +116,13 @@ describe("ledger client", () => {
     expect(faultOf(() => cluster.append(writer, "d"))).include({ code: "not-enough-bookies" });
   });
 
-  it("counts no answer of a bookie that was replaced", () => {
+  it("does not count a response from a bookie that was replaced", () => {
     const cluster = new LedgerCluster(4);
     const writer = cluster.create(cluster.client(), { ackQuorumSize: 3 });
     cluster.append(writer, "a");
     const [one, two] = (cluster.stored(writer).fragments[0]?.bookies ?? []).map((id) => cluster.bookie(id));
     const held: boolean[] = [];
-    // One refuses, so that it is replaced while the other bookie's answer is still to come.
+    // One bookie rejects the add, so that it is replaced while the other's response is still pending.
     if (one !== undefined) one.whim = (request) => (request.type === "add" ? "EIO" : undefined);
     if (two !== undefined) two.whim = (request) => (request.type === "add" ? "ETOOMANYREQUESTS" : undefined);
     writer.append(utf8("b"), () => held.push(true));
@@ -134,7 +134,7 @@ describe("ledger client", () => {
       expect(cluster.bookie(id).has(writer.ledgerId, 1), id).equal(true);
   });
 
-  it("refuses appends beyond its limit, and takes them once there is room", () => {
+  it("rejects appends beyond its limit, and accepts them once there is capacity", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client({ pendingAddsMax: 10 }));
     const outcomes = flood(writer, 10);
@@ -146,7 +146,7 @@ describe("ledger client", () => {
 });
 
 describe("ledger recovery", () => {
-  it("shuts the writer out and keeps all that it was told is stored", () => {
+  it("fences the writer and keeps every acknowledged entry", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client());
     const outcomes = flood(writer, 30);
@@ -156,11 +156,11 @@ describe("ledger recovery", () => {
     expect(cluster.texts(other, reader)).deep.equal(texts(30));
     expect(cluster.stored(writer)).include({ state: "CLOSED", lastEntryId: 29, length: 80 });
     expect(faultOf(() => cluster.append(writer, "late"))).include({ code: "ledger-fenced" });
-    // The ledger is closed behind everything that this writer was told is stored.
+    // The ledger is closed after the last entry that was acknowledged to this writer.
     expect(cluster.call((done) => writer.close(done))).equal(29);
   });
 
-  it("closes an empty ledger, and one whose last ensemble took nothing, with its length", () => {
+  it("closes an empty ledger, and one whose last ensemble stored nothing, with its length", () => {
     const cluster = new LedgerCluster(4);
     const client = cluster.client();
     const empty = cluster.create(client);
@@ -196,7 +196,7 @@ describe("ledger recovery", () => {
     expect(open().lastAddConfirmed).equal(4);
   });
 
-  it("wants the password", () => {
+  it("requires the password", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client());
     const client = cluster.client();
@@ -228,7 +228,7 @@ describe("reading a ledger that is open", () => {
     expect(cluster.open(cluster.client(), writer.ledgerId, false).lastAddConfirmed).equal(0);
   });
 
-  it("waits for the next entry at the bookie that told of the last one, for others may be behind", () => {
+  it("waits for the next entry at the bookie that reported the last one, because others may lag", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client());
     const reader = cluster.open(cluster.client(), writer.ledgerId, false);
@@ -246,7 +246,7 @@ describe("reading a ledger that is open", () => {
     expect(waits.filter((count) => count > 0)).have.length(1);
   });
 
-  it("reads an entry from another bookie when a copy is damaged, and says so when all are", () => {
+  it("reads an entry from another bookie when a copy is corrupt, and reports when all are", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client);
@@ -265,8 +265,8 @@ describe("reading a ledger that is open", () => {
   });
 });
 
-describe("ledgers with a caller's own ids, and deferred sync", () => {
-  it("takes entries in any order and acknowledges them in theirs", () => {
+describe("ledgers with caller-assigned ids, and deferred sync", () => {
+  it("accepts entries in any order and acknowledges them in id order", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client, { ledgerId: 77n, ownEntryIds: true });
@@ -306,8 +306,8 @@ describe("ledgers with a caller's own ids, and deferred sync", () => {
   });
 });
 
-describe("ledger client without metadata, or with newer", () => {
-  it("goes on writing, reading and following while the metadata is silent, though a bookie dies", () => {
+describe("ledger client with unavailable or newer metadata", () => {
+  it("keeps writing, reading and following while the metadata is unresponsive, even if a bookie crashes", () => {
     const cluster = new LedgerCluster(4);
     const writer = cluster.create(cluster.client());
     const client = cluster.client();
@@ -324,7 +324,7 @@ describe("ledger client without metadata, or with newer", () => {
       expect(cluster.call<Entry | undefined>((done) => stream.next(done))?.entryId).equal(id);
   });
 
-  it("does not say that an entry is missing while the metadata may name other bookies", () => {
+  it("does not report an entry as missing while the metadata may name other bookies", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client);
@@ -346,7 +346,7 @@ describe("ledger client without metadata, or with newer", () => {
     cluster.append(writer, "moved");
     cluster.call((done) => writer.close(done));
     const reader = cluster.open(client, writer.ledgerId);
-    // Somebody copies what the lost bookie had, and says so in the metadata.
+    // Simulate re-replication: copy the lost bookie's entries and update the metadata.
     const closed = cluster.stored(writer);
     const old = cluster.bookie(closed.fragments[0]?.bookies[0]);
     const [next] = cluster.bookies.filter((bookie) => bookie !== old);
@@ -365,7 +365,7 @@ describe("ledger client without metadata, or with newer", () => {
 });
 
 describe("large entries", () => {
-  it("are stored and read as they are, up to the limit of a frame", () => {
+  it("are stored and read unchanged, up to the frame size limit", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client);

@@ -7,7 +7,7 @@ import { fromHex, golden, hex } from "./support/golden.ts";
 interface Exchange {
   readonly note: string;
   readonly request: string;
-  /** Null where the bookie broke the connection off. */
+  /** Null if the bookie closed the connection. */
   readonly response: string | null;
 }
 
@@ -30,11 +30,11 @@ describe("a bookie and version 2 of the protocol", () => {
     return { events, answers, state };
   }
 
-  it("answers as the original does, byte for byte, in one conversation", () => {
+  it("responds as Apache BookKeeper does, byte for byte, throughout one recorded session", () => {
     const rig = new BookieRig(1, 1_024 * 1_024);
     let at = dial(rig);
     for (const { note, request, response } of golden("frames-v2") as Exchange[]) {
-      // The original gives the last entry and then the first ones; ours ends behind the last one.
+      // Apache returns the last entry and then the first ones. Ours stops after the last one.
       if (note === "batch read from -1") continue;
       at.answers.length = 0;
       at.events.frame(fromHex(request));
@@ -43,7 +43,7 @@ describe("a bookie and version 2 of the protocol", () => {
       else {
         expect(at.state.isClosed, note).equal(true);
         at = dial(rig);
-        // From here on the connection speaks version 2 alone.
+        // From here on, the connection uses only version 2.
         at.events.frame(fromHex("0202000000000000000b0fb10000000000000000"));
         rig.settle(() => at.answers.length > 0);
       }
@@ -66,7 +66,7 @@ describe("a bookie and version 2 of the protocol", () => {
     events.frame(batch);
     rig.settle(() => answers.length === 1);
     const [answer = ""] = answers;
-    // 32 bytes of head, and 4 before each entry of 37.
+    // A 32-byte header, and 4 bytes before each 37-byte entry.
     expect(answer.length / 2).equal(32 + count * 41);
   });
 });

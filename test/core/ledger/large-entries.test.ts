@@ -55,7 +55,7 @@ describe("entries of Pulsar's frame size", function () {
     expect(rig.refusals.at(-1)).to.contain(`the limit is ${entryBytesMax}`);
   });
 
-  it("are absent, and spoil no later entry, after a crash between their parts", () => {
+  it("are absent, and affect no later entry, after a crash between their parts", () => {
     const rig = new BookieRig(1, 64 * mebibyte);
     rig.add(7n, 0);
     const before = rig.store.journal.lastIndex;
@@ -101,8 +101,8 @@ describe("entries of Pulsar's frame size", function () {
   });
 });
 
-describe("limits in bytes", () => {
-  it("stop a bookie from loading entries for a client that takes no responses", () => {
+describe("byte limits", () => {
+  it("stop a bookie from loading entries for a client that reads no responses", () => {
     const rig = new BookieRig();
     rig.ask(add(0, entryOf(0, new Uint8Array(100_000))));
     rig.pass(second);

@@ -41,7 +41,7 @@ const open: LedgerMetadata = {
 
 describe("ledger metadata", () => {
   for (const { kind, data, fragments, customMetadata, password, ...numbers } of ledgers) {
-    it(`reads and writes what the original wrote: ${kind}`, () => {
+    it(`reads and writes what Apache BookKeeper wrote: ${kind}`, () => {
       const metadata = decodeLedgerMetadata(fromHex(data as string));
       expect(hex(encodeLedgerMetadata(metadata))).equal(data);
       expect(metadata).include(numbers);
@@ -53,7 +53,7 @@ describe("ledger metadata", () => {
     });
   }
 
-  it("refuses another format and data that is no metadata, and says so", () => {
+  it("rejects another format, and data that is not metadata, with a specific error", () => {
     const refused = (text: string) => faultOf(() => decodeLedgerMetadata(utf8(text)));
     expect(refused("BookieMetadataFormatVersion\t4\n")).include({ code: "wrong-version" });
     expect(refused("BookieMetadataFormatVersion\t3\n")).include({ code: "malformed-frame" });
@@ -72,7 +72,7 @@ describe("ledger metadata", () => {
     );
   });
 
-  it("reads every znode that the original left, and writes it the same", () => {
+  it("reads every znode that Apache BookKeeper wrote, and writes it back identically", () => {
     let known = 0;
     for (const node of znodes) {
       const data = dataOf(node);
@@ -94,8 +94,8 @@ describe("ledger metadata", () => {
   });
 });
 
-describe("paths of ledgers", () => {
-  it("are those of the original", () => {
+describe("ledger paths", () => {
+  it("match Apache BookKeeper's", () => {
     expect(ledgerPath("flat", 12n)).equal("L0000000012");
     expect(ledgerPath("hierarchical", 68n)).equal("00/0000/L0068");
     expect(ledgerPath("hierarchical", 123_456_789_012n)).equal("000/0000/1234/5678/L9012");
@@ -103,7 +103,7 @@ describe("paths of ledgers", () => {
     expect(ledgerPath("long-hierarchical", 0n)).equal("000/0000/0000/0000/L0000");
   });
 
-  it("lead back to the id", () => {
+  it("map back to the id", () => {
     const layouts = fc.constantFrom("hierarchical" as const, "long-hierarchical" as const);
     fc.assert(
       fc.property(layouts, fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }), (layout, id) => {
@@ -123,7 +123,7 @@ describe("ledgers in shared metadata", () => {
     return { world, metadata, store: new LedgerStore(metadata, root, "hierarchical") };
   }
 
-  it("formats a cluster as the original does, and never over another one", () => {
+  it("formats a cluster as Apache BookKeeper does, and never overwrites another one", () => {
     const { world, metadata } = cluster();
     expect(world.tree.writes).deep.equal([
       "create /ledgers",
@@ -138,7 +138,7 @@ describe("ledgers in shared metadata", () => {
     expect(faultOf(() => world.run(again))).include({ code: "node-exists" });
   });
 
-  it("creates with the original's operations, in its order", () => {
+  it("creates a ledger with Apache BookKeeper's operations, in the same order", () => {
     const { world, store } = cluster();
     world.run(store.newId());
     world.run(store.create(0n, open));
@@ -153,7 +153,7 @@ describe("ledgers in shared metadata", () => {
     ]);
   });
 
-  it("gives 63-bit ids once the 31-bit ones are used up", () => {
+  it("allocates 63-bit ids once the 31-bit ones are exhausted", () => {
     const { world, metadata, store } = cluster();
     world.run(store.newId());
     const counter = world.tree.nodes.get("/ledgers/idgen");
@@ -175,7 +175,7 @@ describe("ledgers in shared metadata", () => {
     expect(read.metadata).include({ state: "IN_RECOVERY", creationToken: 0n });
   });
 
-  it("knows its own write again when the answer was lost", () => {
+  it("recognizes its own write when the response was lost", () => {
     const { world, store } = cluster();
     world.run(store.create(5n, open));
     world.tree.answersToLose = 2;
@@ -186,7 +186,7 @@ describe("ledgers in shared metadata", () => {
     expect(faultOf(() => world.run(store.create(6n, other)))).include({ code: "node-exists" });
   });
 
-  it("lists every ledger, whatever else lies beside them", () => {
+  it("lists every ledger, and ignores other znodes", () => {
     const { world, metadata, store } = cluster();
     const ids = [0n, 1n, 9_999n, 10_000n, 2n ** 31n - 1n, 2n ** 31n, 2n ** 63n - 1n];
     for (const id of ids) world.run(store.create(id, open));

@@ -46,7 +46,7 @@ describe("the retry field of a ledger fault", () => {
     expect(outcomeOf(() => cluster.call((done) => writer.close(done)))).to.equal("client-closed, never");
   });
 
-  it("is unknown for a close, a delete and a create whose answers are lost", () => {
+  it("is unknown for a close, a delete and a create whose responses are lost", () => {
     const { cluster, client, writer } = withWriter();
     // The first attempt takes effect, and then no server answers any more.
     const { port } = client.context.store;
@@ -61,11 +61,11 @@ describe("the retry field of a ledger fault", () => {
     expect(outcomeOf(() => cluster.call((done) => client.remove(writer.ledgerId, done)))).to.equal(unknown);
     expect(outcomeOf(() => cluster.create(client, { ledgerId: 9n }))).to.equal(unknown);
     expect(cluster.stored({ ledgerId: 9n }).state).to.equal("OPEN");
-    // It fails while it draws an id.
+    // The call fails while it allocates an id.
     expect(outcomeOf(() => cluster.create(client))).to.equal("metadata-unavailable, later");
   });
 
-  it("does not hide that a ledger existed when the answer to its deletion is lost", () => {
+  it("does not hide that a ledger existed when the response to its deletion is lost", () => {
     const { cluster, client, writer } = withWriter();
     cluster.tree.answersToLose = 1;
     expect(cluster.call((done) => client.remove(writer.ledgerId, done))).to.equal(true);

@@ -12,7 +12,7 @@ import { faultOf, fromHex, golden, hex, utf8 } from "./support/golden.ts";
 const malformed = { code: "malformed-frame" };
 
 describe("bookie protocol", () => {
-  /** Our name of a field, the original's, and how a value of the capture is compared. */
+  /** Maps our name of a field to Apache's, for comparison with the captured values. */
   const names: Readonly<Record<string, string>> = {
     maxLac: "maxLAC",
     previousLac: "previousLAC",
@@ -20,7 +20,7 @@ describe("bookie protocol", () => {
     availability: "availabilityOfEntriesOfLedger",
   };
 
-  it("reads and writes the frames of the original", () => {
+  it("reads and writes Apache BookKeeper's frames", () => {
     for (const { from, dir, frame, decoded } of golden("frames")) {
       const bytes = fromHex(frame);
       const isRequest = dir === "request";
@@ -42,24 +42,24 @@ describe("bookie protocol", () => {
     }
   });
 
-  it("reads a request without its own part as one for ledger 0, as the original does", () => {
+  it("reads a request without its operation's message as one for ledger 0, as Apache BookKeeper does", () => {
     const add = decodeRequest(fromHex("0a06080310021853"));
     expect(add).include({ type: "add", txnId: 83n, ledgerId: 0n, entryId: 0 });
   });
 
-  it("skips fields that it does not know", () => {
+  it("skips unknown fields", () => {
     const withContext = "0a06080310011858a2060608ae9f2c1000c20c060a016b120176";
     const withField1202 = "0a06080310011859a2060608ae9f2c1000924b020102";
     for (const frame of [withContext, withField1202])
       expect(decodeRequest(fromHex(frame))).include({ type: "read", ledgerId: 724_910n, entryId: 0 });
   });
 
-  it("refuses operations without a name, frames without a header and frames that end early", () => {
+  it("rejects unknown operations, frames without a header and truncated frames", () => {
     const frames = ["0a06080310631859a2060608ae9f2c1000", "", "0affff", "0affffffff", "a2060608ae9f2c1000"];
     for (const frame of frames) expect(faultOf(() => decodeRequest(fromHex(frame)))).include(malformed);
   });
 
-  it("names the operations that no bookie serves", () => {
+  it("identifies the operations that no bookie serves", () => {
     expect(decodeRequest(fromHex("0a060803100c1851"))).include({ type: "unserved", operation: 12 });
     expect(hex(encodeResponse({ type: "bare", txnId: 81n, status: "EBADREQ", operation: 12 }))).equal(
       "0a060803100c1851109403",
@@ -81,7 +81,7 @@ describe("bookie protocol", () => {
     );
   });
 
-  it("answers any bytes with a message or a malformed-frame", () => {
+  it("decodes any bytes to a message or fails with malformed-frame", () => {
     const captured: string[] = golden("frames").map(({ frame }: { frame: string }) => frame);
     const damaged = fc
       .tuple(fc.constantFrom(...captured), fc.nat(), fc.integer({ min: 1, max: 255 }), fc.nat())
@@ -102,7 +102,7 @@ describe("bookie protocol", () => {
 });
 
 describe("lists of entries", () => {
-  it("are read as the original writes them", () => {
+  it("are read as Apache BookKeeper writes them", () => {
     const packets = golden("frames").flatMap(({ frame, dir }: { frame: string; dir: string }) => {
       const message = dir === "response" ? decodeResponse(fromHex(frame)) : undefined;
       return message?.type === "list-entries" && message.availability !== undefined
@@ -136,7 +136,7 @@ describe("entries and their digests", () => {
     for (const { password, masterKey } of keys) expect(hex(masterKeyOf(utf8(password)))).equal(masterKey);
   });
 
-  it("makes and reads the entries of the original", () => {
+  it("encodes and decodes Apache BookKeeper's entries", () => {
     for (const { digest: type, password, ledgerId, entryId, lac, length, payload, entry } of entries) {
       const digest = digestOf(type, utf8(password));
       const head = { ledgerId, entryId, lastAddConfirmed: lac, length };
@@ -147,7 +147,7 @@ describe("entries and their digests", () => {
     }
   });
 
-  it("makes and reads the explicit LACs of the original", () => {
+  it("encodes and decodes Apache BookKeeper's explicit LACs", () => {
     for (const { digest: type, password, ledgerId, lac, packet } of lacs) {
       const digest = digestOf(type, utf8(password));
       expect(hex(encodeLac(digest, ledgerId, lac)), type).equal(packet);
@@ -157,7 +157,7 @@ describe("entries and their digests", () => {
 
   const types: readonly DigestType[] = ["CRC32", "CRC32C", "HMAC"];
 
-  it("notices any changed byte, another entry and another ledger", () => {
+  it("detects any changed byte, a wrong entry id and a wrong ledger id", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...types),
@@ -183,7 +183,7 @@ describe("entries and their digests", () => {
     );
   });
 
-  it("takes nobody's HMAC who does not know the password", () => {
+  it("rejects an HMAC that was computed with the wrong password", () => {
     const head = { ledgerId: 7n, entryId: 3, lastAddConfirmed: 2, length: 400 };
     const entry = encodeEntry(digestOf("HMAC", utf8("guess")), head, utf8("hello"));
     const decode = () => decodeEntry(digestOf("HMAC", utf8("secret")), entry, { ledgerId: 7n, entryId: 3 });

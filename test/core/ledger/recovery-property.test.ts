@@ -9,7 +9,7 @@ import {
 import { utf8 } from "./support/golden.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 
-/** Sizes that a ledger may have. */
+/** Valid ensemble and quorum sizes. */
 const quorums = fc
   .tuple(fc.integer({ min: 1, max: 5 }), fc.nat(), fc.nat())
   .map(([ensembleSize, write, ack]) => {
@@ -18,7 +18,7 @@ const quorums = fc
   });
 
 describe("distribution schedule", () => {
-  it("gives each entry its write quorum of different bookies, and each bookie its share", () => {
+  it("assigns each entry a write quorum of distinct bookies, and each bookie its share", () => {
     fc.assert(
       fc.property(quorums, fc.maxSafeInteger(), (sizes, at) => {
         const first = Math.abs(at) % 1e12;
@@ -36,14 +36,14 @@ describe("distribution schedule", () => {
     );
   });
 
-  it("covers only where no ack quorum is left outside, and so meets every entry that was acknowledged", () => {
+  it("reports coverage only if no ack quorum is left out, and so intersects every acknowledged entry", () => {
     const answers = fc.array(fc.boolean(), { minLength: 5, maxLength: 5 });
     fc.assert(
       fc.property(quorums, answers, fc.nat({ max: 20 }), (sizes, answered, entryId) => {
         const outside = writeSet(sizes, entryId).filter((index) => answered[index] !== true);
         if (coversAckQuorums(sizes, answered)) expect(outside.length).lessThan(sizes.ackQuorumSize);
         expect(coversAckQuorums(sizes, [true, true, true, true, true])).equal(true);
-        // So many refusals and an ack quorum do not fit into one write set.
+        // This many denials and an ack quorum cannot both fit into one write set.
         expect(denialsToProveAbsence(sizes) + sizes.ackQuorumSize).equal(sizes.writeQuorumSize + 1);
       }),
     );
@@ -67,7 +67,7 @@ const disturbances = fc.array(
 
 describe("ledger recovery under faults", function () {
   this.timeout(120_000);
-  it("never loses an entry that the writer was told is stored @slow", () => {
+  it("never loses an acknowledged entry @slow", () => {
     let kept = 0;
     fc.assert(
       fc.property(quorums, disturbances, fc.nat({ max: 1_000 }), (sizes, plan, seed) => {
@@ -76,7 +76,7 @@ describe("ledger recovery under faults", function () {
         const acknowledged: number[] = [];
         const pace = cluster.world.clock(cluster.machine("pace"));
         let appended = 0;
-        // It appends all the time, during recoveries too, until it is shut out or has lost its bookies.
+        // The writer appends continuously, even during recoveries, until it is fenced or loses its bookies.
         const append = (): void => {
           for (let i = 0; i < 3; i++) {
             try {

@@ -38,7 +38,7 @@ function dump(state: MetadataState): unknown {
 }
 
 describe("requests with flipped and missing bytes", () => {
-  it("never stop a server, are each answered or end their connection, and leave equal trees", () => {
+  it("never stop a server, are each answered or close their connection, and leave equal trees", () => {
     expect(requests.length).to.be.above(500);
     fc.assert(
       fc.property(fc.array(broken, { minLength: 10, maxLength: 60 }), (all) => {

@@ -54,12 +54,12 @@ const requests: ReadonlyMap<number, Field<never>> = new Map<number, Field<never>
 );
 
 describe("jute", () => {
-  it("reads and puts every recorded request, greeting and event with the same bytes", () => {
+  it("decodes every recorded request, handshake and event, and encodes it to the same bytes", () => {
     let compared = 0;
     const same = (field: Field<never>, bytes: Uint8Array): void => {
       compared += 1;
       const whole = Buffer.from(bytes).toString("hex");
-      // Old clients, and servers towards them, leave the last flag out; surplus bytes are allowed.
+      // Old clients, and servers that respond to them, omit the last flag. Extra bytes are allowed.
       expect(whole.startsWith(again(field, bytes))).to.equal(true);
     };
     for (const { frame, isFirst, byServer } of recordedFrames()) {
@@ -74,7 +74,7 @@ describe("jute", () => {
     expect(compared).to.be.above(700);
   });
 
-  it("keeps all 64 bits of a long, and null apart from empty @slow", () => {
+  it("keeps all 64 bits of a long, and distinguishes null from empty @slow", () => {
     interface All {
       readonly a: number;
       readonly b: bigint;
@@ -109,7 +109,7 @@ describe("jute", () => {
     );
   });
 
-  it("refuses a length that cannot be before it takes memory for it", () => {
+  it("rejects an impossible length before it allocates memory", () => {
     for (const field of [ustring, buffer, vector(stat, 68)] as Field<unknown>[])
       for (const length of [-2, 5, 0x7fff_ffff])
         expect(() => field.get(new ByteReader(new ByteWriter().u32(length).u32(0).finish()))).to.throw(
@@ -117,7 +117,7 @@ describe("jute", () => {
         );
   });
 
-  it("hashes credentials as everybody does", () => {
+  it("hashes credentials with standard SHA-1 and Base64", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(sha1Base64(bytes)).to.equal(createHash("sha1").update(bytes).digest("base64"));

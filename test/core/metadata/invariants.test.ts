@@ -7,7 +7,7 @@ import { Tree } from "#core/metadata/tree";
 import type { Znode } from "#core/metadata/znode";
 
 describe("the invariants of core/metadata", () => {
-  it("rejects a zxid that goes backwards or skips", () => {
+  it("reject a zxid that goes backwards or skips", () => {
     const expire = { kind: "expire", sessions: [1n, 2n] } as unknown as MetadataEntry;
     checkZxid(expire, 5, 7);
     expect(() => checkZxid(expire, 5, 4)).to.throw(AssertionError, "never goes backwards");
@@ -18,20 +18,20 @@ describe("the invariants of core/metadata", () => {
     );
   });
 
-  it("rejects the deletion of a znode that has children", () => {
+  it("reject the deletion of a znode that has children", () => {
     const transaction = new Transaction(Tree.fresh(), { zxid: 1, time: 0, session: 0n, identities: [] });
     transaction.remove("/zookeeper/quota");
     expect(() => transaction.remove("/zookeeper")).to.throw(AssertionError, "without children");
   });
 
-  it("rejects an ephemeral znode that outlives its session", () => {
+  it("reject an ephemeral znode that outlives its session", () => {
     const tree = Tree.fresh();
     tree.put("/lock", { ...(tree.get("/") as Znode), owner: 7n });
     checkSessionEnded(tree, 8n);
     expect(() => checkSessionEnded(tree, 7n)).to.throw(AssertionError, "deleted with it");
   });
 
-  it("rejects a rollback that leaves data behind", () => {
+  it("reject a rollback that leaves data behind", () => {
     const tree = Tree.fresh();
     const before = { size: tree.size, bytes: tree.bytes };
     checkRolledBack(tree, before);

@@ -18,7 +18,7 @@ import { FakeClock } from "./support/fake-clock.ts";
 import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
-/** A server with limits that are soon reached. */
+/** A server with low limits. */
 class Small {
   readonly clock = new FakeClock(1_700_000_000_000);
   readonly log = new OwnLog(this.clock);
@@ -41,8 +41,8 @@ class Small {
   }
 }
 
-describe("limits of a metadata server", () => {
-  it("reads no further while as many requests of a connection are under way, and answers all in the end", () => {
+describe("a metadata server at its limits", () => {
+  it("stops reading a connection that has the maximum of requests in flight, and eventually answers all", () => {
     const small = new Small({ requestsInFlightMax: 10 });
     const line = small.line();
     const client = small.client(line);
@@ -54,7 +54,7 @@ describe("limits of a metadata server", () => {
     expect(client.waiting).to.equal(100);
   });
 
-  it("sends a client away that does not take its answers, and keeps its session", () => {
+  it("disconnects a client that does not read its responses, and keeps its session", () => {
     const small = new Small({ answerBytesMax: 1_000_000 });
     const line = small.line();
     const client = small.client(line);
@@ -67,7 +67,7 @@ describe("limits of a metadata server", () => {
     expect(small.server.state.sessions.size).to.equal(1);
   });
 
-  it("takes so many connections from one address, and so many in all", () => {
+  it("limits connections per address and in total", () => {
     const small = new Small({ connectionsPerAddressMax: 3 });
     const lines = Array.from({ length: 4 }, () => small.line());
     expect(lines.map(({ isOver }) => isOver)).to.deep.equal([false, false, false, true]);
@@ -77,7 +77,7 @@ describe("limits of a metadata server", () => {
     expect([1, 2, 3].map(() => other.line().isOver)).to.deep.equal([false, false, true]);
   });
 
-  it("opens no more sessions than the ensemble may have, and resumes those that there are", () => {
+  it("opens no more sessions than the ensemble's limit, and resumes existing ones", () => {
     const small = new Small({ sessionsMax: 2 });
     const [first] = [small.client(), small.client()];
     const third = new TestClient(small.line());
@@ -89,7 +89,7 @@ describe("limits of a metadata server", () => {
     small.client();
   });
 
-  it("sends a client away that sets more watches than there may be", () => {
+  it("disconnects a client that exceeds the watch limit", () => {
     const small = new Small({ watchesMax: 5 });
     const client = small.client();
     for (let i = 0; i < 5; i++) client.exists(`/w${i}`, true);
@@ -110,7 +110,7 @@ describe("limits of a metadata server", () => {
     }
   });
 
-  it("reads no further while many bytes of a connection's requests are in flight", () => {
+  it("stops reading a connection that has too many request bytes in flight", () => {
     const small = new Small({ bytesInFlightMax: 25_000 });
     const client = small.client();
     for (let i = 0; i < 10; i++) client.create(`/n${i}`, "x".repeat(10_000));
@@ -157,7 +157,7 @@ describe("limits of a metadata server", () => {
     expect(small.log.bodies.length).to.equal(before + 1);
   });
 
-  it("walks a long ACL once for one client, however often it is asked", () => {
+  it("scans a long ACL once per client, however often it is checked", () => {
     let looks = 0;
     const acl = Array.from({ length: 100 }, (_, n) => ({
       perms: n === 7 ? permissions.read : permissions.all,
@@ -173,7 +173,7 @@ describe("limits of a metadata server", () => {
     expect(permits(acl, permissions.read, stranger)).to.equal(false);
   });
 
-  it("removes expired and ephemeral znodes with long paths by entries that the log accepts", () => {
+  it("removes expired and ephemeral znodes with long paths using entries that the log accepts", () => {
     const small = new Small({ sweepInterval: 60 * second });
     const client = small.client();
     const { size } = small.server.state.tree;
@@ -197,7 +197,7 @@ describe("limits of a metadata server", () => {
     small.server.state.tree.ephemeralsOf = () => {
       throw new TypeError("injected");
     };
-    // It is evaluated while the write before it is applied.
+    // The read is evaluated while the preceding write is applied.
     client.create("/a");
     client.ask(operations.getEphemerals, (w) => ustring.put(w, "/"));
     client.exists("/a");
@@ -214,7 +214,7 @@ describe("limits of a metadata server", () => {
     expect(state.whyNotAppendable(Buffer.from("anything else"))).to.equal(undefined);
   });
 
-  it("sends a client away that asks for no session", () => {
+  it("disconnects a client that does not request a session", () => {
     const small = new Small({ greetingTimeout: 5 * second });
     const line = small.line();
     small.clock.pass(4 * second);

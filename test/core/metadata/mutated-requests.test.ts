@@ -87,7 +87,7 @@ const { arbitrary, examples } = mutations({
   ),
 });
 
-/** Its connections throw every exception again, so one that had to be contained fails the test. */
+/** Its connections rethrow every exception, so one that had to be contained fails the test. */
 class Server {
   readonly clock = new FakeClock(1_700_000_000_000);
   readonly running = serverOn(new OwnLog(this.clock), this.clock);

@@ -10,7 +10,7 @@ describe("quotas", () => {
   const soft = "count=3,bytes=-1=;byteHardLimit=-1;countHardLimit=-1";
   const hard = "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=3";
 
-  it("are refused when they are hard, in order with the session's other requests, and accepted when soft", () => {
+  it("are rejected when they are hard, in order with the session's other requests, and accepted when soft", () => {
     const clock = new FakeClock(1_700_000_000_000);
     const { server, state } = serverOn(new OwnLog(clock), clock);
     const client = new TestClient(new RawClient(server, clock));

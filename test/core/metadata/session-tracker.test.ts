@@ -12,7 +12,7 @@ import { TestClient } from "./support/test-client.ts";
 const tick = 500 * millisecond;
 const timeoutMs = 3_000;
 
-/** Two servers on one log, of which one at a time leads. */
+/** Two servers on one log. One of them leads at a time. */
 class Pair {
   readonly clock = new FakeClock(1_700_000_000_000);
   readonly log = new OwnLog(this.clock);
@@ -32,7 +32,7 @@ class Pair {
     return client;
   }
 
-  /** Lets time pass while the client pings as an idle one does. */
+  /** Advances time while the client pings, as an idle client does. */
   idle(client: TestClient, duration: Micros): void {
     for (let passed = 0; passed < duration; passed += second) {
       client.ping();
@@ -49,11 +49,11 @@ class Pair {
   }
 }
 
-describe("the life of sessions", () => {
+describe("session lifetime", () => {
   for (const where of ["first", "second"] as const) {
     const place = where === "first" ? "the leader" : "another server";
 
-    it(`clients of ${place} that only ping keep their sessions, for one entry of the log for all at most`, () => {
+    it(`clients of ${place} that only ping keep their sessions, at the cost of at most one log entry in total`, () => {
       const pair = new Pair();
       const clients = Array.from({ length: 20 }, () => pair.client(where));
       for (let i = 0; i < 60; i++) {
@@ -66,7 +66,7 @@ describe("the life of sessions", () => {
       expect(told).to.be.at.most(where === "first" ? 0 : 60);
     });
 
-    it(`a client of ${place} that falls silent loses its session a tick behind its time-out, and its ephemerals`, () => {
+    it(`a silent client of ${place} loses its session and its ephemerals a tick after its timeout`, () => {
       const pair = new Pair();
       const client = pair.client(where);
       client.session();
@@ -80,7 +80,7 @@ describe("the life of sessions", () => {
       expect(client.isOver).to.equal(true);
     });
 
-    it(`the session of a client of ${place} whose connection breaks lives from the last sign of life on`, () => {
+    it(`the session of a client of ${place} whose connection breaks times out from its last heartbeat`, () => {
       const pair = new Pair();
       const client = pair.client(where);
       client.session();
@@ -93,7 +93,7 @@ describe("the life of sessions", () => {
     });
   }
 
-  it("a new leader gives every session its whole time-out", () => {
+  it("a new leader gives every session its full timeout", () => {
     const pair = new Pair();
     const client = pair.client("first");
     client.session();
@@ -106,7 +106,7 @@ describe("the life of sessions", () => {
     expect(pair.sessions).to.equal(0);
   });
 
-  it("a session that moves to another server leaves its old connection, and what that had under way", () => {
+  it("a session that moves to another server drops its old connection and the requests in flight on it", () => {
     const pair = new Pair();
     const old = pair.client("first");
     const session = old.session();
@@ -123,7 +123,7 @@ describe("the life of sessions", () => {
     expect(next.isOver).to.equal(false);
   });
 
-  it("what a server says late, of the time before the session came to it, does not end the session", () => {
+  it("a server's late report of silence from before the session moved to it does not expire the session", () => {
     const pair = new Pair();
     const session = pair.client("first").session();
     pair.clock.pass(2 * second);
@@ -138,7 +138,7 @@ describe("the life of sessions", () => {
   });
 
   for (const isClosed of [false, true])
-    it(`a late resume of a connection that the client gave up${isClosed ? " and closed" : ""} does not shorten the session`, () => {
+    it(`a late resume of a connection that the client abandoned${isClosed ? " and closed" : ""} does not shorten the session`, () => {
       const pair = new Pair(2 * second);
       const client = pair.client("second");
       const session = client.session();
@@ -150,21 +150,21 @@ describe("the life of sessions", () => {
       pair.log.cutOff = false;
       pair.clock.settle();
       if (isClosed) abandoned.reset();
-      // The response to the ping lets the client count on a whole timeout.
+      // The response to the ping lets the client rely on a full timeout.
       pair.clock.pass(session.timeOut * millisecond);
       expect(pair.sessions).to.equal(1);
       pair.clock.pass(8 * second);
       expect(pair.sessions).to.equal(0);
     });
 
-  it("a server that the log does not hear answers nobody, so that nobody counts on a session that is over", () => {
+  it("a server that cannot reach the log stops responding, so that no client relies on an expired session", () => {
     const pair = new Pair();
     const client = pair.client("second");
     client.session();
     pair.idle(client, 5 * second);
     const answered = client.waiting;
     pair.log.cutOff = true;
-    // A third of the time-out and a tick behind the last sign that the leader has.
+    // A third of the timeout plus a tick after the last heartbeat that the leader knows of.
     pair.idle(client, 2 * second);
     const then = client.waiting;
     pair.idle(client, 5 * second);
@@ -175,10 +175,10 @@ describe("the life of sessions", () => {
     expect(client.waiting).to.be.above(then);
   });
 
-  it("a client that speaks again after a silence is answered once the leader knows", () => {
+  it("a client that resumes after a silence gets a response once the leader knows", () => {
     const pair = new Pair(2 * second);
     const client = pair.client("second");
-    // Its session has the shortest time-out: two ticks.
+    // Its session has the shortest timeout: two ticks.
     expect(client.session().timeOut).to.equal(4_000);
     pair.clock.pass(2_800 * millisecond);
     pair.log.cutOff = true;

@@ -5,7 +5,7 @@ import { Ensemble } from "./support/simulated-ensemble.ts";
 
 describe("three metadata servers in the simulator", () => {
   for (let seed = 1; seed <= 4; seed++)
-    it(`a crash of the leader costs no session, no ephemeral and no answered write: seed ${seed}`, () => {
+    it(`a leader crash loses no session, no ephemeral and no acknowledged write: seed ${seed}`, () => {
       const ensemble = new Ensemble(seed);
       ensemble.run(5);
       const { leader, cluster } = ensemble;
@@ -19,7 +19,7 @@ describe("three metadata servers in the simulator", () => {
       const writer = ensemble.client(other);
       writer.session();
       cluster.crash(leader, "power");
-      // While nobody leads, and the log client looks for the next leader.
+      // These writes arrive while there is no leader and the log client searches for the next one.
       for (let i = 1; i <= 20; i++) writer.set("/count", String(i), i - 1);
       ensemble.run(6);
       expect(Array.from({ length: 20 }, () => writer.reply().err)).to.deep.equal(new Array(20).fill(0));
@@ -33,8 +33,8 @@ describe("three metadata servers in the simulator", () => {
     });
 });
 
-describe("a metadata server that is alone, in the simulator", () => {
-  it("starts again from a snapshot, with its sessions, when the front of its log is gone @slow", () => {
+describe("a standalone metadata server in the simulator", () => {
+  it("restarts from a snapshot, with its sessions, after the prefix of its log is deleted @slow", () => {
     const ensemble = new Ensemble(7, 1, { bytesMax: 200_000, snapshotBytes: 20_000, interval: second });
     ensemble.run(5);
     const [node] = ensemble.cluster.nodes as [NodeId];
@@ -61,7 +61,7 @@ describe("a metadata server that is alone, in the simulator", () => {
 });
 
 describe("three metadata servers whose logs are trimmed", () => {
-  it("go on from directories that have the whole log, and bring back a server that was away for long @slow", () => {
+  it("continue from directories that have the whole log, and catch up a server after a long absence @slow", () => {
     const ensemble = new Ensemble(8);
     const { cluster } = ensemble;
     ensemble.run(5);
@@ -70,7 +70,7 @@ describe("three metadata servers whose logs are trimmed", () => {
     client.create("/held", "", 1);
     client.create("/count", "0");
     ensemble.run(1);
-    // As released servers are replaced, one by one.
+    // Replace the servers one by one, as in a rolling upgrade.
     ensemble.keeping = { bytesMax: 100_000, snapshotBytes: 20_000, interval: second };
     for (const node of cluster.nodes) {
       cluster.crash(node, "kill");

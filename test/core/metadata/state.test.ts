@@ -25,7 +25,7 @@ import { Model } from "./support/model.ts";
 const text = new TextEncoder();
 const session = 5n;
 
-/** Puts entries into a state, and keeps what came of the last request. */
+/** Applies entries to a state, and keeps the outcome of the last request. */
 class Driver {
   readonly state = new MetadataState();
   outcome: Outcome | undefined;
@@ -74,7 +74,7 @@ class Driver {
     return this.outcome;
   }
 
-  /** The same as the model's dump, without what is there from the beginning. */
+  /** The same format as the model's dump, without the initial znodes. */
   dump(state = this.state): Record<string, unknown> {
     const all: Record<string, unknown> = {};
     const paths: string[] = [];
@@ -142,7 +142,7 @@ function run(driver: Driver, model: Model, next: Step | readonly Step[]): void {
 }
 
 describe("the znode tree", () => {
-  it("does what a simple model does, multis as a whole, and ends ephemerals with their session", () => {
+  it("matches a simple model, applies multis atomically, and deletes ephemerals with their session", () => {
     fc.assert(
       fc.property(steps, (all) => {
         const driver = new Driver();
@@ -159,7 +159,7 @@ describe("the znode tree", () => {
     );
   });
 
-  it("is the same from a snapshot as it was when that began, whatever happened while it was written", () => {
+  it("is restored as it was when the snapshot began, whatever happened while it was written", () => {
     fc.assert(
       fc.property(steps, steps, (first, second) => {
         const driver = new Driver();
@@ -179,7 +179,7 @@ describe("the znode tree", () => {
     );
   });
 
-  it("writes znodes that are larger than a chunk into several, and refuses a snapshot that lacks one", () => {
+  it("splits znodes that are larger than a chunk, and rejects a snapshot with a missing chunk", () => {
     const driver = new Driver();
     const large = new Uint8Array(1_000_000).map((_, at) => at % 251);
     for (const name of ["/a", "/b"])
@@ -200,7 +200,7 @@ describe("the znode tree", () => {
   const create = (w: ByteWriter, name: string | null, flags = 0, acl = openAcl): void =>
     createRequest.put(w, { path: name, data: null, acl, flags });
 
-  it("makes containers by createContainer, which makes nothing else; in a multi the flags decide", () => {
+  it("creates containers with createContainer, which creates nothing else; in a multi the flags decide", () => {
     const driver = new Driver();
     const { container, ephemeral, persistent } = createFlags;
     driver.request(operations.create, (w) => create(w, "/ordinary", container));
@@ -221,7 +221,7 @@ describe("the znode tree", () => {
     expect(made.map((znode) => znode?.owner)).to.deep.equal([0n, 0n, 0n, 0n]);
   });
 
-  it("refuses a delete for the right that is missing before it says that there is no such node", () => {
+  it("rejects a delete for a missing permission before it reports a missing znode", () => {
     const driver = new Driver();
     const nobody = [{ perms: 0, id: { scheme: "world", id: "anyone" } }];
     driver.request(operations.create, (w) => create(w, "/locked", 0, nobody));
@@ -231,7 +231,7 @@ describe("the znode tree", () => {
     expect(remove("/none/none")?.err).to.equal(errors.noNode);
   });
 
-  it("tells nobody of a node that he may not read, and uses his watch up", () => {
+  it("does not notify a client of a znode that it may not read, but consumes its watch", () => {
     const driver = new Driver();
     const watches = new Watches();
     const events: string[] = [];
@@ -252,7 +252,7 @@ describe("the znode tree", () => {
     expect(watches.count).to.equal(1);
   });
 
-  it("takes no data for the ensemble's configuration, nor for a path that is missing", () => {
+  it("rejects setData on the ensemble's configuration, or without a path", () => {
     const driver = new Driver();
     const set = (name: string | null): Outcome | undefined =>
       driver.request(operations.setData, (w) =>
@@ -262,7 +262,7 @@ describe("the znode tree", () => {
     expect(set(null)?.err).to.equal(errors.badArguments);
   });
 
-  it("watches for no node whose path has a zero", () => {
+  it("sets no watch on a path that contains a NUL character", () => {
     const watches = new Watches();
     const watcher = { identities: [], event: () => undefined };
     const { tree } = new Driver().state;
@@ -276,7 +276,7 @@ describe("the znode tree", () => {
     expect([exists("/a"), watches.count]).to.deep.equal([errors.noNode, 1]);
   });
 
-  it("leaves out what other clients of the log appended", () => {
+  it("ignores entries that other clients of the log appended", () => {
     const driver = new Driver();
     for (const body of ["", "hello", "ZK\u0001garbage"])
       driver.state.apply({ index: 9, term: 1, body: text.encode(body) });

@@ -14,7 +14,7 @@ import { World } from "#sim/world/world";
 const second = 1_000_000;
 const group = groupId("g0");
 
-/** Remembers what it was given, as text. */
+/** Records the commands that it applied, as text. */
 class Memory implements Application {
   readonly heard: string[] = [];
 
@@ -31,7 +31,7 @@ class Memory implements Application {
 }
 
 describe("a program on a group", () => {
-  it("is given the same commands in the same order on every node, and again after a restart", () => {
+  it("receives the same commands in the same order on every node, and again after a restart", () => {
     const settings = drawSettings({}, new SeededRandom(3), {});
     const world = new World({ seed: 3, settings, recording: false, replay: undefined });
     const nodes = new Map<NodeId, { node: Node; memory: Memory }>();

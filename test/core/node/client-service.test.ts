@@ -21,7 +21,7 @@ const mebibyte = 1_048_576;
 const entryBytes = 262_144;
 const bufferBytes = 4 * mebibyte;
 
-/** A log of entries of a quarter of a MiB, in memory or on a disk that answers when the test says so. */
+/** A log of 256 KiB entries, in memory or on a disk whose reads the test completes. */
 class Served {
   readonly entries: Entry[] = encodeEntries(
     emptyLogEnd,
@@ -37,7 +37,7 @@ class Served {
   readonly events: TraceEvent[] = [];
   readonly turns: ReadBudget;
   readonly reads: Reads;
-  /** Reads of the disk that were asked for and not answered. */
+  /** Pending disk reads. */
   readonly disk: (() => void)[] = [];
   hot = true;
   cluster = "";
@@ -107,7 +107,7 @@ class Served {
   }
 }
 
-/** A client's end: its answers lie in the connection's buffer until it reads. */
+/** The client's end of a connection. Responses stay in the buffer until the client reads them. */
 class Client implements Connection {
   readonly answers: ClientResponse[] = [];
   closed = false;
@@ -148,7 +148,7 @@ class Client implements Connection {
     this.server.frame(writer.finish());
   }
 
-  /** Asks for a MiB of the log, over and over, without waiting for an answer. */
+  /** Requests 1 MiB of the log repeatedly, without waiting for responses. */
   tails(count: number): void {
     const rest = { from: 0, entriesMax: 1_024, waitMicros: 0, linearizable: false };
     for (let n = 0; n < count; n++) this.ask({ type: "tail", bytesMax: mebibyte, ...rest });
@@ -162,7 +162,7 @@ class Client implements Connection {
     this.server.drained();
   }
 
-  /** The connection breaks. */
+  /** Breaks the connection. */
   end(): void {
     this.server.closed();
   }
@@ -177,7 +177,7 @@ class Client implements Connection {
 }
 
 describe("a client's connection", () => {
-  it("gives about a MiB of entries a turn, to all clients together, and each in turn", () => {
+  it("gets its round-robin share of about 1 MiB of entries per turn for all clients", () => {
     const served = new Served();
     const [one, two] = [served.connect(), served.connect()];
     one.tails(3);
@@ -201,7 +201,7 @@ describe("a client's connection", () => {
     expect(served.later, "nobody waits any more").to.have.length(0);
   });
 
-  it("ends when its node, new when it was greeted, has joined another cluster than the client means", () => {
+  it("is closed when its node, new at the handshake, joins a cluster other than the client's", () => {
     const served = new Served();
     const [stranger, member, anyone] = ["old", "new", ""].map((cluster) => served.connect({}, cluster));
     served.cluster = "new";
@@ -217,7 +217,7 @@ describe("a client's connection", () => {
     ]);
   });
 
-  it("serves whoever reads all that he pipelined", () => {
+  it("serves all pipelined requests of a client that reads", () => {
     const served = new Served();
     const client = served.connect();
     client.tails(64);
@@ -229,7 +229,7 @@ describe("a client's connection", () => {
     expect(client.closed).to.equal(false);
   });
 
-  it("fetches no more than its buffer takes for whoever does not read, and goes on where he does", () => {
+  it("fetches no more than its buffer holds while the client does not read, and continues when it does", () => {
     for (const hot of [true, false]) {
       const served = new Served();
       served.hot = hot;
@@ -245,7 +245,7 @@ describe("a client's connection", () => {
       }
       if (!hot) expect(fetched).to.be.at.most(8);
       expect(client.queuedBytes()).to.be.at.most(bufferBytes);
-      // What is not about entries is answered meanwhile, behind what waits.
+      // Requests that do not read entries are answered meanwhile, after the responses already queued.
       client.ask({ type: "ping" });
       for (let turn = 0; turn < 80; turn++) {
         client.read();
@@ -258,23 +258,23 @@ describe("a client's connection", () => {
     }
   });
 
-  it("counts reads that wait among the calls of a connection", () => {
+  it("counts waiting reads towards its request limit", () => {
     const served = new Served();
     const client = served.connect({ connectionRequestsMax: 8 });
     client.tails(11);
     client.read();
-    // One was answered at once.
+    // One was answered immediately.
     expect(client.codes()).to.deep.equal(["pending-full", "pending-full"]);
   });
 
-  it("ends that of a client that asks on and on and reads nothing, and tells so", () => {
+  it("is closed, with a report, when the client keeps sending requests and reads nothing", () => {
     const served = new Served();
     const client = served.connect({ connectionAnswerBytesMax: 2 * mebibyte, connectionRequestsMax: 8 });
     client.tails(12);
     for (let turn = 0; turn < 20; turn++) served.turn();
     client.tails(8);
     expect(client.closed, "reads alone").to.equal(false);
-    // Each is refused, which is an answer too.
+    // Each request is rejected, and a rejection is a response too.
     for (let n = 0; n < 20_000; n++) client.tails(1);
     expect(client.closed).to.equal(true);
     served.events.splice(0, served.events.length - 1);
@@ -282,7 +282,7 @@ describe("a client's connection", () => {
     expect(served.events[0]).to.include({ group, name: "reader", change: "unread" });
   });
 
-  it("forgets the reads of a client that is gone, and those of a log that is closed", () => {
+  it("drops the reads of a disconnected client, and those of a closed log", () => {
     const served = new Served();
     const [gone, here] = [served.connect(), served.connect()];
     gone.tails(3);

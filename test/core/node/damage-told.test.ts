@@ -7,7 +7,7 @@ import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 
-/** Clients append and confirm, and read nothing: only a peer's request ever reads what is cold. */
+/** Clients append and confirm but read nothing, so only a peer's request ever reads cold entries. */
 const scenario: Scenario = {
   name: "cold",
   summary: "nobody reads",
@@ -19,8 +19,8 @@ const scenario: Scenario = {
   nemesis: () => undefined,
 };
 
-describe("a node that meets damage while it helps a peer", () => {
-  it("says so and mends it, though nobody else reads those records @slow", () => {
+describe("a node that finds corruption while it serves a peer", () => {
+  it("reports and repairs it, though nothing else reads those records @slow", () => {
     const found: { node: string; change: string }[] = [];
     let leader: string = "";
     const run = new SimRun(scenario, 3, {
@@ -33,7 +33,7 @@ describe("a node that meets damage while it helps a peer", () => {
       while (!run.over && run.now < at) run.advance(500);
     };
     until(4 * second);
-    // A leader reads what it sends; the two others read for each other only.
+    // A leader reads what it sends. The two followers read only for each other.
     const [n0, n1] = run.cluster.nodes.filter((node) => node !== leader) as [NodeId, NodeId];
     const decay = required(run.cluster.decayOf(n0), "n0 votes");
     for (const node of [n0, n1])

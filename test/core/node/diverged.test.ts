@@ -18,7 +18,7 @@ import { World } from "#sim/world/world";
 const second = 1_000_000;
 const group = groupId("g0");
 
-/** Three nodes without clients and without checkers, which would end the run at what happens here. */
+/** Three nodes without clients. There are no checkers either, because they would abort these runs. */
 class Trio {
   readonly events: TraceEvent[] = [];
   readonly world: World;
@@ -45,7 +45,10 @@ class Trio {
   }
 }
 
-/** Puts another entry of the same index and term in place of the last one, every checksum right: what no crash leaves. */
+/**
+ * Replaces the last entry with another of the same index and term, with valid checksums. No crash can cause
+ * this.
+ */
 function forgeLastEntry(trio: Trio, node: NodeId, of: GroupId): void {
   const { tree } = trio.cluster.diskOf(node);
   const map = LogMap.of(tree, of);
@@ -67,7 +70,7 @@ function forgeLastEntry(trio: Trio, node: NodeId, of: GroupId): void {
   }
 }
 
-/** The directory forgets what was committed, as if it had been killed before it knew. */
+/** Makes the directory forget the commit index, as if the node had been killed before it learned it. */
 function forgetCommitted(trio: Trio, node: NodeId, of: GroupId): void {
   const map = LogMap.of(trio.cluster.diskOf(node).tree, of);
   const seed = directorySeed(incarnationOf(trio, node));
@@ -92,7 +95,7 @@ function isIdentity(bytes: Uint8Array): boolean {
 }
 
 describe("a node whose log differs from its leader's", () => {
-  it("fails, and after a restart it neither votes nor stands, whoever else is down", () => {
+  it("fails, and after a restart neither votes nor campaigns, whichever other node is down", () => {
     const trio = new Trio(3);
     trio.run(5);
     const { leader } = trio;
@@ -118,7 +121,7 @@ describe("a node whose log differs from its leader's", () => {
     trio.cluster.crash(leader, "kill");
     trio.cluster.start(wrong);
     const after = trio.run(10);
-    // An operator starts a failed node again and again.
+    // An operator restarts the failed node repeatedly.
     const standings = after.flatMap((event) =>
       event.kind === "recovered" && event.node === wrong ? [event.standing] : [],
     );
@@ -133,7 +136,7 @@ describe("a node whose log differs from its leader's", () => {
     expect(deeds).to.deep.equal([]);
     expect(after.some((event) => event.kind === "role" && event.role === "leader")).to.equal(false);
 
-    // The two that agree go on.
+    // The two nodes that agree make progress.
     trio.cluster.start(leader);
     const led = trio.run(5).filter((event) => event.kind === "role" && event.role === "leader");
     expect([leader, other]).to.include(led[0]?.node);

@@ -3,7 +3,10 @@ import { EffectRunner } from "#core/node/effects";
 import type { Machine } from "../../support/raft-machine.ts";
 import { group, node } from "../../support/raft-machine.ts";
 
-/** Carries out what node 0's machine wants, in term 2 and without a vote. @param more is what a test looks at. */
+/**
+ * Executes the effects of node 0's machine, in term 2 with no vote cast. @param more the parts that a test
+ * observes.
+ */
 export function effectRunner(m: Machine, more: Readonly<Record<string, unknown>>): EffectRunner {
   const clock = { monotonic: () => m.now, at: () => ({ cancel: () => undefined }), soon: () => undefined };
   return new EffectRunner({

@@ -20,34 +20,34 @@ import { options } from "../storage/damaged-log.ts";
 import type { LoneLeader } from "./lone-leader.ts";
 
 export interface FollowerOptions {
-  /** At least the terms of its entries. */
+  /** At least the highest term of its entries. */
   readonly term: number;
   readonly windowEntriesMax: number;
-  /** Copies that repair holds at a time. */
+  /** The most bytes of copies that repair buffers at a time. */
   readonly copyBytesMax: number;
-  /** The leader of a term, which the follower answered in. */
+  /** Returns the leader of a term in which the follower responded. */
   readonly leaderOf: (term: number) => LoneLeader | undefined;
-  /** Takes an answer and for whom it is. */
+  /** Receives a response and its recipient. */
   readonly send: (to: number, message: Message) => void;
 }
 
-/** What happened to it. */
+/** Counts of what happened to the follower. */
 export interface Tally {
-  /** Cuts whose first entry was damaged, and some before it. */
+  /** Truncations that began inside a corrupt range, after its first entry. */
   cutsThroughDamage: number;
   mendings: number;
 }
 
 /**
- * A store, the Raft machine that drives it and the repair of what it lost, wired as a node wires them. It applies what it
- * reads from the store. The one who plays its world carries out the disk's calls.
+ * A store, the Raft machine that drives it, and the repair of its corrupt records, wired as in a node. It
+ * applies what it reads from the store. The test executes the disk's calls.
  */
 export class FollowerUnderRepair {
   readonly disk: MemoryDisk;
   readonly tally: Tally = { cutsThroughDamage: 0, mendings: 0 };
-  /** The last index of what it was given to open. */
+  /** The last index of the log when it was opened. */
   readonly openedAt: number;
-  /** The highest index that it vouched for, to the leader of each term. */
+  /** The highest index that it acknowledged to the leader of each term. */
   readonly vouched = new Map<number, number>();
   applied = -1;
   now: Micros = 1_000_000;
@@ -135,7 +135,7 @@ export class FollowerUnderRepair {
     );
   }
 
-  // ---- Standing
+  // ---- Node state
 
   private hurt(): void {
     this.standing = "damaged";
@@ -161,7 +161,7 @@ export class FollowerUnderRepair {
     this.step({ type: "receive", now: this.now, from: node(from), message });
   }
 
-  /** What an effect leads to at once is the next turn's. */
+  /** Events that an effect causes synchronously are queued for the next turn. */
   private step(event: RaftEvent): void {
     this.waiting.push(event);
     if (this.stepping) return;
@@ -190,12 +190,15 @@ export class FollowerUnderRepair {
 
   private sent(to: number, message: Message): void {
     if (message.type !== "append-entries-result" && message.type !== "heartbeat-result") return;
-    // A refusal has none.
+    // A rejection has no match index.
     if (message.matchIndex >= 0) this.expectHeld(message.term, message.matchIndex);
     this.options.send(to, message);
   }
 
-  /** What it vouches for is synced, readable and, having the leader's term there, the leader's (Log Matching, Raft §5.3). */
+  /**
+   * Checks that what it acknowledges is synced, readable and, because it has the leader's term there, equal
+   * to the leader's (Log Matching, Raft §5.3).
+   */
   private expectHeld(term: number, index: number): void {
     const leader = this.options.leaderOf(term);
     expect(index, "what is vouched for is synced").to.be.at.most(this.store.durableIndex);
@@ -209,7 +212,7 @@ export class FollowerUnderRepair {
 
   // ---- Timers and peers
 
-  /** The timer of a node that has damage. */
+  /** Fires the repair timer of a node with corrupt records. */
   askPeers(): void {
     if (this.store.corruptIndexes().length === 0) this.healed();
     else this.repair.requestCopies();
@@ -220,7 +223,7 @@ export class FollowerUnderRepair {
     return this.fetches.length;
   }
 
-  /** A peer answers one fetch out of a log with at most so many records. Those before it are lost. */
+  /** A peer answers one fetch from `log` with at most `count` records. Earlier fetches are lost. */
   help(log: readonly Entry[], place: number, count: number): void {
     const fetch = this.fetches.splice(0, place + 1)[place];
     if (fetch === undefined) return;
@@ -230,7 +233,7 @@ export class FollowerUnderRepair {
     this.repair.received(previous === undefined ? emptyLogEnd : endOf(previous), entries);
   }
 
-  /** Applies some of what is committed; all of it must be what `log` holds. */
+  /** Applies some committed entries, all of which must match `log`. */
   apply(bytesMax: number, log: readonly Entry[]): void {
     if (this.reading || this.applied >= this.committed) return;
     this.reading = true;
@@ -251,7 +254,7 @@ export class FollowerUnderRepair {
     });
   }
 
-  /** Somebody reads, so that damage is met; what it gets does not matter. */
+  /** Reads in order to find corruption. The result is ignored. */
   scrub(first: number): void {
     this.store.read(
       Math.min(first, this.raft.view.lastIndex),
@@ -260,20 +263,23 @@ export class FollowerUnderRepair {
     );
   }
 
-  // ---- The end
+  // ---- Final checks
 
   expectSound(): void {
     expect(this.failures, "the store never fails").to.deep.equal([]);
   }
 
-  /** Whether nothing is left to do: all of the leader's log is here, committed and applied. */
+  /** Whether the follower holds, has committed and has applied all of the leader's log. */
   hasAllOf(log: readonly Entry[]): boolean {
     const last = log.length - 1;
     const whole = this.standing === "member" && this.store.corruptIndexes().length === 0;
     return whole && this.applied === last && this.raft.view.lastIndex === last;
   }
 
-  /** Every term is known and right. Of those that only bounds are known of it would take another one for its own, too. */
+  /**
+   * Checks that every term is known and correct. Where only bounds are known, the follower would also accept
+   * a wrong term as a match.
+   */
   expectTermsOf(leader: LoneLeader): void {
     const { log } = leader;
     for (const { index, term } of log) {

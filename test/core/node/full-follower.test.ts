@@ -6,8 +6,8 @@ import { coreNode } from "#sim/log/core-node";
 import { SimRun } from "#sim/run";
 import { calm, second } from "../../sim/support/calm.ts";
 
-describe("a follower whose full disk takes no new entries", () => {
-  it("sends those who wait for them elsewhere, until it has room again @slow", () => {
+describe("a follower whose full disk accepts no new entries", () => {
+  it("sends waiting readers elsewhere until it has disk space again @slow", () => {
     const nodes = new Map<NodeId, Node>();
     let leader: NodeId | "" = "";
     const run = new SimRun(calm, 3, {
@@ -38,7 +38,7 @@ describe("a follower whose full disk takes no new entries", () => {
     };
     expect(tail()).to.equal("nothing yet");
     run.cluster.fillDisk(follower, 0);
-    // What was written ahead is used up first.
+    // The preallocated space is used up first.
     while (run.now < 30 * second) run.advance(200);
     expect(tail()).to.equal("unavailable");
     run.cluster.fillDisk(follower, Number.POSITIVE_INFINITY);

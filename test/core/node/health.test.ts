@@ -10,10 +10,10 @@ import type { HoleEnds } from "#core/storage/log-store";
 const entries = makeEntries(emptyLogEnd, 1, [10, 10, 10, 10, 10, 10]);
 const endAt = (index: number): LogEnd => endOf(entries[index] as (typeof entries)[number]);
 
-/** The health of a node whose log has two holes, 1..2 and 4, and a peer that has copies for the first only. */
+/** The health of a node whose log has two corrupt ranges, 1..2 and 4. A peer has copies of the first only. */
 class Patient {
   readonly health: Health;
-  /** Indexes and terms that it told Raft. */
+  /** The indexes and terms that it reported to Raft. */
   readonly learned: [number, number][] = [];
   private holes: HoleEnds[] = [
     { before: endAt(0), after: endAt(2) },
@@ -57,14 +57,14 @@ class Patient {
     this.health.corruptionFound({ first: 1, last: 2 });
   }
 
-  /** Time passes, one interval of repair. */
+  /** Advances time by one repair interval. */
   tick(): void {
     for (const fire of this.timers.splice(0)) fire();
   }
 }
 
 describe("the health of a node", () => {
-  it("tells the terms of what was mended while other records are damaged: they were bounds before", () => {
+  it("reports the exact terms of repaired records, previously only bounded, while other records are still corrupt", () => {
     const patient = new Patient();
     patient.tick();
     expect(patient.learned).to.deep.equal([]);
@@ -76,7 +76,7 @@ describe("the health of a node", () => {
     expect(patient.health.standing).to.equal("damaged");
   });
 
-  it("lets nobody read a log that differs from its leader's", () => {
+  it("rejects reads of a log that differs from its leader's", () => {
     const { health } = new Patient();
     expect(health.refusal).to.equal(undefined);
     health.diverged(4);

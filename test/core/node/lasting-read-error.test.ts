@@ -8,10 +8,13 @@ import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 
-describe("the patience with a disk that fails reads", () => {
+describe("the retry budget for failing disk reads", () => {
   const broken = new DiskFault("io", "EIO");
 
-  /** Fails every `step` until patience ends. @returns when it does; undefined if not within a minute. */
+  /**
+   * Fails a read every `step` until the budget is exhausted. @returns that time, or undefined if it is not
+   * within a minute.
+   */
   function endOf(patience: ReadRetryBudget, step: number, act: (at: number) => void = () => undefined) {
     for (let at = 0; at < 60 * second; at += step) {
       act(at);
@@ -20,19 +23,19 @@ describe("the patience with a disk that fails reads", () => {
     return undefined;
   }
 
-  it("ends after five seconds, and not before ten tries", () => {
+  it("is exhausted after five seconds, and not before ten attempts", () => {
     expect(endOf(new ReadRetryBudget(), 0.2 * second)).to.equal(5 * second);
     expect(endOf(new ReadRetryBudget(), 2 * second)).to.equal(18 * second);
   });
 
-  it("begins anew with each read of the same reader that succeeds", () => {
+  it("is reset by each successful read of the same reader", () => {
     const patience = new ReadRetryBudget();
     const read = (reader: string) => (at: number) => at % (4 * second) === 0 && patience.succeeded(reader);
     expect(endOf(patience, 0.2 * second, read("n1"))).to.equal(undefined);
     expect(endOf(new ReadRetryBudget(), 0.2 * second, read("the applier"))).to.equal(5 * second);
   });
 
-  it("does not count what is no failure of the disk", () => {
+  it("does not count errors that are not disk failures", () => {
     const patience = new ReadRetryBudget();
     for (let at = 0; at < 60 * second; at += second)
       expect(patience.failed("the applier", new Error("the entry is not on the disk yet"), at)).to.equal(
@@ -47,7 +50,8 @@ const scenario: Scenario = {
   nodes: [3],
   duration: 17 * second,
   budget: "unrestricted",
-  // A second of it is more than a node keeps in memory: a follower that was away longer gets it from the disk.
+  // One second of this load exceeds a node's memory window, so a follower that was away for longer is served
+  // from disk.
   workload: {
     ...standardLoad,
     clients: 2,
@@ -61,7 +65,7 @@ const scenario: Scenario = {
 };
 
 describe("a leader that cannot read what a follower needs", () => {
-  it("gives up, says why, and another leads; transient errors make nobody give up @slow", () => {
+  it("fails with a reason, and another node leads; transient errors fail no node @slow", () => {
     let leader = "";
     const failed: { node: string; reason: string; at: number }[] = [];
     const run = new SimRun(scenario, 7, {
@@ -80,7 +84,7 @@ describe("a leader that cannot read what a follower needs", () => {
     run.cluster.crash(follower, "kill");
     until(4 * second);
     expect(leader).to.equal(first);
-    // For less than the patience lasts nothing can be loaded for the follower that is back.
+    // Loads for the returning follower fail, but for less time than the retry budget allows.
     run.cluster.diskOf(first).readsFail = true;
     run.cluster.start(follower);
     until(7 * second);

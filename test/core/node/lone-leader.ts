@@ -16,10 +16,10 @@ import {
 } from "../../support/raft-machine.ts";
 
 export interface LeaderOptions {
-  /** 1 or 2; the follower that this leader is watched with is 0. */
+  /** 1 or 2. The follower under test is 0. */
   readonly number: number;
   readonly term: number;
-  /** What it holds when it is elected. */
+  /** Its log when it is elected. */
   readonly log: readonly Entry[];
   readonly now: Micros;
   /** Entries in one message, and messages in flight. */
@@ -27,7 +27,10 @@ export interface LeaderOptions {
   readonly inFlightMessagesMax: number;
 }
 
-/** A real leader with a disk that never fails. The third voter elects it, answers its heartbeats and holds nothing. */
+/**
+ * A real leader with a disk that never fails. The third voter elects it and answers its heartbeats, but
+ * stores nothing.
+ */
 export class LoneLeader {
   readonly number: number;
   readonly term: number;
@@ -38,7 +41,7 @@ export class LoneLeader {
   private readonly waiting: RaftEvent[] = [];
   private now: Micros;
 
-  /** @param send takes what is for the follower. */
+  /** @param send receives the messages for the follower. */
   constructor(options: LeaderOptions, send: (message: Message) => void) {
     const { number, term, log, messageEntriesMax, inFlightMessagesMax } = options;
     this.number = number;
@@ -74,7 +77,7 @@ export class LoneLeader {
     this.step({ type: "propose", now: this.now, request: 1, contents });
   }
 
-  /** The follower's answer. */
+  /** Delivers the follower's response. */
   receive(message: Message): void {
     this.step({ type: "receive", now: this.now, from: node(0), message });
   }
@@ -83,7 +86,7 @@ export class LoneLeader {
     this.step({ type: "receive", now: this.now, from: node(this.third), message });
   }
 
-  /** What an event leads to on the own disk and at the third voter happens at once. */
+  /** The leader's disk and the third voter respond synchronously. */
   private step(event: RaftEvent): void {
     for (let next: RaftEvent | undefined = event; next !== undefined; next = this.waiting.shift()) {
       const effects: Effect[] = [];

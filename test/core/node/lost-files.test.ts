@@ -17,8 +17,8 @@ const scenario: Scenario = {
   nemesis: () => undefined,
 };
 
-describe("a node whose files somebody removed", () => {
-  it("is failed within five seconds, says why, and the others go on without it", () => {
+describe("a node whose files were deleted", () => {
+  it("fails within five seconds with a reason, and the others continue without it", () => {
     let leader = "";
     const failed: { node: string; reason: string; at: number }[] = [];
     const run = new SimRun(scenario, 7, {
@@ -34,7 +34,7 @@ describe("a node whose files somebody removed", () => {
     until(4 * second);
     const robbed = leader as NodeId;
     run.cluster.diskOf(robbed).deleteExternally("g0");
-    // Some time later an operator starts it anew, with nothing, which is a loss indeed.
+    // Later an operator restarts it with an empty directory, which is real data loss.
     until(9 * second);
     expect(failed.map(({ node }) => node)).to.deep.equal([robbed]);
     expect(failed[0]?.reason).to.match(/^g0\/.* is gone on .*is lost when this process ends$/);

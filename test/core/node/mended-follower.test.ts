@@ -11,18 +11,21 @@ import { FollowerUnderRepair } from "./follower-under-repair.ts";
 import { LoneLeader } from "./lone-leader.ts";
 
 const runs = 300;
-/** A record whose head cannot be read takes those behind it in its batch along: so much damage lies on both sides of a fork. */
+/**
+ * An unreadable record header also loses the later records in its batch, which makes corruption span the
+ * fork.
+ */
 const recordHeadBytes = 60;
-/** Rounds in which everything is delivered; a lost message is sent again after ten. */
+/** Rounds in which everything is delivered. A lost message is resent after ten. */
 const roundsMax = 100;
 
-/** An entry: how many terms of its leaders' later than the one before, and how large. */
+/** An entry: how many of its leaders' terms after the previous entry it is, and its size. */
 interface Shape {
   readonly later: number;
   readonly bytes: number;
 }
 
-/** One bit of a record near where the two logs part, or of whatever the disk holds. */
+/** A bit flip in a record near where the two logs diverge, or anywhere on the disk. */
 interface Flip {
   readonly nearFork: number | undefined;
   readonly place: number;
@@ -84,17 +87,20 @@ const acts: fc.Arbitrary<Act> = fc.oneof(
 
 const cases = fc.record({
   own: shapes(3, 14),
-  /** Records of each write, and whether the log is idle after it. */
+  /** The number of records in each write, and whether the log is idle after it. */
   writes: fc.array(fc.record({ count: fc.integer({ min: 2, max: 14 }), idle: fc.boolean() }), {
     minLength: 3,
     maxLength: 3,
   }),
-  /** Where the first leader's log parts from the follower's, and what it has instead. */
+  /** Where the first leader's log diverges from the follower's, and its entries from there on. */
   fork: fc.nat(13),
   leaders: shapes(0, 8),
   flips: fc.array(flips, { minLength: 1, maxLength: 3 }),
   decays: fc.constantFrom(true, false, false),
-  /** Another leader after so many acts: how much it has of the first one's log, and what it has instead of the rest. */
+  /**
+   * A second leader after a number of actions: how much of the first one's log it keeps, and what replaces
+   * the rest.
+   */
   next: fc.oneof(
     { weight: 2, arbitrary: fc.constant(undefined) },
     {
@@ -116,7 +122,10 @@ const cases = fc.record({
 
 type Case = typeof cases extends fc.Arbitrary<infer T> ? T : never;
 
-/** Each leader's terms are its own: the follower's entries are of terms 0 modulo 4, and its leaders' of 1, 2 and 3. */
+/**
+ * Each leader has its own terms: the follower's entries have terms of 0 modulo 4, and its leaders' 1, 2 and
+ * 3.
+ */
 const termOf = (atLeast: number, residue: number): number => atLeast + ((residue - atLeast) & 3);
 
 function runsFrom(term: number, entries: readonly Shape[]): [number, number[]][] {
@@ -153,7 +162,7 @@ function flip(disk: MemoryDisk, { nearFork, place, bit }: Flip, own: readonly En
   }
 }
 
-/** A follower with what it had once, its leaders, and what is on its way between them. */
+/** A follower with its initial log, its leaders, and the messages in flight between them. */
 class World {
   readonly follower: FollowerUnderRepair;
   readonly own: readonly Entry[];
@@ -192,7 +201,10 @@ class World {
     return leader;
   }
 
-  /** Whoever leads next holds all that may be committed (Leader Completeness, Raft §5.4): what its follower vouched for, too. */
+  /**
+   * The next leader holds everything that may be committed (Leader Completeness, Raft §5.4), including what
+   * the follower acknowledged.
+   */
   electNext({ keeps, more, later }: NonNullable<Case["next"]>): void {
     const { log, term, commitIndex } = this.leader;
     const vouched = this.follower.vouched.get(term) ?? -1;
@@ -246,7 +258,7 @@ class World {
     }
   }
 
-  /** Everything is delivered, and the leader's own log is what peers answer with. */
+  /** Delivers everything. Peers answer fetches from the leader's log. */
   round(): void {
     const { follower, leader } = this;
     for (let n = 0; n < 5; n++) {
@@ -269,11 +281,11 @@ class World {
   }
 }
 
-/** @returns false when the damage took the end of the log with it. */
+/** @returns undefined if the corruption destroyed the end of the log. */
 function run(given: Case): World | undefined {
   const world = new World(given);
   const { follower } = world;
-  // A flip took away what proves that the end was synced: it is a torn tail then, and another property's.
+  // A flip destroyed the proof that the end was synced. That is a torn tail, which another property covers.
   if (follower.openedAt !== world.own.length - 1) return undefined;
   const { next } = given;
   const after = next === undefined ? given.acts.length : Math.min(next.after, given.acts.length);
@@ -292,8 +304,8 @@ function run(given: Case): World | undefined {
   return world;
 }
 
-describe("a follower that is mended while leaders cut its log", () => {
-  it("vouches for, applies and in the end holds what its leader holds, and nothing else @slow", () => {
+describe("a follower that is repaired while leaders truncate its log", () => {
+  it("acknowledges, applies and finally holds exactly its leader's entries @slow", () => {
     let cutsThroughDamage = 0;
     let mendings = 0;
     let torn = 0;

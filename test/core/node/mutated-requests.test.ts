@@ -137,7 +137,7 @@ describe("requests of the log's frame protocol", () => {
     const throwing = (): never => {
       throw thrown;
     };
-    // The first throws at once, the second when the append is committed.
+    // The first throws immediately, the second when the append is committed.
     Object.assign(log.groupOf(n0), { status: throwing, termAt: throwing });
     line.send(requests.status).send(requests.append);
     log.run(1);

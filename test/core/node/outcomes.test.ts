@@ -16,7 +16,7 @@ import { World } from "#sim/world/world";
 const second = 1_000_000;
 const group = groupId("g0");
 
-/** Answers each command with its place among all commands. */
+/** Returns each command's ordinal number as its outcome. */
 class Counter implements Application {
   readonly places = new Map<number, number>();
 
@@ -32,10 +32,10 @@ class Counter implements Application {
   restore(): void {}
 }
 
-/** Clients append to three nodes, whose leader crashes again and again. */
+/** Clients append to three nodes whose leader crashes repeatedly. */
 class Counting {
   readonly counters = new Map<NodeId, Counter>();
-  /** What clients were told: the outcome by index. */
+  /** The outcomes that clients received, by index. */
   readonly told = new Map<number, string>();
   retried = 0;
   private readonly nodes = new Map<NodeId, Node>();

@@ -5,8 +5,8 @@ import type { Admission } from "#core/commitlog/admission";
 import type { Proposer } from "#core/node/proposals";
 import { Proposals } from "#core/node/proposals";
 
-describe("appends on their way", () => {
-  it("have room together on a disk that is nearly full, not each for itself", () => {
+describe("pending appends", () => {
+  it("must fit together on a nearly full disk, not just individually", () => {
     const answers: string[] = [];
     const proposals = new Proposals(
       { pendingAppendsMax: 10, pendingAppendBytesMax: 10_000 },
@@ -23,14 +23,14 @@ describe("appends on their way", () => {
     submit(0);
     expect(answers).to.deep.equal(["disk-full"]);
     expect(proposals.inFlight).to.equal(2);
-    // What waited was never proposed: the next leader's appends have all the room again.
+    // The waiting appends were never proposed, so the next leader's appends have all the space again.
     proposals.abandon("not-leader");
     expect(answers).to.deep.equal(["disk-full", "not-leader", "not-leader"]);
     submit(1_000 - recordOverheadBytes);
     expect(answers).to.have.lengthOf(3);
   });
 
-  it("that wait for their leader are refused when its disk has become full meanwhile", () => {
+  it("that wait for their leader are rejected if its disk has filled up meanwhile", () => {
     const answers: string[] = [];
     let room = 1_000;
     let ready = false;
@@ -60,7 +60,7 @@ describe("appends on their way", () => {
   });
 });
 
-/** A leader that is not ready yet, with room for records of so many bytes. */
+/** A leader that is not ready yet, with `room` bytes of space for records. */
 function leaderWith(room: number): Proposer {
   const unused = (): never => {
     throw new Error("nothing is proposed yet");

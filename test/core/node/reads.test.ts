@@ -4,7 +4,7 @@ import type { Staleness, TailResponse } from "#core/node/reads";
 import { Reads } from "#core/node/reads";
 import { makeLog } from "../../support/raft-machine.ts";
 
-/** Three applied entries, a clock that the test moves, and a majority that the test speaks for. */
+/** Three applied entries. The test controls the clock and the majority's confirmations. */
 class Bench {
   readonly log = makeLog([1, 1, 1, 1]);
   readonly confirming: number[] = [];
@@ -59,7 +59,7 @@ class Bench {
 
 describe("reads of a replica", () => {
   for (const wait of [0, 50]) {
-    it(`tell "nothing yet" after ${wait} us only once a majority confirmed it`, () => {
+    it(`return "nothing yet" after ${wait} us only once a majority has confirmed it`, () => {
       const bench = new Bench();
       bench.tail(3, wait, true);
       bench.advance(50);
@@ -69,7 +69,7 @@ describe("reads of a replica", () => {
       expect(bench.answers).to.deep.equal([{ next: 3, commitIndex: 2, entries: [] }]);
     });
 
-    it(`give what the confirmation brought, after ${wait} us`, () => {
+    it(`return the entries that the confirmation revealed, after ${wait} us`, () => {
       const bench = new Bench();
       bench.tail(3, wait, true);
       bench.advance(50);
@@ -81,7 +81,7 @@ describe("reads of a replica", () => {
       expect(bench.answers[0]).to.deep.include({ next: 4, commitIndex: 3 });
     });
 
-    it(`tell what this node knows, after ${wait} us, to whoever asks for no more`, () => {
+    it(`return this node's own state after ${wait} us if the read is not linearizable`, () => {
       const bench = new Bench();
       bench.tail(3, wait, false);
       bench.advance(50);
@@ -91,7 +91,7 @@ describe("reads of a replica", () => {
   }
 
   for (const wait of [0, 50]) {
-    it(`do not tell "nothing yet" after ${wait} us while the node hears of nothing new`, () => {
+    it(`do not return "nothing yet" after ${wait} us while the node receives no new entries`, () => {
       const bench = new Bench();
       bench.behind = { why: "it knows no leader", permanent: false };
       bench.tail(3, wait, false);
@@ -102,7 +102,7 @@ describe("reads of a replica", () => {
     });
   }
 
-  it("tell it when a leader is known again by the end of the wait", () => {
+  it('return "nothing yet" if a leader is known again by the end of the wait', () => {
     const bench = new Bench();
     bench.behind = { why: "it knows no leader", permanent: false };
     bench.tail(3, 50, false);
@@ -111,7 +111,7 @@ describe("reads of a replica", () => {
     expect(bench.answers).to.deep.equal([{ next: 3, commitIndex: 2, entries: [] }]);
   });
 
-  it("keep nobody waiting where nothing will come, and give what is there", () => {
+  it("do not wait if no more entries will arrive, but return existing ones", () => {
     const bench = new Bench();
     bench.behind = { why: "the node is failed (write failed)", permanent: true };
     bench.tail(3, 50, false);
@@ -120,7 +120,7 @@ describe("reads of a replica", () => {
     expect(bench.answers[1]).to.deep.include({ next: 3, commitIndex: 2 });
   });
 
-  it("leave it to the majority whether there is nothing yet, where that is asked for", () => {
+  it("let the majority decide whether there is nothing yet if the read is linearizable", () => {
     const bench = new Bench();
     bench.behind = { why: "the node is failed (write failed)", permanent: true };
     bench.tail(3, 50, true);
@@ -130,7 +130,7 @@ describe("reads of a replica", () => {
     expect(bench.answers).to.deep.equal(["unavailable"]);
   });
 
-  it("are bounded, those included that are confirmed and wait to be applied", () => {
+  it("are bounded, including those that are confirmed and wait to be applied", () => {
     const bench = new Bench();
     const told: (number | string)[] = [];
     const read = (): void =>
@@ -151,7 +151,7 @@ describe("reads of a replica", () => {
     expect(bench.reads.pending).to.equal(2);
   });
 
-  it("refuse more tails than may wait, and tell all of them when the node stops", () => {
+  it("reject tails beyond the limit, and fail all waiting ones when the node stops", () => {
     const bench = new Bench();
     for (let n = 0; n < 3; n++) bench.tail(3, 50, true);
     expect(bench.answers).to.deep.equal(["pending-full"]);
@@ -159,7 +159,7 @@ describe("reads of a replica", () => {
     expect(bench.answers).to.deep.equal(["pending-full", "stopping", "stopping"]);
   });
 
-  it("give up a tail that waits when whoever asked is gone", () => {
+  it("cancel a waiting tail when its caller is gone", () => {
     const bench = new Bench();
     const told: (string | undefined)[] = [];
     const request = { from: 3, entriesMax: 9, bytesMax: 999, wait: 50, linearizable: false };

@@ -33,11 +33,11 @@ function trio(): { cluster: Cluster; nodes: Map<NodeId, Node>; run(seconds: numb
   return { cluster, nodes, run: (seconds) => world.scheduler.run(world.scheduler.now + seconds * second) };
 }
 
-describe("a node that starts again", () => {
-  it("has applied what its directory knows to be committed before it hears of anybody", () => {
+describe("a node that restarts", () => {
+  it("applies what its directory records as committed before it hears from any peer", () => {
     const { cluster, nodes, run } = trio();
     run(5);
-    // Each start of all brings another leader, and its no-op.
+    // Each full restart elects a new leader, which appends its no-op.
     for (let n = 0; n < 4; n++) {
       for (const node of cluster.nodes) cluster.crash(node, "kill");
       for (const node of cluster.nodes) cluster.start(node);

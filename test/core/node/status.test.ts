@@ -27,7 +27,7 @@ describe("status of a group", () => {
     return { readOnly: status.readOnly, intake: status.intake, standing: status.standing };
   };
 
-  it("calls a node read-only where an operator wants it so, and neither on a full disk nor on a failed one", () => {
+  it("reports a node as read-only if an operator set it, but not for a full or failed disk", () => {
     expect(told("open")).to.include({ readOnly: false, intake: "open" });
     expect(told("read-only")).to.include({ readOnly: true, intake: "read-only" });
     expect(told("full")).to.include({ readOnly: false, intake: "full" });
@@ -35,7 +35,7 @@ describe("status of a group", () => {
     expect(told(undefined)).to.include({ readOnly: false, intake: "open" });
   });
 
-  it("says of a node that was removed, or may have been while it was away, what can be done", () => {
+  it("suggests what to do about a node that was removed, or may have been while it was down", () => {
     const reasonOf = (members: readonly string[], outdated: boolean, leader = ""): string => {
       const view = { leader, members: members.map((node) => ({ node })) } as unknown as StatusParts["view"];
       const parts = {

@@ -7,8 +7,8 @@ import { SimRun } from "#sim/run";
 import type { SimNode } from "#sim/scenario";
 import { calm, second } from "../../sim/support/calm.ts";
 
-describe("a node that is asked to stop again while it hands leadership over", () => {
-  it("tells both when it has ended, and neither before", () => {
+describe("a node that is asked to stop again during its leadership transfer", () => {
+  it("notifies both callers when it has stopped, and neither earlier", () => {
     const nodes = new Map<NodeId, SimNode>();
     let leader: NodeId | undefined;
     const run = new SimRun(calm, 3, {
@@ -40,7 +40,7 @@ describe("a node that is asked to stop again while it hands leadership over", ()
 
 describe("a node that is asked to stop while it starts", () => {
   for (const after of [0, 20, 200, 1_000]) {
-    it(`does not start, and has ended only then: after ${after} us`, () => {
+    it(`fails its start, and only then reports that it has stopped: after ${after} us`, () => {
       const heard: string[] = [];
       let lives = 0;
       const run = new SimRun(calm, 3, {
@@ -65,7 +65,7 @@ describe("a node that is asked to stop while it starts", () => {
     });
   }
 
-  it("and does not start any more once it was stopped", () => {
+  it("cannot be started once it was stopped", () => {
     const heard: string[] = [];
     const run = new SimRun(calm, 3, {
       createNode: (spec, ports) => {

@@ -16,10 +16,10 @@ import { World } from "#sim/world/world";
 const second = 1_000_000;
 export const group = groupId("g0");
 
-/** Keeps the last command for each key, its first byte. */
+/** Keeps the last command for each key, which is the command's first byte. */
 export class Registers implements Application {
   private readonly registers = new SnapshotMap<Uint8Array>();
-  /** Since the program began. */
+  /** Commands applied since the program started. */
   applied = 0;
 
   apply({ body }: Command): Uint8Array {
@@ -42,7 +42,7 @@ export class Registers implements Application {
   }
 }
 
-/** A simulated group whose nodes keep `keeping` of its log, and a program on it. */
+/** A simulated group with the retention policy `keeping`, and a program on it. */
 export class TrimmedGroup {
   readonly cluster: Cluster;
   readonly world: World;
@@ -90,7 +90,7 @@ export class TrimmedGroup {
     return this.nodes.get(node)?.registers as Registers;
   }
 
-  /** Appends so many commands of about 1 KiB each, a few at a time. @returns how many were acknowledged. */
+  /** Appends `count` commands of about 1 KiB each, a few at a time. @returns how many were acknowledged. */
   append(count: number): number {
     let acked = 0;
     for (let n = 0; n < count; n++) {

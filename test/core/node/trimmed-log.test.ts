@@ -15,7 +15,7 @@ function faultAt(group: Group, index: number): string {
 }
 
 describe("a group that keeps only the latest part of its log", () => {
-  it("lets whole segments go behind a snapshot, and its nodes start again from that", () => {
+  it("deletes whole segments that a snapshot covers, and its nodes restart from that snapshot", () => {
     const trimmed = new TrimmedGroup(4, 3, () => keeping);
     const { nodes } = trimmed.cluster;
     const first = nodes[0] as (typeof nodes)[0];
@@ -40,7 +40,7 @@ describe("a group that keeps only the latest part of its log", () => {
     expect(trimmed.registersOf(first).state).to.not.deep.equal(state);
   });
 
-  it("brings a node that was away until the log began behind its own, and one that lost all, to where it is", () => {
+  it("catches up a node whose log ends before the group's log starts, and one that lost everything", () => {
     const trimmed = new TrimmedGroup(7, 3, () => keeping);
     const { cluster } = trimmed;
     const [one, other, away] = cluster.nodes;
@@ -82,7 +82,7 @@ describe("a group that keeps only the latest part of its log", () => {
       expect(faultAt(trimmed.groupOf(node), first - 1)).to.equal("index-below-start");
     }
     expect(trim(first)).to.equal(first);
-    // The log goes on in the files of what went.
+    // The log continues in the recycled files.
     trimmed.append(80);
     for (const node of cluster.nodes) expect(trimmed.filesOf(node)).to.not.include("segment-0000000000");
   });
@@ -108,16 +108,16 @@ describe("a group that keeps only the latest part of its log", () => {
     send(1_000, 1, 0);
     const [first] = answers.splice(0) as [number];
     send(1_000, 5, 0);
-    // The entries that moved the start and asked for the snapshot, once.
+    // The entries that moved the start and requested the snapshot were appended once.
     expect(answers).to.deep.equal(Array(5).fill(first + 2));
   });
 
-  it("is trimmed on a full disk too, as long as the reserve has room for the snapshot", () => {
+  it("is trimmed even on a full disk, as long as the reserve has space for the snapshot", () => {
     const trimmed = new TrimmedGroup(9, 3, () => undefined);
     const { cluster } = trimmed;
     const trim = (): number | string | undefined => {
       let told: number | string | undefined = "not-leader";
-      // A leader without room hands over to one that has some.
+      // A leader without disk space transfers leadership to a node that has some.
       for (let tries = 0; tries < 3 && told === "not-leader"; tries++) {
         told = undefined;
         const leader = cluster.nodes.find((node) => trimmed.groupOf(node).leader === node);
@@ -138,11 +138,11 @@ describe("a group that keeps only the latest part of its log", () => {
     expect(trim()).to.be.above(300);
     trimmed.run(5);
     expect(trimmed.append(20), "there is room again").to.equal(20);
-    // Whatever the reserve gives back, others take.
+    // Other users of the disk take whatever space the reserve releases.
     fill(-10_000_000);
     trimmed.run(10);
     expect(trim()).to.equal("disk-full");
-    // Files that gave some of their room back are whole.
+    // Files that released some of their space are intact.
     for (const node of cluster.nodes) cluster.crash(node, "power");
     for (const node of cluster.nodes) cluster.start(node);
     trimmed.run(5);
@@ -158,7 +158,7 @@ describe("a group that keeps only the latest part of its log", () => {
     ]);
   });
 
-  it("keeps everything until every member has said that it reads such a log", () => {
+  it("keeps everything until every member has reported that it supports trimmed logs", () => {
     let configured = false;
     const trimmed = new TrimmedGroup(5, 3, () => (configured ? keeping : undefined));
     configured = true;

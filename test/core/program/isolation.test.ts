@@ -84,7 +84,7 @@ describe("the state of a program", () => {
     ]);
   });
 
-  it("loses what a refused command has set", () => {
+  it("discards what a refused command has set", () => {
     const bank = bankOf("a");
     bank.run(() => {
       bank.accounts.set("a", { ...bank.account("a"), balance: -400 });

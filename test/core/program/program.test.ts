@@ -8,7 +8,7 @@ type Command =
   | { readonly drop: string }
   | { readonly list: true };
 
-/** Keeps lists under keys. What it is to list comes in the order of the keys. */
+/** Keeps lists under keys, and lists them in key order. */
 class Lists extends Program<Command, unknown> {
   readonly lists = this.map<readonly string[]>("lists");
   readonly lengths = this.map<number>("lengths");
@@ -64,7 +64,7 @@ describe("a program with JSON commands", () => {
     { maxLength: 40 },
   );
 
-  it("goes on from a snapshot as the one that wrote it, in order of its keys too", () => {
+  it("resumes from a snapshot exactly like the program that wrote it, including its key order", () => {
     fc.assert(
       fc.property(commands, commands, commands, (before, meanwhile, after) => {
         const first = new Lists();
@@ -72,7 +72,7 @@ describe("a program with JSON commands", () => {
         const expected = stateOf(first);
         const written = first.snapshot();
         const chunks: Uint8Array[] = [];
-        // Commands go on while it is written.
+        // Commands continue while the snapshot is written.
         new Log().given(first, meanwhile);
         for (let next = written.next(); next.done !== true; next = written.next()) chunks.push(next.value);
         const second = new Lists();
@@ -85,7 +85,7 @@ describe("a program with JSON commands", () => {
     );
   });
 
-  it("is as it was when it refuses a command", () => {
+  it("is unchanged when it refuses a command", () => {
     fc.assert(
       fc.property(commands, (some) => {
         const lists = new Lists();
@@ -99,7 +99,7 @@ describe("a program with JSON commands", () => {
     );
   });
 
-  it("refuses what is no command, whatever bytes come", () => {
+  it("refuses bytes that are not a command", () => {
     const log = new Log();
     const lists = new Lists();
     expect(log.one(lists, Uint8Array.of(0xff, 0x00))).to.match(/^refused: /);
@@ -107,7 +107,7 @@ describe("a program with JSON commands", () => {
     expect(log.one(lists, new Uint8Array(0))).to.match(/^refused: /);
   });
 
-  it("takes a value that is larger than a chunk of a snapshot", () => {
+  it("supports a value that is larger than a snapshot chunk", () => {
     const lists = new Lists();
     const long = "ä".repeat(400_000);
     lists.restore([new TextEncoder().encode(`${JSON.stringify(["lists", "a", 0, [long]])}\n`)]);
@@ -116,7 +116,7 @@ describe("a program with JSON commands", () => {
     expect(copy.lists.get("a")?.[0] === long).to.equal(true);
   });
 
-  it("changes its state in `execute` only, and at once", () => {
+  it("changes its state only in `execute`, and synchronously", () => {
     const lists = new Lists();
     expect(() => lists.lists.set("a", [])).to.throw(TypeError, "which only execute may change");
     class Late extends Lists {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { Machine, node, raftConfig } from "../../support/raft-machine.ts";
 
 describe("a group of one", () => {
-  it("wakes a leader that is alone for no heartbeats", () => {
+  it("does not wake its leader for heartbeats", () => {
     const m = new Machine({ voters: 1 });
     m.becomeReadyLeader();
     const until = m.now + 3_000_000;

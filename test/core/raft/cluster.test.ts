@@ -4,13 +4,13 @@ import type { Effect } from "#core/raft/event";
 import type { Member } from "../../support/raft-network.ts";
 import { RaftNetwork } from "../../support/raft-network.ts";
 
-/** A group under chance: every number of `script` decides one thing that happens next. */
+/** A group under random faults. Each number of `script` decides the next action. */
 class Chaos {
   readonly network: RaftNetwork;
   private readonly cut = new Set<string>();
   private proposals = 0;
   private requests = 0;
-  /** What was committed anywhere when a read was asked for. */
+  /** The highest commit index on any node when each read was requested. */
   private readonly reads = new Map<number, number>();
   answeredReads = 0;
   crashes = 0;
@@ -125,7 +125,7 @@ class Chaos {
       throw new Error(`a read at ${answer.index} misses entry ${before}, committed before it`);
   }
 
-  /** The faults stop: the group must recover by itself. */
+  /** Stops the faults. The group must recover automatically. */
   heal(): Member {
     const { network } = this;
     this.cut.clear();
@@ -143,7 +143,7 @@ const scripts = fc.record({
   script: fc.array(fc.tuple(fc.nat(99), fc.nat(1 << 20)), { minLength: 200, maxLength: 1_200, size: "max" }),
 });
 
-describe("a Raft group under loss, doubling, reordering, partitions and crashes", () => {
+describe("a Raft group under loss, duplication, reordering, partitions and crashes", () => {
   it("keeps every property of figure 3, answers only linearizable reads, and recovers once the faults stop @slow", () => {
     let crashes = 0;
     let reads = 0;
@@ -168,7 +168,7 @@ describe("a Raft group under loss, doubling, reordering, partitions and crashes"
       committed += network.committed.length;
     });
     fc.assert(property, { numRuns: 300 });
-    // The runs were worth something.
+    // Check that the runs were not vacuous.
     expect(crashes).to.be.greaterThan(60);
     expect(reads).to.be.greaterThan(60);
     expect(committed).to.be.greaterThan(1_000);

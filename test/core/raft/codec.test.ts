@@ -20,7 +20,7 @@ function decode(frame: Uint8Array): Message {
   return message;
 }
 
-/** Entries without where their bytes lie. */
+/** A message whose entries omit the location of their bytes. */
 function plain(message: Message): unknown {
   if (message.type !== "append-entries") return message;
   const entries = message.entries.map(({ block, offset, size, ...rest }) => ({
@@ -109,7 +109,7 @@ const appends: fc.Arbitrary<AppendEntries> = fc
   });
 
 describe("Raft's codec", () => {
-  it("gives every message back as it was", () => {
+  it("round-trips every message", () => {
     fc.assert(
       fc.property(fc.oneof(fixed, appends), (message) => {
         expect(plain(decode(encode(message)))).to.deep.equal(plain(message));
@@ -118,7 +118,7 @@ describe("Raft's codec", () => {
     );
   });
 
-  it("leaves what follows the message to the caller", () => {
+  it("leaves the bytes after the message to the caller", () => {
     const reader = new ByteReader(Uint8Array.from([...encode({ type: "timeout-now", term: 3 }), 7, 8]));
     expect(decodeMessage(reader)).to.deep.equal({ type: "timeout-now", term: 3 });
     expect(reader.remaining).to.equal(2);
@@ -137,7 +137,7 @@ describe("Raft's codec", () => {
     expect(plain(message)).to.deep.equal(plain(appendFrom(1, log, 0, -1, 2)));
   });
 
-  it("refuses every truncated frame as malformed", () => {
+  it("rejects every truncated frame as malformed", () => {
     fc.assert(
       fc.property(fc.oneof(fixed, appends), fc.nat(), (message, at) => {
         const frame = encode(message);
@@ -149,7 +149,7 @@ describe("Raft's codec", () => {
     );
   });
 
-  it("answers random bytes with a typed error or a message, never with anything else", () => {
+  it("decodes random bytes to a message or fails with a typed error", () => {
     const bytes = fc.uint8Array({ maxLength: 200 });
     const kinds = fc.tuple(fc.nat(13), bytes).map(([kind, rest]) => Uint8Array.from([kind, ...rest]));
     fc.assert(
@@ -165,7 +165,7 @@ describe("Raft's codec", () => {
     );
   });
 
-  it("finds a flipped bit in any record, and in what the records chain from", () => {
+  it("detects a flipped bit in any record, and in the fields that the records chain from", () => {
     const message = appendFrom(5, makeLog([1, 1, 2, 3]), 0);
     const frame = encode(message);
     const records = message.entries.reduce((sum, entry) => sum + entry.size, 0);
@@ -179,7 +179,7 @@ describe("Raft's codec", () => {
           .with.property("code", "malformed-frame");
       }),
     );
-    // prevIndex, prevTerm may be larger than they are; chainCrc and position are bound to the records.
+    // The records do not follow from a wrong chainCrc, or from a prevIndex or prevTerm that is too large.
     for (const wrong of [
       { ...message, prevChainCrc: message.prevChainCrc ^ 1 },
       { ...message, prevIndex: 1 },
@@ -189,19 +189,19 @@ describe("Raft's codec", () => {
     }
   });
 
-  it("refuses entries of a later term than their leader's", () => {
+  it("rejects entries with a later term than their leader's", () => {
     expect(() => decode(encode(appendFrom(2, makeLog([1, 3]), -1)))).to.throw(LogError, /later term/);
     expect(() => decode(encode(appendFrom(2, makeLog([3]), 0)))).to.throw(LogError, /later term/);
   });
 
-  it("refuses a chain before the first entry", () => {
+  it("rejects a chain before the first entry", () => {
     const first = appendFrom(2, makeLog([1]), -1, -1, 0);
     for (const change of [{ prevTerm: 1 }, { prevChainCrc: 1 }, { prevPos: 1 }]) {
       expect(() => decode(encode({ ...first, ...change }))).to.throw(LogError, /prevIndex is -1/);
     }
   });
 
-  it("refuses a count that the bytes cannot hold before it allocates, and bytes that no entry claims", () => {
+  it("rejects an impossible count before it allocates, and bytes that belong to no entry", () => {
     const frame = encode(appendFrom(1, makeLog([1, 1]), -1));
     const countAt = 1 + 8 + 8 + 8 + 4 + 8 + 8;
     const many = frame.slice();

@@ -14,7 +14,10 @@ import {
   termRuns,
 } from "../../support/raft-machine.ts";
 
-/** The runs that recovery tells when the records from `first` to `last` are lost: of the last one the term is known. */
+/**
+ * The term runs that recovery reports when the records from `first` to `last` are lost. The last one's term
+ * is known.
+ */
 function runsAround(log: readonly Entry[], first: number, last: number): TermRun[] {
   const known = termRuns(log.slice(0, first));
   const term = log[first - 1]?.term ?? 0;
@@ -40,7 +43,7 @@ const rising = (from: number, steps: readonly number[]): number[] => {
 const steps = (minLength: number): fc.Arbitrary<number[]> =>
   fc.array(fc.constantFrom(0, 0, 1, 2), { minLength, maxLength: 8 });
 
-/** Two logs with a common beginning; behind it they share no term, so no entry. */
+/** Two logs with a common prefix. After it they share no term, and so no entry. */
 const cases = fc
   .record({
     common: steps(1),
@@ -60,7 +63,7 @@ const cases = fc
     const end = endOfLog(beginning);
     const follower = [...beginning, ...makeLog(rising(from + 2, own), "own", end)];
     const earlier = [...beginning, ...makeLog(rising(from + 1, leader), "leader", end)];
-    // It leads since it appended the no-op of its term, behind every other one.
+    // The leader's log ends with the no-op of its term, which is later than every other term.
     const term = Math.max(endOfLog(follower).term, endOfLog(earlier).term) + 1;
     const leaders = [...earlier, ...makeLog([term], "no-op", endOfLog(earlier))];
     const [first, last] = [a % follower.length, b % follower.length].sort((x, y) => x - y) as [
@@ -70,8 +73,8 @@ const cases = fc
     return { follower, leaders, common: beginning.length, first, last, each: each + 1, mendings };
   });
 
-describe("a follower whose log has a hole", () => {
-  it("never cuts an entry that its leader holds, and vouches for nothing behind the hole @slow", () => {
+describe("a follower whose log has a corrupt range", () => {
+  it("never truncates an entry that its leader holds, and acknowledges nothing after the range @slow", () => {
     fc.assert(
       fc.property(cases, ({ follower, leaders, common, first: front, last, each, mendings }) => {
         let first = front;
@@ -88,7 +91,7 @@ describe("a follower whose log has a hole", () => {
         raft.step({ type: "start", now: 1 }, []);
         let prev = leaders.length - 2;
         let damagedTo = last;
-        /** What the node's log is, where the damage hides it too. */
+        /** The node's true log, including the entries that the corruption hides. */
         let own = follower.slice();
         const alike = (): number => {
           let count = 0;
@@ -97,7 +100,8 @@ describe("a follower whose log has a hole", () => {
         };
         for (let turn = 0; ; turn++) {
           expect(turn, "the leader finds where the logs agree").to.be.lessThan(100);
-          // A peer has copies of what is left of the damage, or of its front: whatever is the node's log there.
+          // A peer has copies of the remaining corrupt range, or of its prefix. They are the node's true
+          // entries.
           for (const { count } of mendings.filter((mending) => mending.turn === turn && first <= damagedTo)) {
             const records = own.slice(first, Math.min(first + count, damagedTo + 1));
             raft.step({ type: "learned", now: 2, records }, []);
@@ -115,7 +119,7 @@ describe("a follower whose log has a hole", () => {
             const through = first < effect.from && effect.from <= damagedTo;
             if (!through) expect(alike(), "nothing but the leader's is left").to.be.at.least(effect.from);
             if (through) expect(alike(), "what is before the damage is the leader's").to.be.at.least(first);
-            // What is left of the damage is filled with what chains into the leader's entry there.
+            // The rest of the corrupt range is filled with records that chain into the leader's entry there.
             own = through ? leaders.slice(0, effect.from) : own.slice(0, effect.from);
             damagedTo = Math.min(damagedTo, effect.from - 1);
           }
@@ -130,7 +134,8 @@ describe("a follower whose log has a hole", () => {
           if (answer.accepted) {
             expect(answer.matchIndex, "only what the leader holds is vouched for").to.be.lessThan(alike());
             if (first <= damagedTo) expect(answer.matchIndex).to.be.lessThan(first);
-            // The leader goes on behind what was looked at: what conflicts may lie far behind the hole.
+            // The leader continues after the entries that were checked, because the conflict may lie far
+            // after the range.
             prev += message.entries.length;
             expect(Math.max(answer.matchIndex, answer.seenIndex)).to.be.at.least(prev);
             if (prev === leaders.length - 1) break;
@@ -145,7 +150,7 @@ describe("a follower whose log has a hole", () => {
     );
   });
 
-  /** A node of term 9, started, that knows only bounds for the terms of entries 2 and 3. */
+  /** A started node in term 9 that knows only bounds for the terms of entries 2 and 3. */
   const guessing = (log: ReturnType<typeof makeLog>): Raft => {
     const raft = new Raft(
       raftConfig(node(0), nodes(3)),
@@ -158,7 +163,7 @@ describe("a follower whose log has a hole", () => {
     return raft;
   };
 
-  it("takes a term within the bounds for its own, and no other", () => {
+  it("accepts a term within the bounds as a match, and no other", () => {
     const log = makeLog([2, 2, 4, 6, 6, 8]);
     const raft = guessing(log);
     const accepts = (prevIndex: number, prevTerm: number): boolean | undefined => {
@@ -181,7 +186,7 @@ describe("a follower whose log has a hole", () => {
     expect(taken()).to.deep.equal([[2], [2, 3, 4, 6], [2, 3, 4, 6], [6], [8]]);
   });
 
-  it("vouches for what it took within the bounds only once an entry behind them is the leader's too", () => {
+  it("acknowledges entries that matched within the bounds only once a later entry also matches the leader's", () => {
     const log = makeLog([2, 2, 4, 6, 6, 8]);
     const raft = guessing(log);
     const matchAfter = (to: number): number | undefined => {
@@ -191,7 +196,8 @@ describe("a follower whose log has a hole", () => {
       const [answer] = out.flatMap((effect) => (effect.type === "send" ? [effect.message] : []));
       return answer?.type === "append-entries-result" ? answer.matchIndex : undefined;
     };
-    // The leader may hold others of terms 2 to 6 at 2 and 3; the one at 4 is known to be of term 6.
+    // The leader may hold other entries of terms 2 to 6 at indexes 2 and 3. The one at 4 is known to have
+    // term 6.
     expect([1, 2, 3].map((to) => [matchAfter(to), raft.view.commitIndex])).to.deep.equal([
       [1, 1],
       [1, 1],

@@ -3,7 +3,7 @@ import type { Entry } from "#core/base/entry";
 import { Machine, node } from "../../support/raft-machine.ts";
 
 describe("a follower that is far behind", () => {
-  it("is sent in several messages what the leader read at once", () => {
+  it("receives the result of one disk read by the leader in several messages", () => {
     const config = { messageEntriesMax: 2, messageBytesMax: 1_000, loadBytesMax: 4_000 };
     const m = new Machine({ term: 1, log: [1, 1, 1, 1, 1, 1], config });
     m.becomeLeader();

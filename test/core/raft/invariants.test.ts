@@ -125,7 +125,7 @@ describe("Raft's invariants", () => {
     });
   }
 
-  it("asserts what single rules build on", () => {
+  it("asserts the preconditions of individual rules", () => {
     expect(() => assertOneLeader(leading())).to.throw(/at most one leader/);
     expect(() => assertDoesNotLead(leading())).to.throw(/never truncates its own log/);
     expect(() => assertKeepsCommitted(3, 4)).to.throw(/never truncated/);

@@ -9,7 +9,7 @@ function recovered(entries: readonly Entry[]): RaftLog {
   return new RaftLog(endOfLog(entries), termRuns(entries));
 }
 
-/** Steps of a log's life: append some entries of a term, cut, sync, evict. */
+/** Operations on a log: append some entries of a term, truncate, sync, evict. */
 const lives = fc.array(
   fc.oneof(
     fc.record({
@@ -54,7 +54,7 @@ class Model {
       this.durable = Math.max(this.durable, index);
     } else {
       this.log.evict(this.durable, act.bytes, act.entries);
-      // Whatever is over the limits is not durable yet.
+      // Entries beyond the limits must not be durable yet.
       const over =
         this.log.windowBytes > act.bytes || this.log.lastIndex - this.log.windowFirst + 1 > act.entries;
       expect(!over || this.log.windowFirst > this.durable).to.equal(true);
@@ -92,7 +92,7 @@ class Model {
 }
 
 describe("Raft's log", () => {
-  it("answers as a plain list of entries would, through appends, cuts, syncs and evictions", () => {
+  it("behaves like a plain list of entries through appends, truncations, syncs and evictions", () => {
     const start = fc
       .array(fc.integer({ min: 1, max: 3 }), { maxLength: 10 })
       .map((list) => list.sort((a, b) => a - b));
@@ -123,7 +123,7 @@ describe("Raft's log", () => {
     );
   });
 
-  it("slices by bytes and by number, but never less than one entry", () => {
+  it("slices by bytes and by count, but never less than one entry", () => {
     const log = new RaftLog(emptyLogEnd, []);
     const entries = makeLog([1, 1, 1, 1]);
     log.append(entries);
@@ -135,7 +135,7 @@ describe("Raft's log", () => {
     expect(log.slice(4, size, 9)).to.deep.equal([]);
   });
 
-  it("gives evicted slots back, so a long life costs no more than the window", () => {
+  it("frees evicted slots, so a long run uses no more memory than the window", () => {
     const log = new RaftLog(emptyLogEnd, []);
     for (let i = 0; i < 5_000; i++) {
       log.append(
@@ -155,7 +155,7 @@ describe("Raft's log", () => {
     expect(kept.filter((slot) => slot !== undefined)).to.have.length(10);
   });
 
-  it("asserts that entries continue it, that the disk reports none it lacks, and that recovery was told its terms", () => {
+  it("asserts that entries continue it, that the disk reports none it lacks, and that recovery supplied its terms", () => {
     const log = recovered(makeLog([1, 2]));
     expect(() => log.append(makeLog([1]))).to.throw(/without a gap/);
     expect(() => log.append(makeLog([1], "", { ...endOfLog(makeLog([1, 2])), term: 1 }))).to.throw(

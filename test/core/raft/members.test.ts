@@ -10,7 +10,7 @@ import { content, endOfLog, Machine, node, nodes } from "../../support/raft-mach
 const own = "0000000000000000";
 const directoryOf = (number: number, life = 0): string => `${life}${number}`.padStart(16, "a");
 
-/** n0 and others, each with the vote of its first directory but for those in `learning`. */
+/** n0 and others. Each votes with its first directory, except the learners in `learning`. */
 function list(count: number, learning: readonly number[] = []): Member[] {
   return nodes(count).map((name, i) => ({
     node: name,
@@ -19,7 +19,7 @@ function list(count: number, learning: readonly number[] = []): Member[] {
   }));
 }
 
-/** A machine whose log names `members` at index 0, and whose peers have introduced themselves. */
+/** A machine whose log lists `members` at index 0, and whose peers have identified themselves. */
 function machine(members: readonly Member[]): Machine {
   const start = { directory: own, members: [{ index: 0, members }] };
   const m = new Machine({ term: 1, log: [1], start });
@@ -66,7 +66,7 @@ describe("members in the log", () => {
     expect(m.raft.view.members).to.deep.equal(list(4, [3]));
   });
 
-  it("need a majority of the voters before them and one of those after", () => {
+  it("need a majority of the old voters and a majority of the new ones", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 6 }),
@@ -95,7 +95,7 @@ describe("members in the log", () => {
     );
   });
 
-  it("are refused before the leader has committed an entry of its term, before the last ones are committed, and by two votes at once", () => {
+  it("cannot change before the leader commits an entry of its term, before the last change commits, or by two votes together", () => {
     const young = machine(list(3));
     young.becomeLeader();
     expect(propose(young, list(3, [2]))).to.equal(false);
@@ -110,7 +110,7 @@ describe("members in the log", () => {
     expect(propose(m, list(4))).to.equal(true);
   });
 
-  it("of the configuration count no other directories once a snapshot took the place of the log", () => {
+  it("from the configuration still count no other directories after a snapshot replaced the log", () => {
     const m = new Machine({ term: 1, log: [1], start: { directory: own } });
     for (const peer of [1, 2]) m.step({ type: "peer-counts", now: m.now, peer: node(peer), counts: false });
     m.step({ type: "restored", now: m.now, end: { ...endOfLog(m.log), index: 7, term: 1 } });
@@ -120,7 +120,7 @@ describe("members in the log", () => {
     expect([1, 2].map((peer) => m.raft.view.counts(node(peer)))).to.deep.equal([true, false]);
   });
 
-  it("count by directory: neither a vote nor an acknowledgement of another one, nor what that said before", () => {
+  it("count by directory: another directory's votes and acknowledgements are ignored, including earlier ones", () => {
     const m = machine(list(3));
     greet(m, 1, directoryOf(1, 1));
     greet(m, 2, directoryOf(2, 1));
@@ -132,14 +132,14 @@ describe("members in the log", () => {
     m.synced();
     accept(m, 1, m.raft.view.lastIndex);
     expect(m.raft.view.commitIndex).to.equal(-1);
-    // The voter is back, and what the other one vouched for is not its own.
+    // The voter is back. The other directory's acknowledgements do not count for it.
     greet(m, 1);
     expect(m.raft.view.commitIndex).to.equal(-1);
     accept(m, 1, m.raft.view.lastIndex);
     expect(m.raft.view.commitIndex).to.equal(m.raft.view.lastIndex);
   });
 
-  it("confirm a read by directories that have a vote: neither by another one, nor by what that said before", () => {
+  it("confirm a read only by voting directories: another directory's responses are ignored, including earlier ones", () => {
     const m = leader(list(5));
     // The disk of n1 came back empty.
     greet(m, 1, directoryOf(1, 1));
@@ -151,12 +151,12 @@ describe("members in the log", () => {
       return m.effects("read-ready").length > 0;
     };
     expect([2, 1].map(confirmedBy)).to.deep.equal([false, false]);
-    // The former one is back, and has confirmed nothing itself.
+    // The former directory is back, and has confirmed nothing itself.
     greet(m, 1);
     expect([2, 1].map(confirmedBy)).to.deep.equal([false, true]);
   });
 
-  it("are obeyed before they are committed, and no more once they are cut", () => {
+  it("take effect before they are committed, and are reverted when they are truncated", () => {
     const m = machine(list(3));
     const end = endOfLog(m.log);
     const noOp = { ...content(""), kind: "no-op" } as const;
@@ -174,7 +174,7 @@ describe("members in the log", () => {
     expect(m.raft.view.listed).to.equal(true);
   });
 
-  it("leave no read without an answer when the leader is the only voter that is left", () => {
+  it("leave no read unanswered when the leader is the only remaining voter", () => {
     const m = leader(list(2));
     m.step({ type: "read", now: m.now, request: 1 });
     expect(m.effects("read-ready")).to.have.length(0);
@@ -183,7 +183,7 @@ describe("members in the log", () => {
     expect(m.effects("read-ready").map(({ request }) => request)).to.deep.equal([1]);
   });
 
-  it("never take the vote of the leader that proposes them", () => {
+  it("never revoke the vote of the leader that proposes them", () => {
     expect(propose(leader(list(3)), list(3, [0]))).to.equal(false);
   });
 });

@@ -16,7 +16,7 @@ function machine(intake: Intake, options: ConstructorParameters<typeof Machine>[
   return m;
 }
 
-/** Lets the election timer run out. */
+/** Lets the election timer expire. */
 function timeOut(m: Machine): void {
   m.now = Math.max(m.now, m.raft.deadline());
   m.tick();
@@ -30,7 +30,7 @@ function answerHeartbeat(m: Machine, from: number, intake?: "read-only" | "full"
 
 describe("a read-only node", () => {
   for (const intake of ["read-only", "full"] as const) {
-    it(`asks for pre-votes and says that it would rather not lead (${intake})`, () => {
+    it(`requests pre-votes with low priority (${intake})`, () => {
       const m = machine(intake, { term: 3, log: [1, 3] });
       timeOut(m);
       const asked = m.sent("pre-vote");
@@ -42,7 +42,7 @@ describe("a read-only node", () => {
     });
   }
 
-  it("waits a whole election timeout for an objection when not all have answered", () => {
+  it("waits a full election timeout for a veto when not all voters have responded", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     timeOut(m);
     m.receive(1, { type: "pre-vote-result", term: 4, granted: true });
@@ -51,7 +51,7 @@ describe("a read-only node", () => {
     expect(m.raft.view.role).to.equal("candidate");
   });
 
-  it("campaigns at once when all have answered, or when it is the only voter", () => {
+  it("campaigns immediately when all voters have responded, or when it is the only voter", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     timeOut(m);
     m.receive(1, { type: "pre-vote-result", term: 4, granted: true });
@@ -64,7 +64,7 @@ describe("a read-only node", () => {
     expect(alone.raft.view.role).to.equal("leader");
   });
 
-  it("gives way to an objection, and passes an objector over that does not come to lead", () => {
+  it("defers to a veto, but overrides a vetoing node that does not become leader", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     for (let n = 0; n < 4; n++) {
       timeOut(m);
@@ -78,7 +78,7 @@ describe("a read-only node", () => {
     expect(m.raft.view.role).to.equal("candidate");
   });
 
-  it("begins to count objections anew once it has heard a leader", () => {
+  it("resets its count of vetoes once it hears from a leader", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     for (let n = 0; n < 4; n++) {
       timeOut(m);
@@ -98,7 +98,7 @@ describe("a read-only node", () => {
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true });
   });
 
-  it("is not told to campaign by a transfer", () => {
+  it("does not campaign in response to a transfer", () => {
     const m = machine("read-only", { term: 3, log: [1, 3] });
     m.receive(1, heartbeatOf(3));
     m.receive(1, { type: "timeout-now", term: 3 });
@@ -109,7 +109,7 @@ describe("a read-only node", () => {
 describe("a writable voter, asked by a read-only one", () => {
   const asked = { type: "pre-vote", term: 4, lastIndex: 1, lastTerm: 3, lowPriority: true } as const;
 
-  it("objects when its own log is as complete, and campaigns soon", () => {
+  it("vetoes when its own log is as complete, and campaigns soon", () => {
     for (const log of [
       [1, 3],
       [1, 3, 3],
@@ -130,7 +130,7 @@ describe("a writable voter, asked by a read-only one", () => {
     }
   });
 
-  it("does not object while it hears a leader, nor when it may not vote itself", () => {
+  it("does not veto while it hears from a leader, or when it may not vote itself", () => {
     const hearing = new Machine({ term: 3, log: [1, 3] });
     hearing.receive(2, heartbeatOf(3));
     hearing.receive(1, asked);
@@ -142,7 +142,7 @@ describe("a writable voter, asked by a read-only one", () => {
   });
 });
 
-describe("a leader that takes no entries", () => {
+describe("a leader that accepts no entries", () => {
   function leader(): Machine {
     const m = new Machine();
     m.becomeReadyLeader();
@@ -151,7 +151,7 @@ describe("a leader that takes no entries", () => {
 
   const refusals = { "read-only": "read-only", full: "disk-full" } as const;
   for (const intake of ["read-only", "full"] as const) {
-    it(`refuses appends by the reason, and hands over to the follower that holds most (${intake})`, () => {
+    it(`rejects appends with the reason, and transfers leadership to the most up-to-date follower (${intake})`, () => {
       const m = leader();
       m.propose("a");
       m.synced();
@@ -169,7 +169,7 @@ describe("a leader that takes no entries", () => {
     });
   }
 
-  it("hands over only once its no-op is committed", () => {
+  it("transfers leadership only once its no-op is committed", () => {
     const m = new Machine();
     m.becomeLeader();
     m.step({ type: "intake", now: m.now, intake: "read-only" });
@@ -180,7 +180,7 @@ describe("a leader that takes no entries", () => {
     expect(m.sent("timeout-now")).to.have.length(1);
   });
 
-  it("goes on leading for readers while nobody is writable, and hands over as soon as somebody is", () => {
+  it("keeps leading for readers while no node is writable, and transfers leadership as soon as one is", () => {
     const m = leader();
     answerHeartbeat(m, 1, "read-only");
     answerHeartbeat(m, 2, "full");
@@ -191,7 +191,7 @@ describe("a leader that takes no entries", () => {
     expect(m.raft.view.transferee).to.equal(node(2));
   });
 
-  it("does not hand over to a follower that was silent for an election timeout", () => {
+  it("does not transfer leadership to a follower that was silent for an election timeout", () => {
     const m = leader();
     m.now += electionMax;
     m.accept(2, 0);
@@ -199,7 +199,7 @@ describe("a leader that takes no entries", () => {
     expect(m.raft.view.transferee).to.equal(node(2));
   });
 
-  it("refuses a transfer to a node that takes nothing, by that node's reason", () => {
+  it("rejects a transfer to a node that accepts no entries, with that node's reason", () => {
     const m = leader();
     for (const [intake, code] of Object.entries(refusals)) {
       answerHeartbeat(m, 1, intake as "read-only" | "full");
@@ -210,7 +210,7 @@ describe("a leader that takes no entries", () => {
 });
 
 describe("a writable leader", () => {
-  it("refuses appends when a majority's disks are full, and takes them again when one has room", () => {
+  it("rejects appends when a majority's disks are full, and accepts them again when one has space", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     answerHeartbeat(m, 1, "full");
@@ -221,7 +221,7 @@ describe("a writable leader", () => {
     expect(m.effects("proposed", m.propose("c"))).to.have.length(1);
   });
 
-  it("counts on no silent follower beside one whose disk is full", () => {
+  it("does not rely on a silent follower when the other's disk is full", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.now += electionMax;
@@ -233,7 +233,7 @@ describe("a writable leader", () => {
     expect(m.effects("proposed", m.propose("c"))).to.have.length(1);
   });
 
-  it("counts on followers that an operator made read-only: they store what it sends", () => {
+  it("relies on followers that an operator made read-only, because they store what it sends", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     answerHeartbeat(m, 1, "read-only");
@@ -245,7 +245,7 @@ describe("a writable leader", () => {
     expect(m.raft.view.commitIndex).to.equal(m.raft.view.lastIndex);
   });
 
-  it("whose own disk hangs is bounded in what waits for it, and hands over once that has lasted", () => {
+  it("whose own disk hangs bounds its unsynced entries, and transfers leadership if the hang persists", () => {
     const m = new Machine({ config: { unsyncedBytesMax: 1_000 } });
     m.becomeReadyLeader();
     const text = "x".repeat(100);
@@ -271,7 +271,7 @@ describe("a writable leader", () => {
 
   for (const ready of [true, false]) {
     const what = ready ? "an entry" : "its no-op";
-    it(`whose own disk hangs hands over when nothing commits ${what} without it`, () => {
+    it(`whose own disk hangs transfers leadership when nothing commits ${what} without it`, () => {
       const m = new Machine();
       if (ready) m.becomeReadyLeader();
       else m.becomeLeader();
@@ -289,7 +289,7 @@ describe("a writable leader", () => {
     });
   }
 
-  it("whose own disk stalls while the others commit without it goes on leading", () => {
+  it("whose own disk stalls while the others commit without it keeps leading", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");
@@ -304,7 +304,7 @@ describe("a writable leader", () => {
     expect(m.raft.view.transferee).to.equal("");
   });
 
-  it("whose disk has caught up meanwhile goes on leading", () => {
+  it("whose disk has caught up meanwhile keeps leading", () => {
     const m = new Machine({ config: { unsyncedBytesMax: 1_000 } });
     m.becomeReadyLeader();
     for (let n = 0; n < 6; n++) m.propose("x".repeat(100));

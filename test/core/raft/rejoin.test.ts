@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { electionMax, Machine, node } from "../../support/raft-machine.ts";
 
-describe("a follower whose connection comes back after its leader was elected", () => {
-  it("is asked for the end of its log first, and not sent what it holds from the first entry on", () => {
+describe("a follower that reconnects after its leader was elected", () => {
+  it("is probed at the end of its log first, and is not resent the log from the first entry", () => {
     const m = new Machine({ term: 1, log: Array.from({ length: 5_000 }, () => 1) });
     m.becomeLeader();
     m.synced();

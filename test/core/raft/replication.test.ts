@@ -59,7 +59,7 @@ describe("Raft's replication", () => {
     );
   });
 
-  it("lets the proposals of one turn travel together once they are flushed", () => {
+  it("sends the proposals of one turn together when they are flushed", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     for (let request = 0; request < 3; request++) {
@@ -70,7 +70,7 @@ describe("Raft's replication", () => {
     expect(m.sent("append-entries").map((sent) => sent.entries.length)).to.deep.equal([3, 3]);
   });
 
-  it("takes a heartbeat's answer for no acknowledgement of an empty log", () => {
+  it("does not treat a heartbeat response as an acknowledgement of an empty log", () => {
     const m = new Machine();
     m.becomeLeader();
     m.receive(1, { type: "heartbeat-result", term: 1, round: 1, matchIndex: -1 });
@@ -78,7 +78,7 @@ describe("Raft's replication", () => {
     expect(m.raft.view.progress(node(1))).to.include({ state: "probe", matchIndex: -1, nextIndex: 0 });
   });
 
-  it("pipelines only once an answer covers what it asked about", () => {
+  it("pipelines only once a response covers the probed index", () => {
     const m = new Machine({ term: 1, log: [1, 1, 1, 1] });
     m.becomeLeader();
     m.propose("a");
@@ -90,7 +90,7 @@ describe("Raft's replication", () => {
     expect(m.sent("append-entries")[0]?.entries).to.have.length(2);
   });
 
-  it("mends a follower that lost what it had acknowledged, though its match stays", () => {
+  it("repairs a follower that lost acknowledged entries, though its match index stays", () => {
     const network = new RaftNetwork(5);
     const leader = network.elect();
     for (let i = 0; i < 10; i++) network.propose(leader, `entry ${i}`);
@@ -106,7 +106,7 @@ describe("Raft's replication", () => {
     expect(leader.role).to.equal("leader");
   });
 
-  it("goes on sending entries to a follower that agrees and vouches for less, for only they cut what conflicts", () => {
+  it("keeps sending entries to a follower that agrees but acknowledges less, because only entries truncate a conflict", () => {
     const terms = [1, 1, 1, 2, 2];
     const log = makeLog(terms);
     const m = new Machine({ term: 2, log: terms });
@@ -116,7 +116,7 @@ describe("Raft's replication", () => {
       m.step({ type: "loaded", now: m.now, peer: node(1), before, entries: log.slice(3) });
       return m.sent("append-entries").find(({ to }) => to === node(1));
     };
-    // Its log is damaged from index 1 on, and behind the damage it holds another leader's entries.
+    // Its log is corrupt from index 1 on, and after the corrupt range it holds another leader's entries.
     m.receive(1, refusal(m.raft.view.term, 4, 2, 1));
     const bare = sentFromDisk();
     expect(bare).to.include({ prevIndex: 2 });
@@ -148,7 +148,7 @@ describe("Raft's replication", () => {
     network.advance(1_000_000);
     expect(wiped.log).to.have.length(leader.log.length);
     expect(wiped.commitIndex).to.equal(leader.commitIndex);
-    // With the third one gone there is no majority: the wiped node's copies do not make one.
+    // With the third node down there is no majority, because the wiped node's copies do not count.
     const third = network.members.find((member) => member !== leader && member !== wiped);
     if (third === undefined) throw new Error("three members");
     network.crash(third);
@@ -169,7 +169,7 @@ describe("Raft's replication", () => {
     expect(m.effects("append")).to.have.length(1);
   });
 
-  it("finds where two logs agree in at most one round a term of the follower's divergent part", () => {
+  it("finds where two logs agree in at most one round per term of the follower's divergent suffix", () => {
     const tail = fc.array(fc.integer({ min: 2, max: 9 }), { minLength: 1, maxLength: 60 });
     const sorted = tail.map((list) => list.sort((a, b) => a - b));
     fc.assert(
@@ -210,7 +210,7 @@ describe("Raft's replication", () => {
     );
   });
 
-  it("brings a far follower up to date out of the disk, with a bounded window in memory", () => {
+  it("catches up a lagging follower from disk, with a bounded window in memory", () => {
     const network = new RaftNetwork(3, {
       config: { windowEntriesMax: 5, windowBytesMax: 400, messageEntriesMax: 7, inFlightMessagesMax: 2 },
     });
@@ -236,7 +236,7 @@ describe("Raft's replication", () => {
     expect(far.commitIndex).to.equal(200);
   });
 
-  it("goes on behind what a damaged follower looked at and cannot vouch for, however little may be in flight", () => {
+  it("continues after the entries that a corrupt follower checked but cannot acknowledge, however small the in-flight limit", () => {
     const m = new Machine({ config: { inFlightBytesMax: 400, messageBytesMax: 200 } });
     m.becomeLeader();
     m.synced();
@@ -259,7 +259,7 @@ describe("Raft's replication", () => {
     expect(sentTo(), "more than there is").to.deep.equal([]);
   });
 
-  it("asks a follower once that vouches for less than before, and goes on behind what it looked at", () => {
+  it("probes a follower once when it acknowledges less than before, and continues after the entries that it checked", () => {
     const m = new Machine();
     m.becomeLeader();
     m.synced();
@@ -290,7 +290,7 @@ describe("Raft's replication", () => {
     expect(m.raft.view.progress(node(1))?.matchIndex).to.equal(4);
   });
 
-  it("asks one that is damaged from its first entry on whether it still knows what it saw, and begins anew when it does not", () => {
+  it("asks a follower that is corrupt from its first entry whether it remembers what it checked, and starts over if not", () => {
     const m = new Machine();
     m.becomeLeader();
     m.synced();
@@ -329,7 +329,7 @@ describe("Raft's replication", () => {
     expect(m.raft.view.progress(node(1))?.matchIndex, "it was mended").to.equal(2);
   });
 
-  it("asks the disk once at a time, and again only after a pause when it answers with nothing", () => {
+  it("issues one disk read at a time, and pauses before it retries one that returned nothing", () => {
     const m = new Machine({ term: 1, log: [1, 1, 1, 1] });
     m.becomeLeader();
     m.receive(1, {

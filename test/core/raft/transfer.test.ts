@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { Machine, node } from "../../support/raft-machine.ts";
 import { RaftNetwork } from "../../support/raft-network.ts";
 
-/** A leader of three that handed over to n1, whose order to campaign is out. */
+/** The leader of three nodes, which is transferring leadership to n1 and has sent TimeoutNow. */
 function handingOver(): Machine {
   const m = new Machine({ term: 3, log: [1, 3] });
   m.becomeReadyLeader();
@@ -15,8 +15,8 @@ function told(m: Machine): string[] {
   return m.effects("transferred").map(({ code }) => code);
 }
 
-describe("a hand-over", () => {
-  it("is told to be done once the target is known to lead, not before", () => {
+describe("a leadership transfer", () => {
+  it("succeeds once the target is known to lead, not before", () => {
     const m = handingOver();
     const term = m.raft.view.term + 1;
     const { lastIndex, lastTerm } = { lastIndex: m.raft.view.lastIndex, lastTerm: m.raft.view.term };
@@ -27,7 +27,7 @@ describe("a hand-over", () => {
     expect(told(m)).to.deep.equal(["ok"]);
   });
 
-  it("is told to have failed when the newer term is another's", () => {
+  it("fails when another node leads the newer term", () => {
     const m = handingOver();
     const term = m.raft.view.term + 1;
     m.receive(2, { type: "heartbeat-result", term, round: 1, matchIndex: -1 });
@@ -36,7 +36,7 @@ describe("a hand-over", () => {
     expect(told(m)).to.deep.equal(["transfer-failed"]);
   });
 
-  it("is told to have failed when nobody is known to lead in time", () => {
+  it("fails when no leader is known in time", () => {
     const m = handingOver();
     m.receive(2, { type: "heartbeat-result", term: m.raft.view.term + 1, round: 1, matchIndex: -1 });
     for (let ticks = 0; ticks < 100 && told(m).length === 0; ticks++) {
@@ -47,8 +47,8 @@ describe("a hand-over", () => {
   });
 });
 
-describe("a leader that takes no entries", () => {
-  it("hands over to a sound voter, though another one, which holds as much, has found damage since", () => {
+describe("a leader that accepts no entries", () => {
+  it("transfers leadership to a healthy voter when an equally up-to-date one has since found corruption", () => {
     const network = new RaftNetwork(3);
     const leader = network.elect();
     network.propose(leader, "a", "b", "c");
@@ -63,8 +63,8 @@ describe("a leader that takes no entries", () => {
   });
 });
 
-describe("a question for a read index", () => {
-  it("has another number in another life, though the clock begins anew", () => {
+describe("a read index request", () => {
+  it("has a different id after a restart, even though the clock starts over", () => {
     const asked = (drawn: number): number => {
       const m = new Machine({ term: 3, log: [1, 3], draw: () => drawn });
       m.receive(1, { type: "heartbeat", term: 3, commitIndex: 1, round: 1 });

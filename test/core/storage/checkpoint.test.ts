@@ -31,7 +31,7 @@ const termsOf = (entries: readonly Entry[]): { firstIndex: number; term: number 
     .filter((entry, at) => entry.term !== entries[at - 1]?.term)
     .map(({ index, term }) => ({ firstIndex: index, term }));
 
-/** Writes a checkpoint as of the last entry but some. @returns what is told in the end. */
+/** Writes a checkpoint a few entries before the last one. @returns an object that receives the result. */
 function checkpoint(log: TestLog, entries: readonly Entry[], chunks = state): { done?: boolean | undefined } {
   const told: { done?: boolean | undefined } = {};
   const end = endOfAll(entries.slice(0, -4), emptyLogEnd);
@@ -45,7 +45,7 @@ function checkpoint(log: TestLog, entries: readonly Entry[], chunks = state): { 
   return told;
 }
 
-/** Opens a log whose state is like `state`, or is not there. */
+/** Opens a log whose checkpointed state is like `state`, or absent. */
 function open(disk: MemoryDisk, restored: (readonly Uint8Array[])[] = []): TestLog {
   return new TestLog(disk, smallOptions, identity, (chunks) => {
     if (chunks.length !== state.length) throw new LogError("damaged", "another state");
@@ -53,14 +53,14 @@ function open(disk: MemoryDisk, restored: (readonly Uint8Array[])[] = []): TestL
   });
 }
 
-/** All that a start finds out, however much it has read. */
+/** Everything that recovery determines, however much of the log it has read. */
 function found(log: TestLog): unknown {
   const { identity: who, meta, end, start, terms, tornBytes, damage } = log.recovered;
   return { who, meta, end, start, terms, tornBytes, damage, entries: log.readAll().map(recordOf) };
 }
 
 describe("a checkpoint", () => {
-  it("spares a start the segments before it, and the start finds all that it finds without", () => {
+  it("lets recovery skip the segments before it, with the same result", () => {
     const { log, entries } = written();
     const whole = found(new TestLog(log.disk.crashed(() => 0)));
     const told = checkpoint(log, entries);
@@ -74,7 +74,7 @@ describe("a checkpoint", () => {
     expect(next.recovered.readFrom.index).to.be.greaterThan(entries.length / 2);
     expect(restored.map((chunks) => chunks.map((chunk) => chunk.slice()))).to.deep.equal([state]);
     expect(found(next)).to.deep.equal(whole);
-    // What is appended behind it is a log like any other.
+    // Entries appended after the checkpoint behave as usual.
     const more = makeEntries(endOfAll(entries, emptyLogEnd), 30, [900, 900, 900]);
     next.store.append(more);
     next.disk.run();
@@ -83,7 +83,7 @@ describe("a checkpoint", () => {
     expect(last.recovered.readFrom).to.deep.equal(next.recovered.readFrom);
   });
 
-  it("is as good as none where any byte of it has rotted", () => {
+  it("is ignored if any byte of it is corrupt", () => {
     const { log, entries } = written(7);
     checkpoint(log, entries);
     log.disk.run();
@@ -91,7 +91,8 @@ describe("a checkpoint", () => {
     const { length } = log.disk.crashed(() => 0).content("g0/checkpoint");
     const outlineBytes = length - state.reduce((sum, chunk) => sum + 4 + chunk.length, 0);
     const bytes = Array.from({ length: outlineBytes }, (_, at) => at);
-    // Every field of the head, and every seventh byte of the outline itself, so that each place in its records is among them.
+    // Every header field, and every seventh byte of the manifest, which covers each offset within its
+    // records.
     for (const at of bytes.filter((one) => one < 96 || one % 7 === 0)) {
       const rotted = log.disk.crashed(() => 0);
       rotted.flip("g0/checkpoint", at, 1 << (at % 8));
@@ -100,7 +101,7 @@ describe("a checkpoint", () => {
     }
   });
 
-  it("is as good as none where the disk does not give it", () => {
+  it("is ignored if it cannot be read", () => {
     const { log, entries } = written(7);
     checkpoint(log, entries);
     log.disk.run();
@@ -112,7 +113,7 @@ describe("a checkpoint", () => {
     expect(next.readAll().map(recordOf)).to.deep.equal(entries.map(recordOf));
   });
 
-  it("is not believed when a segment before it is gone, shorter, or opened by another page", () => {
+  it("is not trusted when an earlier segment is missing, is shorter, or has a different first page", () => {
     const { log, entries } = written();
     checkpoint(log, entries);
     log.disk.run();
@@ -131,7 +132,7 @@ describe("a checkpoint", () => {
     }
   });
 
-  it("goes when a record before it is found to be damaged: the next start looks for itself", () => {
+  it("is deleted when an earlier record is found corrupt, so that the next start scans the log", () => {
     const { log, entries } = written();
     checkpoint(log, entries);
     log.disk.run();
@@ -146,7 +147,7 @@ describe("a checkpoint", () => {
     expect(next.disk.files()).not.to.include("g0/checkpoint");
     const [range] = next.damagedRanges;
     expect(open(next.disk.crashed(() => 0)).recovered.damage).to.deep.equal([range]);
-    // Mended, the log is outlined again.
+    // After the repair, the log can be checkpointed again.
     if (range === undefined) throw new Error("nothing was damaged");
     expect(next.repair(entries.slice(range.first, range.last + 1))).to.equal(true);
     expect(next.readAll().map(recordOf)).to.deep.equal(entries.map(recordOf));
@@ -155,7 +156,7 @@ describe("a checkpoint", () => {
     expect(told.done).to.equal(true);
   });
 
-  it("leaves a whole log wherever the power fails while it is written over another one @slow", () => {
+  it("leaves an intact log wherever the power fails while it replaces another one @slow", () => {
     const { log, entries } = written(10);
     checkpoint(log, entries.slice(0, 20));
     log.disk.run();
@@ -172,7 +173,7 @@ describe("a checkpoint", () => {
     expect(runs).to.be.greaterThan(20);
   });
 
-  it("is not written on a full disk, nor when whoever writes it gives up", () => {
+  it("is not written on a full disk, or when its writer cancels", () => {
     const { log, entries } = written();
     log.disk.run();
     log.disk.capacityBytes = log.disk.usedBytes;

@@ -4,13 +4,13 @@ import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import { options } from "./damaged-log.ts";
 
-describe("a mending that waits behind an append for a full disk", () => {
-  it("is told that it was not done, and of no fault, when the log is closed", () => {
+describe("a repair that is queued behind an append on a full disk", () => {
+  it("completes as not done, without an error, when the log is closed", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     disk.run();
     disk.capacityBytes = disk.usedBytes;
-    // More than the segment in use and the next one take.
+    // More than the active segment and the next one can hold.
     const lengths = Array.from({ length: 13 }, () => 1_500);
     log.store.append(makeEntries(emptyLogEnd, 1, lengths));
     disk.run();

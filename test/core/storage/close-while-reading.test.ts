@@ -3,8 +3,8 @@ import { TestLog } from "#bench/storage/log-script";
 import { LogError } from "#core/base/errors";
 import { makeLog, options } from "./damaged-log.ts";
 
-describe("a log that is closed while more reads wait than run at a time", () => {
-  it("answers each of them once", () => {
+describe("a log that is closed with more reads pending than can run concurrently", () => {
+  it("completes each of them once", () => {
     const { disk, all } = makeLog();
     const log = new TestLog(disk, options);
     const answers = Array.from({ length: 40 }, () => [] as string[]);

@@ -53,7 +53,7 @@ const batchHeader = fc.record({
   syncedPosition: u53,
 });
 
-/** Puts one changed byte into each place in turn. */
+/** Changes one byte at each offset in turn. */
 function eachChange(bytes: Uint8Array, test: (changed: Uint8Array, at: number) => void): void {
   for (let at = 0; at < bytes.length; at += at < 256 ? 1 : 61) {
     const changed = bytes.slice();
@@ -63,7 +63,7 @@ function eachChange(bytes: Uint8Array, test: (changed: Uint8Array, at: number) =
 }
 
 describe("storage codecs", () => {
-  it("batch headers are decoded at their place and in their directory only", () => {
+  it("batch headers decode only at their own position and in their own directory", () => {
     fc.assert(
       fc.property(batchHeader, u53, u53, (header, position, other) => {
         const bytes = encodeBatchHeader(header, seed, position);
@@ -78,7 +78,7 @@ describe("storage codecs", () => {
     );
   });
 
-  it("headers and slots with any byte changed are refused", () => {
+  it("headers and slots with any byte changed are rejected", () => {
     const previous = { index: 4, term: 2, chainCrc: 77, pos: 500 };
     const batch = {
       generation: 1,
@@ -131,7 +131,7 @@ describe("storage codecs", () => {
     eachChange(text, (changed, at) => expect(() => decodeIdentity(changed), `byte ${at}`).to.throw(LogError));
   });
 
-  it("of a later version are refused by name, not taken for damage", () => {
+  it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
     const later = encodeIdentity({ ...identity, formatVersion: 3 });
     expect(() => decodeIdentity(later))
       .to.throw(LogError, "version 3")
@@ -158,7 +158,7 @@ describe("storage codecs", () => {
       .with.property("code", "wrong-version");
   });
 
-  it("that match their checksum and are nonsense are damaged, not a bug of the reader's", () => {
+  it("with a valid checksum and invalid contents are corrupt, not a bug in the reader", () => {
     const wrong: Identity[] = [
       { ...identity, node: "n-0" as NodeId },
       { ...identity, group: "a/b" as GroupId },
@@ -182,7 +182,7 @@ describe("storage codecs", () => {
       .with.property("code", "damaged");
   });
 
-  it("positions and names of segments are told back", () => {
+  it("positions and segment names round-trip", () => {
     fc.assert(
       fc.property(fc.nat(0x1f_ffff), u32, (segment, offset) => {
         expect(toFilePosition(positionOf(segment, offset))).to.deep.equal({ segment, offset });
@@ -235,7 +235,7 @@ describe("storage codecs", () => {
     );
   });
 
-  it("files of version 1 are read for ever", () => {
+  it("files of version 1 stay readable", () => {
     const golden = (name: string): Uint8Array =>
       new Uint8Array(readFileSync(new URL(`../../golden/storage/${name}`, import.meta.url)));
     const disk = new MemoryDisk();

@@ -12,14 +12,14 @@ import { makeLog, mendAll, options, recoverDamaged, segmentsOf, usedBytes } from
 describe("damage", () => {
   const made = makeLog();
 
-  /** Headers byte by byte, bodies here and there. */
+  /** Samples headers densely and bodies sparsely. */
   const stride = (offset: number): number => {
     if (offset < 100) return 7;
     if (offset < 4_096) return 997;
     return offset < 4_096 + 400 ? 1 : 23;
   };
 
-  it("of any single byte is found, never taken for a torn tail or for good, and mended from a peer @slow", () => {
+  it("of any single byte is detected, never mistaken for a torn tail or valid data, and repaired from a peer @slow", () => {
     let damaged = 0;
     let tried = 0;
     for (const name of segmentsOf(made.disk)) {
@@ -52,7 +52,7 @@ describe("damage", () => {
     }
   });
 
-  it("of any range, of whole files and of several places at once is found and mended @slow", () => {
+  it("of any range, of whole files and of several places together is detected and repaired @slow", () => {
     const names = segmentsOf(made.disk);
     const hurt = fc.record({
       segment: fc.nat(names.length - 2),
@@ -85,7 +85,7 @@ describe("damage", () => {
     );
   });
 
-  it("of the last record is told from a torn tail wherever in its segment it ends: the mark stands elsewhere", () => {
+  it("of the last record is distinguished from a torn tail wherever it ends in its segment, because the sync marker is elsewhere", () => {
     let damaged = 0;
     for (let length = 2_700; length <= 2_960; length += 16) {
       const disk = new MemoryDisk();
@@ -104,7 +104,7 @@ describe("damage", () => {
     expect(damaged, "some went to the next segment, some did not").to.be.within(1, 16);
   });
 
-  it("that takes the whole end of an idle log, sector by sector or all of it, is no torn tail", () => {
+  it("that destroys the whole end of an idle log, sector by sector or entirely, is not a torn tail", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [30]);
@@ -123,7 +123,7 @@ describe("damage", () => {
     }
   });
 
-  it("behind the last mark is a torn tail: what is good before it stays, nothing bad is taken @slow", () => {
+  it("after the last sync marker is a torn tail: valid records before it stay, and no bad one is accepted @slow", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [100, 30, 200]);
@@ -139,7 +139,7 @@ describe("damage", () => {
       expect(again.recovered.damage).to.deep.equal([]);
       expect(kept.map(recordOf)).to.deep.equal(all.slice(0, kept.length).map(recordOf));
       if (kept.length < all.length) expect(again.recovered.tornBytes).to.be.greaterThan(0);
-      // What was cut stays cut, though the very bytes come back.
+      // Truncated records stay truncated, even if their bytes reappear.
       const third = new TestLog(
         again.disk.crashed(() => 0),
         options,
@@ -148,7 +148,7 @@ describe("damage", () => {
     }
   });
 
-  it("found while reading is reported, makes the damage grow, and is mended", () => {
+  it("found while reading is reported, extends the corrupt range, and is repaired", () => {
     const disk = made.disk.crashed(() => 0);
     const log = new TestLog(disk, options);
     const [first] = segmentsOf(disk);
@@ -165,14 +165,15 @@ describe("damage", () => {
     expect(log.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
   });
 
-  it("of the last record, found while reading, is told from the end of the log without any mark", () => {
+  it("of the last record, found while reading, is distinguished from the end of the log without a sync marker", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [100, 30, 200]);
     log.store.append(all);
     disk.run();
     const [name] = segmentsOf(disk);
-    // The last record's header: nothing behind it tells where the log goes on, but the log that is open knows its end.
+    // The last record's header. Nothing after it shows where the log continues, but the open log knows its
+    // end.
     disk.flip(name as string, 4_096 + 64 + 148 + 78 + 5);
     expect(() => log.read(2, 1))
       .to.throw(LogError)
@@ -182,7 +183,7 @@ describe("damage", () => {
     expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
   });
 
-  it("is not mended by records that do not chain into what is around them, or that are incomplete", () => {
+  it("is not repaired by records that are incomplete or do not chain into their neighbours", () => {
     const disk = made.disk.crashed(() => 0);
     const [first] = segmentsOf(disk);
     disk.flip(first as string, 4_096 + 10);
@@ -197,7 +198,7 @@ describe("damage", () => {
     expect(log.store.corruptIndexes()).to.deep.equal([]);
   });
 
-  it("is cut where it begins, and goes with what is cut", () => {
+  it("is removed by a truncation at its start", () => {
     const [, second] = segmentsOf(made.disk);
     for (const from of [5, 6, 7]) {
       const disk = made.disk.crashed(() => 0);
@@ -224,7 +225,7 @@ describe("damage", () => {
     }
   });
 
-  it("is cut within a batch at any call, and what is left of it stays damage until it is mended", () => {
+  it("is truncated within a batch at any call, and the rest stays corrupt until it is repaired", () => {
     const all = makeEntries(emptyLogEnd, 1, [100, 150, 90, 60, 300]);
     let inside = 0;
     for (let calls = 0, left = true; left; calls++) {
@@ -255,7 +256,7 @@ describe("damage", () => {
         expect(again.recovered.damage).to.deep.equal([{ first: 1, last: cut ? 2 : 4 }]);
         const fresh = makeEntries(again.recovered.end, 2, [40], 5);
         again.store.append(fresh);
-        // A later cut takes over the meta file's one record of a cut.
+        // A later truncation overwrites the meta file's only truncation record.
         again.disk.run();
         again.store.truncate(fresh[0]?.index ?? 0);
         again.store.append(fresh);
@@ -273,7 +274,7 @@ describe("damage", () => {
     expect(inside).to.be.greaterThan(1);
   });
 
-  it("half mended by a crash is damage still, or none @slow", () => {
+  it("whose repair a crash interrupts is either still reported or fully repaired @slow", () => {
     const names = segmentsOf(made.disk);
     let whole = 0;
     for (let calls = 0; calls < 10; calls++) {

@@ -35,7 +35,7 @@ const steps: fc.Arbitrary<LogStep[]> = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-/** A log in one life of its process, until call number `calls` has failed or the script has ended. */
+/** Runs a log in one process until call number `calls` fails or the script ends. */
 function runToFailure(script: readonly LogStep[], calls: number, choose: Choose): ModelledLog {
   const log = new ModelledLog();
   log.failAfter(calls);
@@ -47,7 +47,7 @@ function runToFailure(script: readonly LogStep[], calls: number, choose: Choose)
   return log;
 }
 
-/** Cuts a log, of which no sync of the segment succeeds any more. */
+/** Truncates a log while every sync of the segment fails. */
 function cutUnsynced(log: TestLog, segment: string, from: number): void {
   log.disk.fault = ({ kind, path }) =>
     kind === "sync" && path.startsWith(segment) ? new DiskFault("io", "a bad sector") : undefined;
@@ -57,7 +57,7 @@ function cutUnsynced(log: TestLog, segment: string, from: number): void {
 }
 
 describe("a crash", () => {
-  it("takes nothing that was reported synced, and brings nothing back that was cut @slow", () => {
+  it("loses nothing that was reported as synced, and resurrects nothing that was truncated @slow", () => {
     fc.assert(
       fc.property(steps, fc.infiniteStream(fc.nat(0xffff)), (script, chance) => {
         const log = new ModelledLog();
@@ -69,7 +69,7 @@ describe("a crash", () => {
     );
   });
 
-  it("after a failed write or sync finds everything that was reported before, and nothing was reported after @slow", () => {
+  it("after a failed write or sync keeps everything reported before the failure, and nothing was reported after it @slow", () => {
     let failures = 0;
     fc.assert(
       fc.property(
@@ -96,7 +96,7 @@ describe("a crash", () => {
     expect(failures).to.be.greaterThan(0);
   });
 
-  it("of a machine, behind a failed write or sync and a process that went on from the page cache, takes nothing either @slow", () => {
+  it("of the machine loses nothing either, after a failed write or sync and a restart from the page cache @slow", () => {
     let failures = 0;
     let cuts = 0;
     fc.assert(
@@ -125,7 +125,7 @@ describe("a crash", () => {
     expect(cuts).to.be.greaterThan(100);
   }).timeout(60_000);
 
-  it("brings no record back behind a cut whose header was lost with a failed sync, when the log is cut again", () => {
+  it("resurrects no record after a truncation whose header was lost in a failed sync, when the log is truncated again", () => {
     const first = makeEntries(emptyLogEnd, 1, [400, 400, 400, 400]);
     const log = new TestLog(new MemoryDisk());
     log.store.append(first);
@@ -149,7 +149,7 @@ describe("a crash", () => {
     }
   });
 
-  it("brings no dead record back where a cut's zeros were lost with a failed sync, once a later cut is the last and a header rots", () => {
+  it("resurrects no dead record when a truncation's zeros were lost in a failed sync, a later truncation follows, and a header is corrupted", () => {
     const segment = "g0/segment-0000000000";
     const log = new TestLog(new MemoryDisk());
     const all = makeEntries(emptyLogEnd, 1, [30]);
@@ -172,7 +172,7 @@ describe("a crash", () => {
     next.store.truncate(4);
     next.disk.run();
     const dark = next.disk.crashed(() => 0);
-    // The header of the first batch behind the lost cut.
+    // The header of the first batch after the lost truncation.
     const bytes = dark.content(segment);
     const at = bytes.findIndex((_, offset) => {
       return offset > 4_096 && offset % 64 === 0 && getU32(bytes, offset) === batchMagic;
@@ -235,10 +235,11 @@ describe("a crash", () => {
           for (const step of script) log.step(step, choose);
           log.step({ do: "disk", calls }, choose);
           left = log.log.disk.waiting > 0;
-          // A process that is killed leaves the page cache, and the power may fail once the next one has recovered.
+          // A killed process leaves the page cache intact, and the power may fail after the next process has
+          // recovered.
           if (choose(2) === 1) log.step({ do: "kill" }, choose);
           log.step({ do: "power" }, choose);
-          // What was recovered is durable at once, and the log goes on from there.
+          // Recovered entries are durable immediately, and the log continues from there.
           log.step({ do: "power" }, () => 0);
           log.step({ do: "append", lengths: [60], newTerm: true }, choose);
           log.step({ do: "disk", calls: undefined }, choose);
@@ -250,7 +251,7 @@ describe("a crash", () => {
     });
   }
 
-  it("after any failed call of a cut that takes segments, with the next one in the making, finds no gap between them @slow", () => {
+  it("after any failed call of a truncation that deletes segments, during preallocation, leaves no gap between them @slow", () => {
     const ways: { readonly kill: boolean; readonly choose: Choose }[] = [
       { kill: true, choose: () => 0 },
       { kill: false, choose: () => 0 },
@@ -275,7 +276,7 @@ describe("a crash", () => {
     expect(failures).to.be.greaterThan(60);
   });
 
-  it("of the process alone has what is not proven to be synced written again, before it is synced and counted on", () => {
+  it("of the process alone makes recovery rewrite data not proven to be synced, before syncing and relying on it", () => {
     const log = new TestLog(new MemoryDisk());
     log.disk.run();
     log.store.append(makeEntries(emptyLogEnd, 1, [50]));
@@ -289,7 +290,7 @@ describe("a crash", () => {
     expect(calls.indexOf("sync")).to.be.greaterThan(calls.indexOf("write"));
   });
 
-  it("while the directory is being made leaves one that is made anew or goes on", () => {
+  it("while the directory is being created leaves one that is recreated or resumed", () => {
     let runs = 0;
     for (let calls = 0, left = true; left; calls++) {
       runs += everyChoice((choose) => {
@@ -317,7 +318,7 @@ describe("a crash", () => {
     expect(runs).to.be.greaterThan(30);
   });
 
-  /** So many that a record of term and vote spans sectors. */
+  /** Enough peers for the record of term and vote to span sectors. */
   const peers = Array.from({ length: 16 }, (_, n) => {
     return {
       node: nodeId(`peer-${n}`.replace("-", ".").padEnd(32, "x")),
@@ -325,7 +326,7 @@ describe("a crash", () => {
     };
   });
 
-  it("at every call of two votes that follow each other takes neither back, though their record spans sectors", () => {
+  it("at every call of two consecutive votes reverts neither, even though their record spans sectors", () => {
     let runs = 0;
     for (let calls = 0, left = true; left; calls++) {
       runs += everyChoice((choose) => {
@@ -346,7 +347,7 @@ describe("a crash", () => {
     expect(runs).to.be.greaterThan(10);
   });
 
-  it("while a vote is recovered that a killed process left in the page cache takes no older vote back", () => {
+  it("during the recovery of a vote that a killed process left in the page cache reverts no older vote", () => {
     let runs = 0;
     for (let calls = 0; calls < 3; calls++) {
       for (let recovery = 0, left = true; left; recovery++) {

@@ -14,15 +14,15 @@ const made = logOf(
 );
 
 interface Case {
-  /** Where bytes are lost, in the segments as if they were one file. */
+  /** Where bytes are lost, as an offset into the concatenated segments. */
   readonly from: number;
   readonly bytes: number;
-  /** Of the damaged records, how many stay, and how long the leader's are there. */
+  /** How many of the corrupt records remain, and the lengths of the leader's records there. */
   readonly lengths: readonly number[];
   readonly fresh: readonly number[];
   readonly pieces: boolean;
   readonly reopen: boolean;
-  /** Steps of the disk after which the machine goes down, and what it keeps. */
+  /** The number of disk steps before the machine crashes, and what survives the crash. */
   readonly crashAfter: number;
   readonly kept: number;
 }
@@ -41,7 +41,10 @@ const cases = fc.record<Case>({
   kept: fc.nat(),
 });
 
-/** The machine goes down when the next segment was just begun: its first header has to prove what is before all the same. */
+/**
+ * The machine crashes just after the next segment was started. Its first header must still prove the
+ * preceding data.
+ */
 const begunTwice: Case = {
   from: 4_096,
   bytes: 1,
@@ -65,7 +68,7 @@ function harmed({ from, bytes }: Case): MemoryDisk {
   return disk;
 }
 
-/** Puts copies in place, whole or one by one. */
+/** Repairs with the copies, all together or one by one. */
 function mend(log: TestLog, copies: readonly Entry[], pieces: boolean): void {
   let left = copies;
   while (left.length > 0 && log.store.corruptIndexes().length > 0) {
@@ -83,7 +86,7 @@ function mend(log: TestLog, copies: readonly Entry[], pieces: boolean): void {
   expect(log.store.corruptIndexes()).to.deep.equal([]);
 }
 
-/** The leader's log in place of the damaged end of a follower's. */
+/** The leader's log that replaces the corrupt suffix of a follower's. */
 interface Wanted {
   readonly kept: readonly Entry[];
   readonly others: readonly Entry[];
@@ -96,7 +99,10 @@ function wantedOf(first: number, count: number, { lengths, fresh }: Case): Wante
   return { kept, others, fresh: makeEntries(endOfAll(others, emptyLogEnd), 2, fresh, 5) };
 }
 
-/** Cuts within the first damage and appends what the leader has behind it, up to a crash if there is one. */
+/**
+ * Truncates within the first corrupt range and appends the leader's later entries, until the crash if there
+ * is one.
+ */
 function cut(log: TestLog, { kept, others, fresh }: Wanted, { crashAfter, kept: seed }: Case): TestLog {
   const from = kept.length + others.length;
   const end = endOfAll(others, emptyLogEnd);
@@ -113,7 +119,7 @@ function cut(log: TestLog, { kept, others, fresh }: Wanted, { crashAfter, kept: 
     return (key >>> 8) % choices;
   });
   const again = new TestLog(crashed, options);
-  // What a follower whose log ends where the leader's does, or is the old one still, is sent.
+  // Send what the leader would to a follower whose log ends where the leader's does, or is still the old one.
   const { index } = again.recovered.end;
   const cutBefore =
     again.store.corruptIndexes().some(({ last }) => last === end.index) || index < end.index + 1;
@@ -129,8 +135,8 @@ function expectLog(log: TestLog, { kept, others, fresh }: Wanted): void {
   expect(log.readAll().map(recordOf)).to.deep.equal([...kept, ...others, ...fresh].map(recordOf));
 }
 
-describe("a log that is cut within damage", () => {
-  it("has not back what was cut when the disk gives it after all", () => {
+describe("a log that is truncated within a corrupt range", () => {
+  it("does not resurrect truncated records when they become readable again", () => {
     const disk = made.disk.crashed(() => 0);
     const [name] = segmentsOf(disk) as [string];
     // The first batch's header: three records.
@@ -149,13 +155,13 @@ describe("a log that is cut within damage", () => {
     expectLog(again, { kept, others: [], fresh });
   });
 
-  it("forgets what it cut, though the damage it knew of reaches over the cut", () => {
+  it("forgets what it truncated, even though the known corrupt range extends past the truncation", () => {
     const disk = made.disk.crashed(() => 0);
     const [name] = segmentsOf(disk) as [string];
     disk.flip(name, 4_096 + 5);
     const log = reopened(disk);
     expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 2 }]);
-    // What could not be read can be read for the cut.
+    // The unreadable data is readable again during the truncation.
     log.disk.flip(name, 4_096 + 5);
     const kept = made.all.slice(0, 1);
     log.store.truncate(1, endOfAll(kept, emptyLogEnd));
@@ -167,7 +173,7 @@ describe("a log that is cut within damage", () => {
     expectLog(log, { kept, others: [], fresh });
   });
 
-  it("takes the leader's records there, of whatever size, also after a crash at any time @slow", () => {
+  it("accepts the leader's records there, of any size, even after a crash at any time @slow", () => {
     let through = 0;
     let larger = 0;
     fc.assert(

@@ -12,10 +12,13 @@ export interface Made {
   readonly all: readonly Entry[];
 }
 
-/** One write: runs of records, each of a term and of the given lengths; or a mark. */
+/** One write: runs of records, each with a term and record lengths, or a sync marker. */
 export type Written = readonly (readonly [term: number, lengths: readonly number[]])[] | "mark";
 
-/** A log that was written so, one sync each, and marked at the end: everything is proven to be synced. */
+/**
+ * A log built from these writes, with one sync each and a final sync marker, so that everything is proven to
+ * be synced.
+ */
 export function logOf(written: readonly Written[], who = identity): Made {
   const disk = new MemoryDisk();
   const log = new TestLog(disk, options, who);
@@ -40,7 +43,7 @@ export function entriesOf(runs: Exclude<Written, "mark">, end: LogEnd, salt = 0)
   return entries;
 }
 
-/** The log as a machine finds it that starts again after it lost its power. */
+/** The log as a machine finds it after a power loss. */
 export function reopened(disk: MemoryDisk): TestLog {
   return new TestLog(
     disk.crashed(() => 0),
@@ -66,8 +69,9 @@ export function makeLog(who = identity): Made {
 }
 
 /**
- * Recovers a log that something happened to, and checks that only what is reported as damaged is lost.
- * @param zerosLost the end of a file may have been lost: if it was zeros, it is whole again once it has its length back.
+ * Recovers a corrupted log, and checks that only the records reported as corrupt are lost.
+ * @param zerosLost the end of a file may have been lost. If it held only zeros, restoring its length repairs
+ * it.
  */
 export function recoverDamaged(disk: MemoryDisk, all: readonly Entry[], zerosLost = false): TestLog {
   const log = new TestLog(disk, options);
@@ -101,7 +105,7 @@ function expectDamagedOrWhole(log: TestLog, entry: Entry): void {
   expect(got).to.deep.equal([recordOf(entry)]);
 }
 
-/** Mends with a peer's copies and checks that the log is what it was, now and after a crash. */
+/** Repairs with a peer's copies, and checks that the log is restored, both now and after a crash. */
 export function mendAll(log: TestLog, all: readonly Entry[]): void {
   for (const { first, last } of log.recovered.damage) {
     expect(log.repair(all.slice(first, last + 1))).to.equal(true);

@@ -15,7 +15,7 @@ const term = 5;
 /** A follower of term 5: a log on a disk and the machine that drives it. */
 class Follower {
   readonly log: TestLog;
-  /** The index that it vouched for last. */
+  /** The index that it acknowledged last. */
   matched = -1;
   private readonly raft: Raft;
 
@@ -48,7 +48,7 @@ class Follower {
     if (message.type === "append-entries-result") this.matched = message.accepted ? message.matchIndex : -1;
   }
 
-  /** The leader sends what it has behind `previous` up to `last`. */
+  /** The leader sends its entries after `previous`, up to `last`. */
   receive(previous: number, last: number, commitIndex: number): void {
     const before = endOf(leaders[previous] as Entry);
     this.step({
@@ -76,15 +76,15 @@ function expectLeaders(log: TestLog, last: number): void {
   }
 }
 
-describe("records that a cut within damage took away", () => {
+describe("records removed by a truncation within a corrupt range", () => {
   for (const when of ["before", "after"] as const) {
-    it(`are not vouched for when the disk gives them again ${when} the cut`, () => {
+    it(`are not acknowledged if they become readable again ${when} the truncation`, () => {
       const disk = ownDisk();
       flipRecord1(disk);
       const follower = new Follower(disk);
       expect(follower.log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 4 }]);
       if (when === "before") flipRecord1(follower.log.disk);
-      // 1 and 2 are of a term that lies between those around the damage; 3 conflicts.
+      // The term of 1 and 2 lies between the terms around the corrupt range. 3 conflicts.
       follower.receive(0, 3, 0);
       follower.receive(3, 5, 0);
       if (when === "after") flipRecord1(follower.log.disk);
@@ -101,7 +101,7 @@ describe("records that a cut within damage took away", () => {
       expect(again.log.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
     });
 
-    it(`are damage until the leader's are in their place, when the disk gives them again ${when} the cut`, () => {
+    it(`count as corrupt until the leader's replace them, if they become readable again ${when} the truncation`, () => {
       const disk = ownDisk();
       flipRecord1(disk);
       const log = reopened(disk);
@@ -117,13 +117,13 @@ describe("records that a cut within damage took away", () => {
     });
   }
 
-  it("are given to no reader while the cut waits for what is being written", () => {
+  it("are returned to no reader while the truncation waits for a write", () => {
     const disk = ownDisk();
     flipRecord1(disk);
     const log = new TestLog(disk, options);
     log.disk.run();
     flipRecord1(log.disk);
-    // The former leader's entry is under way when the new leader's come.
+    // The former leader's entry is being written when the new leader's entries arrive.
     log.store.append(entriesOf([[4, [100]]], endOfAll(own, emptyLogEnd)));
     log.store.truncate(3, endOf(leaders[2] as Entry));
     log.store.append(leaders.slice(3));

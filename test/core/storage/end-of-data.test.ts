@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { endOfData } from "#core/storage/scanner";
 
 describe("the end of data among zeros", () => {
-  it("is behind the last byte that is not zero, wherever the bytes lie in their buffer", () => {
+  it("follows the last non-zero byte, at any offset in the buffer", () => {
     const sparse = fc.array(fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, fc.nat(255)), {
       maxLength: 60,
     });

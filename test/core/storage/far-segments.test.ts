@@ -10,7 +10,7 @@ import { positionOf, segmentHeaderBytes, segmentNumberMax } from "#core/storage/
 import { emptyMeta, encodeSlot, slotBytes } from "#core/storage/format/meta";
 import { segmentName } from "#core/storage/format/segment";
 
-/** An empty log that begins in a segment, as if all before had gone. */
+/** An empty log that starts in the given segment, as if all earlier ones had been deleted. */
 function farDisk(segment: number): MemoryDisk {
   const { disk } = new TestLog(new MemoryDisk(), { ...smallOptions, segmentBytes: 8_192 }, identity);
   disk.run();
@@ -29,7 +29,7 @@ describe("segments whose positions are past 2^53", () => {
   const far = segmentNumberMax - 40;
 
   for (const kind of ["truncation", "roll", "segment used again"] as const) {
-    it(`come through every crash of the short scripts: ${kind}`, () => {
+    it(`survive every crash of the short scripts: ${kind}`, () => {
       const tally = new CrashTally();
       for (const script of shortScripts.filter((one) => one.kind === kind)) {
         for (const _ of crashScript({ ...script, disk: () => farDisk(far) }, shortSettings, tally));
@@ -40,7 +40,7 @@ describe("segments whose positions are past 2^53", () => {
     });
   }
 
-  it("take no more entries once their numbers have ended, as on a full disk", () => {
+  it("accept no more entries once segment numbers are exhausted, as on a full disk", () => {
     const log = new TestLog(farDisk(segmentNumberMax - 1), { ...smallOptions, segmentBytes: 8_192 });
     log.disk.run();
     const all: Entry[] = [];

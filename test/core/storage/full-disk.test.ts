@@ -5,7 +5,7 @@ import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 
 describe("a log on a full disk", () => {
-  it("goes on in preallocated room on a full disk, tells how much is left, and makes the next segment once there is room", () => {
+  it("continues in preallocated space, reports how much is left, and creates the next segment once there is space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();
@@ -37,14 +37,15 @@ describe("a log on a full disk", () => {
     expect(new TestLog(disk).store.end.index).to.equal(5);
   });
 
-  it("proves its last batch before it waits for room: what rots while the disk is full is damage, no torn tail", () => {
+  it("proves its last batch before it waits for space, so corruption on a full disk is not mistaken for a torn tail", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [3_000]);
     log.store.append(all);
     disk.run();
     disk.capacityBytes = disk.usedBytes;
-    // Rolls into the spare, for which no other can be made; then there is no segment to roll into.
+    // The log rolls into the preallocated segment, which cannot be replaced. Then there is no segment to roll
+    // into.
     const more = makeEntries(endOfAll(all, emptyLogEnd), 1, [3_000, 3_000, 3_000]);
     for (const entry of more) {
       log.store.append([entry]);
@@ -58,7 +59,7 @@ describe("a log on a full disk", () => {
   });
 
   for (const then of ["is closed", "has room"]) {
-    it(`stays full while an entry larger than a segment waits, though there is room for the next segment, until it ${then}`, () => {
+    it(`stays full while an entry larger than a segment waits, though there is space for the next segment, until it ${then}`, () => {
       const disk = new MemoryDisk();
       const log = new TestLog(disk);
       disk.run();
@@ -84,13 +85,13 @@ describe("a log on a full disk", () => {
     });
   }
 
-  it("leaves its mark when it is closed while an append waits for room", () => {
+  it("writes its sync marker when it is closed while an append waits for space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     log.store.append(makeEntries(emptyLogEnd, 1, [1_000]));
     disk.run();
     disk.capacityBytes = disk.usedBytes;
-    // One that needs a segment of its own: it goes into the spare, the next one waits for another.
+    // An entry that needs its own segment goes into the preallocated one. The next entry waits for another.
     const all = makeEntries(emptyLogEnd, 1, [1_000, 3_000, 3_000]);
     for (const entry of all.slice(1)) log.store.append([entry]);
     disk.run();

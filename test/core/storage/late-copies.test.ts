@@ -8,14 +8,15 @@ import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 
 interface Late {
   readonly log: TestLog;
-  /** Whether the cut came after the mending had been answered. */
+  /** Whether the truncation came after the repair had completed. */
   readonly over: boolean;
   placed: boolean | undefined;
 }
 
 /**
- * A peer's copies of a follower's own damaged records come; after so many calls to the disk the leader's conflicting entry does,
- * whose predecessor the follower takes for its own: it knows bounds of the damaged records' terms.
+ * A peer's copies of a follower's corrupt records arrive. After `calls` disk calls, the leader's conflicting
+ * entry arrives. The follower accepts its predecessor as a match, because it knows only bounds of the corrupt
+ * records' terms.
  */
 function cutAfter(calls: number, whole: boolean): Late {
   const disk = ownDisk();
@@ -48,9 +49,9 @@ function cutAfter(calls: number, whole: boolean): Late {
   return { log, over, placed: late.placed };
 }
 
-describe("copies of damaged records that a cut makes other ones", () => {
+describe("copies of corrupt records that a truncation makes obsolete", () => {
   for (const whole of [true, false]) {
-    it(`are not put in place${whole ? "" : ", a piece of them neither"}, however far they have come`, () => {
+    it(`are not installed${whole ? "" : ", even in part"}, however far the repair has progressed`, () => {
       let tried = 0;
       for (; ; tried++) {
         const { log, over, placed } = cutAfter(tried, whole);
@@ -68,7 +69,7 @@ describe("copies of damaged records that a cut makes other ones", () => {
     });
   }
 
-  it("are not put in place while a cut waits that was asked for before they came", () => {
+  it("are not installed while a truncation that was requested before they arrived is pending", () => {
     for (let calls = 0; ; calls++) {
       const disk = ownDisk();
       flipRecord1(disk);
@@ -78,7 +79,7 @@ describe("copies of damaged records that a cut makes other ones", () => {
       log.store.append(leaders.slice(3));
       for (let call = 0; call < calls; call++) log.disk.step();
       if (log.store.corruptIndexes()[0]?.last === 2) break;
-      // What is left of the hole could take the first two of these, were they the leader's.
+      // The rest of the corrupt range could accept the first two of these, if they were the leader's.
       const placed: boolean[] = [];
       log.store.repair([...leaders.slice(1, 3), ...own.slice(3, 5)], (_error, value) => placed.push(value));
       log.disk.run();

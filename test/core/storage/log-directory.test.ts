@@ -8,7 +8,7 @@ import { DiskFault, isFull } from "#core/io/disk";
 import { slotBytes } from "#core/storage/format/meta";
 
 describe("a log's directory", () => {
-  it("makes an empty directory, and finds it again", () => {
+  it("is created empty, and is found again", () => {
     const disk = new MemoryDisk();
     const first = new TestLog(disk);
     expect(first.recovered.identity).to.equal(undefined);
@@ -26,7 +26,7 @@ describe("a log's directory", () => {
     expect(second.recovered).to.deep.include({ tornBytes: 0, damage: [], terms: [], end: emptyLogEnd });
   });
 
-  it("refuses a directory of another group, node, cluster or list of voters, naming both", () => {
+  it("is rejected if it belongs to another group, node, cluster or list of voters, naming both", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const saved = { ...log.store.identity, cluster: "c1", stage: "active" as const };
@@ -55,7 +55,7 @@ describe("a log's directory", () => {
     expect(new TestLog(disk, { ...smallOptions, cluster: "c1" }).recovered.identity).to.deep.equal(saved);
   });
 
-  it("refuses a log whose identity, term and vote, or first segment is gone", () => {
+  it("is rejected if its identity, term and vote, or first segment is missing", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     log.store.append(makeEntries(emptyLogEnd, 1, [10]));
@@ -74,7 +74,7 @@ describe("a log's directory", () => {
       .with.property("code", "damaged");
   });
 
-  it("is not opened, or fails at once, when a write of the meta file fails while recovery cuts a torn tail", () => {
+  it("is not opened, or fails immediately, when a write of the meta file fails while recovery truncates a torn tail", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     log.store.append(makeEntries(emptyLogEnd, 1, [10, 700]));
@@ -106,7 +106,7 @@ describe("a log's directory", () => {
     expect(refused, "twice when the store is opened, for the cut, and for its second copy").to.equal(4);
   });
 
-  it("replaces the identity by a whole new one or keeps the old one, and tells once the new one is durable", () => {
+  it("replaces the identity atomically, and reports success once the new one is durable", () => {
     let runs = 0;
     for (let calls = 0, left = true; left; calls++) {
       runs += everyChoice((choose) => {
@@ -125,7 +125,7 @@ describe("a log's directory", () => {
     expect(runs).to.be.greaterThan(5);
   });
 
-  it("goes on with the identity that it has when the disk is full, and takes the new one once there is room", () => {
+  it("keeps its identity while the disk is full, and saves the new one once there is space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();
@@ -153,7 +153,7 @@ describe("a log's directory", () => {
     expect(new TestLog(disk.crashed(() => 0)).recovered.identity?.stage).to.equal("adopted");
   });
 
-  it("has two durable copies of the vote once it is opened, whatever a killed process left in the page cache: either may rot", () => {
+  it("has two durable copies of the vote once it is opened, whatever a killed process left in the page cache, so either may be corrupted", () => {
     for (let calls = 0, left = true; left; calls++) {
       const log = new TestLog(new MemoryDisk());
       log.disk.run();

@@ -8,7 +8,7 @@ import { LogError } from "#core/base/errors";
 import { DiskFault } from "#core/io/disk";
 
 describe("log store", () => {
-  it("gives back over many segments what was appended, with terms and places", () => {
+  it("returns the appended entries across many segments, with terms and positions", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const one = makeEntries(emptyLogEnd, 1, [10, 0, 900, 300, 1500]);
@@ -36,7 +36,7 @@ describe("log store", () => {
     expect(again.read(11, 1_000)).to.deep.equal({ before: again.store.end, entries: [] });
   });
 
-  it("writes what waits as one batch with one sync, within the batch's limit", () => {
+  it("writes pending entries as one batch with one sync, within the batch limit", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();
@@ -45,12 +45,13 @@ describe("log store", () => {
     disk.done.length = 0;
     disk.run();
     const calls = disk.done.filter((call) => call.path.startsWith("g0/segment")).map((call) => call.kind);
-    // The first entry went at once; the others waited: four of them, one that fills a batch, one larger.
+    // The first entry was written immediately. The others waited: four small ones, one that fills a batch,
+    // and a larger one.
     expect(calls).to.deep.equal(["write", "sync", "write", "sync", "write", "sync"]);
     expect(log.synced).to.deep.equal([0, 4, 6]);
   });
 
-  it("takes an entry that is larger than a segment, and a mark behind it", () => {
+  it("accepts an entry that is larger than a segment, and a sync marker after it", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [100, 20_000, 5, 30_000, 6]);
@@ -63,7 +64,7 @@ describe("log store", () => {
     expect(again.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
   });
 
-  it("reports as synced only what is synced, and never what was cut meanwhile", () => {
+  it("reports as synced only what is synced, and never what was truncated meanwhile", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();
@@ -95,7 +96,7 @@ describe("log store", () => {
     expect(again.recovered.meta).to.deep.equal({ term: 2, votedFor: "n0", peers });
   });
 
-  it("remembers that its log differs from a leader's, and nothing where nothing was seen", () => {
+  it("persists that its log diverged from a leader's, and only if a divergence was seen", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const meta = { term: 4, votedFor: "n1" as never, peers: [] };
@@ -106,7 +107,7 @@ describe("log store", () => {
     }
   });
 
-  it("keeps term and vote when either slot rots, and stops when both do", () => {
+  it("keeps term and vote when either slot is corrupt, and stops when both are", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     log.store.saveMeta({ term: 7, votedFor: smallOptions.node, peers: [] });
@@ -125,7 +126,7 @@ describe("log store", () => {
       .with.property("code", "damaged");
   });
 
-  it("acknowledges nothing after a failed write or sync, and says so once", () => {
+  it("acknowledges nothing after a failed write or sync, and reports the failure once", () => {
     for (const kind of ["write", "sync"]) {
       const disk = new MemoryDisk();
       const log = new TestLog(disk);
@@ -151,7 +152,7 @@ describe("log store", () => {
     }
   });
 
-  it("tells at once that the segment written ahead failed, and touches nothing any more", () => {
+  it("immediately reports a failure to preallocate a segment, and does no further I/O", () => {
     for (const kind of ["write", "sync"]) {
       const disk = new MemoryDisk();
       disk.fault = (call) => {
@@ -166,7 +167,7 @@ describe("log store", () => {
     }
   });
 
-  it("tells of a failure once, though several writes fail", () => {
+  it("reports a failure once, even if several writes fail", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.fault = (call) => (call.kind === "write" ? new DiskFault("io", "input/output error") : undefined);
@@ -178,7 +179,7 @@ describe("log store", () => {
     log.close();
   });
 
-  it("does not take a bug for a fault of the disk", () => {
+  it("does not mistake a bug for a disk fault", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();
@@ -189,7 +190,7 @@ describe("log store", () => {
     expect(log.failures).to.deep.equal([]);
   });
 
-  it("reads beside appends, but cuts only once a reading is over", () => {
+  it("reads concurrently with appends, but truncates only after a read has finished", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [1_900, 1_900, 1_900, 1_900, 1_900, 1_900]);
@@ -215,7 +216,7 @@ describe("log store", () => {
     expect(got[2]).to.deep.equal(fresh.slice(1).map(recordOf));
   });
 
-  it("has no more than sixteen readings under way, however many are asked for, and ends them all", () => {
+  it("has at most sixteen reads in flight, however many are requested, and completes them all", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [100, 100, 100]);
@@ -233,7 +234,7 @@ describe("log store", () => {
     expect(ended).to.equal(100);
   });
 
-  it("never gives a record that a cut takes away which waits behind an append", () => {
+  it("never returns a record that a truncation queued behind an append will remove", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [100, 100, 100]);
@@ -256,7 +257,7 @@ describe("log store", () => {
     expect(behind).to.deep.equal([fresh.map(recordOf), fresh.slice(1).map(recordOf)]);
   });
 
-  it("writes the next segment ahead, and syncs its first name, it, and its name before it is used", () => {
+  it("preallocates the next segment, and syncs its temporary name, its data and its final name before use", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.done.length = 0;
@@ -274,7 +275,7 @@ describe("log store", () => {
     log.close();
   });
 
-  it("goes on with segments of another size", () => {
+  it("continues with another segment size", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [3_000, 3_000, 3_000]);
@@ -294,7 +295,7 @@ describe("log store", () => {
     expect(new TestLog(disk.crashed(() => 0)).readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
   });
 
-  it("closes though an append waits for room on a full disk", () => {
+  it("closes even though an append waits for space on a full disk", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     disk.run();

@@ -6,7 +6,7 @@ import type { Entry, LogEnd } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
 import { logOf, options, segmentsOf } from "./damaged-log.ts";
 
-/** Six segments of batches, some as large as what a segment holds. */
+/** Six segments of batches, some of which fill a whole segment. */
 const made = logOf([
   [[1, [40, 60, 0, 17]]],
   [[1, [1_500, 30]]],
@@ -21,7 +21,7 @@ const made = logOf([
 ]);
 const names = segmentsOf(made.disk);
 
-/** @returns undefined unless the piece was taken. */
+/** @returns whether the chunk was accepted. */
 function place(log: TestLog, entries: readonly Entry[], upTo: LogEnd): boolean {
   let result: boolean | undefined;
   const done = (error: Error | undefined, placed: boolean): void => {
@@ -69,8 +69,8 @@ function hurt(disk: MemoryDisk, how: typeof hurts extends fc.Arbitrary<infer T> 
   }
 }
 
-describe("damage that is mended in pieces", () => {
-  it("is whole in the end, whatever the pieces are and wherever in them the power fails @slow", () => {
+describe("a corrupt range that is repaired in chunks", () => {
+  it("ends up intact, whatever the chunks are and wherever the power fails @slow", () => {
     let largest = 0;
     const property = fc.property(
       hurts,
@@ -118,7 +118,7 @@ describe("damage that is mended in pieces", () => {
     expect(largest).to.be.greaterThan(10);
   });
 
-  it("counts in a good batch at once, elsewhere with the last record that its place in the files takes", () => {
+  it("counts as repaired immediately within a valid batch, and elsewhere with the last record of its extent on disk", () => {
     const disk = made.disk.crashed(() => 0);
     // The second record's header: its batch's header is good.
     disk.flip(names[0] as string, 4_096 + 64 + 88 + 5);
@@ -139,7 +139,7 @@ describe("damage that is mended in pieces", () => {
     expectWhole(log);
   });
 
-  it("takes no piece that does not chain into its end, leaves one out, or comes from another log", () => {
+  it("accepts no chunk that does not chain into its end, skips a record, or comes from another log", () => {
     const disk = made.disk.crashed(() => 0);
     disk.flip(names[0] as string, 4_096 + 5);
     const log = reopened(disk);
@@ -158,7 +158,7 @@ describe("damage that is mended in pieces", () => {
     expectWhole(log);
   });
 
-  it("is begun anew when the log is cut within it", () => {
+  it("restarts its repair when the log is truncated within it", () => {
     const disk = made.disk.crashed(() => 0);
     disk.flip(names[0] as string, 4_096 + 5);
     const log = reopened(disk);

@@ -5,11 +5,11 @@ import { emptyLogEnd } from "#core/base/entry";
 import { options } from "./damaged-log.ts";
 
 const segment = "g0/segment-0000000000";
-/** In the body of record n: each has a batch of its own. */
+/** An offset in the body of record n. Each record has its own batch. */
 const bodyOf = (n: number): number => 4_096 + n * 832 + 200;
 
-describe("a record in the place of one that was mended and cut", () => {
-  it("is not written again from an unchecked reading when the log is opened", () => {
+describe("a record that replaces one that was repaired and truncated", () => {
+  it("is not rewritten from an unverified read when the log is opened", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [700, 700, 700]);
@@ -31,7 +31,7 @@ describe("a record in the place of one that was mended and cut", () => {
 
     const dark = mended.disk.crashed(() => 0);
     let reads = 0;
-    // The first reading of the segment gives a wrong byte, and no other one does.
+    // Only the first read of the segment returns a wrong byte.
     dark.fault = ({ kind, path }) => {
       if (reads === 1) dark.flip(segment, bodyOf(2));
       if (kind === "read" && path === segment && reads < 2) reads += 1;

@@ -8,7 +8,7 @@ const options = { ...smallOptions, segmentBytes: 8_192 };
 const segment = "g0/segment-0000000000";
 const meta = "g0/meta";
 
-/** Batches of one entry over several segments, marked at the end, everything durable. */
+/** Single-entry batches over several segments, all durable, with a final sync marker. */
 function makeLog(): { readonly disk: MemoryDisk; readonly all: readonly Entry[] } {
   const disk = new MemoryDisk();
   const log = new TestLog(disk, options);
@@ -51,7 +51,7 @@ function harmed(harm: (disk: MemoryDisk) => void): TestLog {
   return log;
 }
 
-/** Begins to mend everything: each hole as a whole, or from its front in pieces of one record. */
+/** Starts to repair everything: each corrupt range as a whole, or from its start in chunks of one record. */
 function beginMending(log: TestLog, pieces: boolean): void {
   for (const { first, last } of log.store.corruptIndexes()) {
     const copies = all.slice(first, last + 1);
@@ -60,10 +60,10 @@ function beginMending(log: TestLog, pieces: boolean): void {
   }
 }
 
-describe("what a mending wrote", () => {
+describe("data that a repair wrote", () => {
   for (const [what, harm] of Object.entries(harms)) {
     for (const pieces of [false, true]) {
-      it(`stays, once a process that came after vouched for it: ${what}${pieces ? ", in pieces" : ""}`, () => {
+      it(`survives once a later process has acknowledged it: ${what}${pieces ? ", in chunks" : ""}`, () => {
         let steps = 0;
         for (let more = true; more; steps++) {
           const log = harmed(harm);
@@ -83,7 +83,7 @@ describe("what a mending wrote", () => {
     }
   }
 
-  it("stays when the process that writes it again is killed too, at any call", () => {
+  it("survives when the process that rewrites it is also killed, at any call", () => {
     const log = harmed(harms["the header of a batch"] as (disk: MemoryDisk) => void);
     beginMending(log, false);
     while (log.disk.done.at(-1)?.kind !== "write" || log.disk.done.at(-1)?.path !== segment) log.disk.step();
@@ -93,7 +93,7 @@ describe("what a mending wrote", () => {
       const second = left.killed();
       const killed = { at: calls };
       let opened: TestLog | undefined;
-      // The process is killed at this call: the rest of them does not happen.
+      // The process is killed at this call, so the remaining calls do not happen.
       second.fault = () => {
         if (killed.at-- === 0) throw new Error("killed");
         return undefined;
@@ -117,7 +117,7 @@ describe("what a mending wrote", () => {
     expect(calls).to.be.greaterThan(10);
   });
 
-  it("is not written again once all is mended, or what was left is cut", () => {
+  it("is not rewritten once everything is repaired, or the remainder is truncated", () => {
     const rewrites = (disk: MemoryDisk): number => {
       const next = new TestLog(disk.killed(), options);
       return next.disk.done.filter(({ kind, path }) => kind === "write" && path === segment).length;
@@ -139,7 +139,7 @@ describe("what a mending wrote", () => {
     expect(again.disk.done.filter(({ kind, path }) => kind === "sync" && path === meta).length).to.equal(2);
   });
 
-  it("needs no room on a full disk", () => {
+  it("needs no space on a full disk", () => {
     const log = harmed(harms["the headers of two batches"] as (disk: MemoryDisk) => void);
     log.disk.capacityBytes = log.disk.usedBytes;
     expect(log.repair(all.slice(1, 3))).to.equal(true);

@@ -7,10 +7,10 @@ import { decodeSegmentHeader } from "#core/storage/format/segment";
 
 import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./damaged-log.ts";
 
-describe("damage by what lies in the wrong place", () => {
+describe("misplaced data", () => {
   const made = makeLog();
 
-  it("by a batch that was written to the wrong place is never taken for a batch", () => {
+  it("from a batch that was written to the wrong position is never accepted as a batch", () => {
     const other = makeLog({ ...identity, directoryId: "fedcba9876543210" });
     const names = segmentsOf(made.disk);
     const batches: { name: string; offset: number; first: number; bytes: Uint8Array; from: MemoryDisk }[] =
@@ -36,7 +36,7 @@ describe("damage by what lies in the wrong place", () => {
         content.set(source.bytes, target.offset);
         disk.putFile(target.name, content);
         const { damage } = recoverDamaged(disk, made.all).recovered;
-        // Only batches that were written over are lost: those that come before the next whole one.
+        // Only the overwritten batches are lost: those before the next intact one.
         const hit = batches.filter((one) => one.from === made.disk && one.name === target.name);
         const first = hit.find((one) => one.offset === target.offset)?.first ?? -1;
         const next = hit.find((one) => one.offset >= target.offset + 320)?.first ?? made.all.length;
@@ -45,7 +45,7 @@ describe("damage by what lies in the wrong place", () => {
     }
   });
 
-  it("by a segment of another directory is damage, though its records are the same", () => {
+  it("from a segment of another directory is corruption, even though its records are the same", () => {
     const other = makeLog({ ...identity, directoryId: "fedcba9876543210" });
     const name = segmentsOf(made.disk)[1] as string;
     const disk = made.disk.crashed(() => 0);
@@ -55,7 +55,7 @@ describe("damage by what lies in the wrong place", () => {
     mendAll(log, made.all);
   });
 
-  it("of a segment's header loses nothing, and the header is written again", () => {
+  it("in a segment's header loses nothing, and the header is rewritten", () => {
     for (const [number, name] of segmentsOf(made.disk).slice(0, 3).entries()) {
       const disk = made.disk.crashed(() => 0);
       disk.flip(name, 30);

@@ -14,7 +14,7 @@ const batches = Array.from({ length: 30 }, (_, batch): Written => {
 export const made: Made = logOf(batches);
 const names = segmentsOf(made.disk);
 
-/** Where each record lies. */
+/** The location of each record. */
 export const places = made.all.map((entry) => {
   const record = Buffer.from(recordOf(entry), "hex");
   for (const name of names) {
@@ -24,7 +24,7 @@ export const places = made.all.map((entry) => {
   throw new Error(`record ${entry.index} is nowhere`);
 });
 
-/** A disk gives other bytes than it holds around a record, while it is read. */
+/** While a record is read, the disk returns wrong bytes around it. */
 export interface Misread {
   readonly index: number;
   readonly before: number;

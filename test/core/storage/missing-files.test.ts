@@ -10,7 +10,7 @@ import { DiskFault } from "#core/io/disk";
 import { openStore } from "#core/storage/recovery/open-store";
 import { options } from "./damaged-log.ts";
 
-/** Segments whose next one is written ahead in many steps. */
+/** Options with which the next segment is preallocated in many steps. */
 const slowly = { ...options, segmentBytes: 32_768, aheadBytes: 4_096 };
 const nameOf = (number: number): string => `g0/segment-000000000${number}`;
 const unfinished = (disk: MemoryDisk): string | undefined =>
@@ -33,7 +33,7 @@ function without(disk: MemoryDisk, name: string): MemoryDisk {
 
 function expectRefused(disk: MemoryDisk, name: string, used = options): void {
   const files = disk.files();
-  // Whoever starts the node again and again finds the same every time.
+  // Every restart gives the same result.
   for (let start = 1; start <= 3; start++) {
     expect(() => new TestLog(disk, used), `start ${start}`)
       .to.throw(LogError, `${name} is missing`)
@@ -42,8 +42,8 @@ function expectRefused(disk: MemoryDisk, name: string, used = options): void {
   expect(disk.files(), "nothing was removed").to.deep.equal(files);
 }
 
-describe("a directory of which a file is gone", () => {
-  it("is not made anew once it was more than empty", () => {
+describe("a directory with a missing file", () => {
+  it("is not recreated once it has been used", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     log.store.saveIdentity({ ...identity, cluster: "c1", stage: "active" }, () => undefined);
@@ -55,7 +55,7 @@ describe("a directory of which a file is gone", () => {
     expectRefused(robbed, "g0/meta");
   });
 
-  it("is refused when it is the segment in use, from the first record in it to the last, and after a good end", () => {
+  it("is rejected if the active segment is missing, from its first record to its last, and after a clean shutdown", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, slowly);
     const all: Entry[] = [];
@@ -85,7 +85,7 @@ describe("a directory of which a file is gone", () => {
     expectRefused(without(disk, nameOf(inUse)), nameOf(inUse), slowly);
   });
 
-  it("is refused when it is the one that the last cut was in", () => {
+  it("is rejected if the segment of the last truncation is missing", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all: Entry[] = [];
@@ -97,14 +97,14 @@ describe("a directory of which a file is gone", () => {
     expectRefused(robbed, nameOf(1));
   });
 
-  it("is refused when it is behind a cut, and was begun since", () => {
+  it("is rejected if a segment that was started after a truncation is missing", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all: Entry[] = [];
     append(log, all, [1_000, 1_000, 1_000]);
     log.store.truncate(2, endOfAll(all.slice(0, 2), emptyLogEnd));
     all.length = 2;
-    // Does not fit behind the cut.
+    // This does not fit after the truncation point.
     append(log, all, [3_000], 2);
     expectRefused(without(disk, nameOf(1)), nameOf(1));
     const cutShort = disk.crashed(() => 0);
@@ -113,7 +113,7 @@ describe("a directory of which a file is gone", () => {
   });
 });
 
-/** A log of several segments that is cut back into its first one, before the first call of the disk. */
+/** A log of several segments that is being truncated into its first one, before the first disk call. */
 function cutOver(used: typeof options, segments: number, closing = false): TestLog {
   const log = new TestLog(new MemoryDisk(), used);
   const all: Entry[] = [];
@@ -125,7 +125,7 @@ function cutOver(used: typeof options, segments: number, closing = false): TestL
   return log;
 }
 
-/** Of bytes one choice is as good as another: names are what counts, and they are chosen first. */
+/** Only directory entries matter, and they are chosen first. Any choice will do for file contents. */
 function namesOnly(choose: Choose, most = 8): Choose {
   let choices = 0;
   return (count) => {
@@ -140,7 +140,7 @@ function expectOpens(disk: MemoryDisk, used: typeof options, segments: number): 
   expect(log.readAll()).to.have.length(log.recovered.end.index + 1);
 }
 
-describe("a cut over several segments", () => {
+describe("a truncation across several segments", () => {
   for (const closing of [false, true]) {
     it(`${closing ? "of a log that is being closed " : ""}leaves no gap whenever the power fails @slow`, () => {
       for (const used of [options, slowly]) {
@@ -158,7 +158,7 @@ describe("a cut over several segments", () => {
     });
   }
 
-  it("takes the next one away first, though nobody makes it any more: its making failed, or the log is being closed", () => {
+  it("removes the next segment first, even if its preallocation has stopped because it failed or the log is being closed", () => {
     for (const closing of [false, true]) {
       const log = cutOver(slowly, 2);
       const { disk } = log;
@@ -182,13 +182,13 @@ describe("a cut over several segments", () => {
     }
   });
 
-  it("leaves none when its process is killed, and the power fails while the next one goes on with it @slow", () => {
+  it("leaves no gap when its process is killed, and the power fails while the next process completes it @slow", () => {
     let runs = 0;
     for (let calls = 0; ; calls++) {
       const killed = cutOver(options, 2).disk;
       for (let n = 0; n < calls; n++) killed.step();
       if (killed.waiting === 0) break;
-      // Killed at any other time it leaves what a power failure leaves, too.
+      // A kill at any other time leaves a state that a power failure can also leave.
       if (killed.done[killed.done.length - 1]?.kind !== "remove") continue;
       for (let recovery = 0, left = true; left; recovery++) {
         runs += everyChoice((choose) => {

@@ -5,14 +5,14 @@ import { LogError } from "#core/base/errors";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
 import { logOf, options, reopened, segmentsOf } from "./damaged-log.ts";
 
-describe("damage that a snapshot stands for", () => {
-  it("hides no record behind it, in whatever batch they are", () => {
+describe("corruption that a snapshot covers", () => {
+  it("hides no later record, whichever batch it is in", () => {
     for (let bad = 0; bad < 7; bad++) {
       for (let held = bad; held < 7; held++) {
         const { disk, all } = logOf([[[1, [40, 60, 0, 17, 300, 5, 80, 9]]], [[2, [10, 20]]]]);
         const name = segmentsOf(disk)[0] as string;
         const content = disk.content(name);
-        // Of the record's header: without it nothing tells where the next one begins.
+        // The offset of the record's header. Without it, the start of the next record is unknown.
         const at = segmentHeaderBytes + batchHeaderBytes + (all[bad]?.pos ?? 0);
         content.fill(255, at, at + 8);
         disk.putFile(name, content);
@@ -29,13 +29,13 @@ describe("damage that a snapshot stands for", () => {
     }
   });
 
-  it("is not told when it is met within other damage", () => {
+  it("is not reported when it is found within a larger corrupt range", () => {
     for (let held = 0; held < 4; held++) {
       const { disk, all } = logOf([[[1, [40, 60, 0, 17, 300]]], [[2, [10, 20]]]]);
       const log = new TestLog(disk, options);
       log.store.ignoreCorruptionUpTo(endOf(all[held] as (typeof all)[number]));
       const name = segmentsOf(disk)[0] as string;
-      // Without the header of their batch no record of it can be read.
+      // Without the batch header, none of the batch's records can be read.
       const content = disk.content(name).fill(255, segmentHeaderBytes, segmentHeaderBytes + batchHeaderBytes);
       disk.overwrite(name, content);
       expect(() => log.read(held + 1, 1))

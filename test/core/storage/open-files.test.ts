@@ -7,7 +7,7 @@ import type { DiskFile } from "#core/io/disk";
 import { DiskFault } from "#core/io/disk";
 import { OpenFiles } from "#core/storage/open-files";
 
-/** A disk that knows which files are open, and how many were at most. */
+/** A disk that tracks its open files and their peak count. */
 class CountingDisk extends MemoryDisk {
   readonly held: string[] = [];
   most = 0;
@@ -45,11 +45,11 @@ describe("the open files of a log", () => {
     for (const first of [0, 59, 7, 31, 30, 58, 0])
       expect(again.read(first, 1).entries.map(recordOf)).to.deep.equal([recordOf(all[first] as never)]);
     expect(again.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
-    // Beside the three: the meta file, and the one that is being opened or made.
+    // In addition to the three: the meta file, and the segment that is being opened or created.
     expect(disk.most).to.be.at.most(5);
   });
 
-  it("hold those that appends need, whatever was read since", () => {
+  it("include those that appends need, whatever was read since", () => {
     const disk = new CountingDisk();
     const all = makeEntries(emptyLogEnd, 1, Array<number>(30).fill(3_000));
     const log = new TestLog(disk, { ...smallOptions, openSegmentsMax: 3 });
@@ -68,7 +68,7 @@ describe("the open files of a log", () => {
     expect(log.store.end.index).to.equal(29);
   });
 
-  it("stay open while they hold what is not synced, and after a sync that failed", () => {
+  it("stay open while they hold unsynced data, and after a failed sync", () => {
     const disk = new CountingDisk();
     const files = new OpenFiles(disk, 1);
     const made = ["a", "b", "c"].map((path) => {

@@ -6,7 +6,9 @@ import { options } from "./damaged-log.ts";
 import type { Misread } from "./misread.ts";
 import { made, misread, misreads, places } from "./misread.ts";
 
-/** What the disk gives at the first reads of a cut, around a record so far from where the cut begins. */
+/**
+ * A misread during a truncation's first reads, around the record at this distance from the truncation point.
+ */
 interface During {
   readonly away: number;
   readonly before: number;
@@ -21,7 +23,7 @@ const during = fc.option(
   }),
 );
 
-/** Cuts the log before `from`; until the cut first writes, its reads are misled. @returns the disk's honesty. */
+/** Truncates the log at `from`. Its reads return wrong bytes until the truncation first writes. */
 function cut(log: TestLog, from: number, misled: During | null): void {
   const kept = made.all.slice(0, from);
   let honest = (): void => undefined;
@@ -47,8 +49,8 @@ function cut(log: TestLog, from: number, misled: During | null): void {
   log.disk.fault = () => undefined;
 }
 
-describe("a cut of a log whose disk misreads", () => {
-  it("goes where it should, and what comes behind it stands, whatever the disk gave before and meanwhile @slow", () => {
+describe("a truncation on a disk that misreads", () => {
+  it("happens at the right position, and later appends survive, whatever the disk returned before and during it @slow", () => {
     const property = fc.property(misreads, fc.nat(6), during, (all, ahead, misled) => {
       const log = new TestLog(
         made.disk.crashed(() => 0),

@@ -6,7 +6,7 @@ import { emptyLogEnd, endOf } from "#core/base/entry";
 import { options } from "./damaged-log.ts";
 import { made, misread, misreads, places } from "./misread.ts";
 
-/** Copies of a whole range at once, or one by one. */
+/** Repairs a range with all copies together, or one by one. */
 function mendRange(log: TestLog, range: { first: number; last: number }, pieces: boolean): void {
   const copies = made.all.slice(range.first, range.last + 1);
   if (!pieces) {
@@ -27,8 +27,8 @@ function mendRange(log: TestLog, range: { first: number; last: number }, pieces:
   }
 }
 
-describe("damage that a disk gave for a moment only", () => {
-  it("is mended without harm to what is around it, however the ranges lie over each other @slow", () => {
+describe("transient corruption", () => {
+  it("is repaired without affecting its neighbours, however the ranges overlap @slow", () => {
     let together = 0;
     const property = fc.property(misreads, fc.boolean(), fc.boolean(), (all, pieces, backwards) => {
       const log = new TestLog(
@@ -57,7 +57,7 @@ describe("damage that a disk gave for a moment only", () => {
     expect(together, "ranges that were joined").to.be.greaterThan(10);
   });
 
-  it("is mended beside a record with a bad body, whichever read of the opening gives another header for it", () => {
+  it("is repaired next to a record with a bad body, whichever recovery read returns a wrong header for it", () => {
     const [hurt] = [...made.all].filter(({ size, index }) => size > 150 && index > 3);
     if (hurt === undefined) throw new Error("no record is large enough");
     const { name, offset } = places[hurt.index] as (typeof places)[number];

@@ -7,8 +7,8 @@ import type { StoreOptions } from "#core/storage/options";
 const segment = "g0/segment-0000000000";
 const options: StoreOptions = { ...smallOptions, readBytesMax: 1_024 };
 
-describe("a start that reads something wrong once", () => {
-  it("writes none of it over the log of a process that was killed", () => {
+describe("a recovery with one misread", () => {
+  it("never writes the wrong bytes over the log of a killed process", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const entries = makeEntries(endOfAll([], emptyLogEnd), 1, [300, 300, 300]);
@@ -32,7 +32,7 @@ describe("a start that reads something wrong once", () => {
         return undefined;
       };
       const { recovered } = new TestLog(next, options);
-      // What is read wrong as the last record is cut: nothing tells that it was ever whole.
+      // A misread last record is truncated, because nothing proves that it was ever complete.
       if (recovered.end.index === 2) whole += 1;
       const { end } = new TestLog(
         next.crashed(() => 0),

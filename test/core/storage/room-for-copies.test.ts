@@ -9,7 +9,10 @@ import { logOf, options, reopened } from "./damaged-log.ts";
 
 const [first, second, third] = [0, 1, 2].map((n) => `g0/segment-000000000${n}`) as [string, string, string];
 
-/** Mends what is damaged with the leader's records, and looks whether the log is the leader's then and after a start. */
+/**
+ * Repairs the corrupt ranges with the leader's records, and checks that the log equals the leader's, both now
+ * and after a restart.
+ */
 function expectMended(log: TestLog, leaders: readonly Entry[]): void {
   for (const { first: from, last } of log.store.corruptIndexes())
     expect(log.repair(leaders.slice(from, last + 1)), `copies of ${from} to ${last} fit`).to.equal(true);
@@ -19,7 +22,10 @@ function expectMended(log: TestLog, leaders: readonly Entry[]): void {
   expect(again.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
 }
 
-/** Two batches, the header of the second lost; the leader's records there are larger than the rest of the segment. */
+/**
+ * Two batches, of which the second has lost its header. The leader's records there are larger than the rest
+ * of the segment.
+ */
 function grownHole(): { log: TestLog; leaders: readonly Entry[] } {
   const { disk, all } = logOf([[[1, [800]]], [[1, [500, 500, 500]]]]);
   disk.flip(first, segmentHeaderBytes + frameBytes(848) + 5);
@@ -36,8 +42,8 @@ function grownHole(): { log: TestLog; leaders: readonly Entry[] } {
   return { log, leaders: [...others, ...behind] };
 }
 
-describe("copies of damaged records have room", () => {
-  it("behind the padding of a batch that was mended before", () => {
+describe("copies of corrupt records fit", () => {
+  it("after the padding of a batch that was repaired earlier", () => {
     const { disk, all } = logOf([[[1, [0]]], [[1, [0]]], [[1, [0]]], [[4, [0]]], [[8, [0]]]]);
     const header = (n: number): number => segmentHeaderBytes + n * frameBytes(48) + 5;
     for (const n of [0, 1, 2]) disk.flip(first, header(n));
@@ -56,7 +62,7 @@ describe("copies of damaged records have room", () => {
     expectMended(log, [...leaders, ...behind]);
   });
 
-  it("in a segment that has to grow, when damage goes on in the next one", () => {
+  it("in a segment that has to grow, when the corruption continues in the next one", () => {
     const { log, leaders } = grownHole();
     const disk = log.disk.crashed(() => 0);
     disk.flip(second, 5);
@@ -64,7 +70,7 @@ describe("copies of damaged records have room", () => {
     expectMended(reopened(disk), leaders);
   });
 
-  it("where a segment was lost that was larger than segments are now", () => {
+  it("where a lost segment was larger than the current segment size", () => {
     const disk = new MemoryDisk();
     const log = new Log(disk, { ...options, segmentBytes: 16_384 });
     const all: Entry[] = [];
@@ -82,7 +88,7 @@ describe("copies of damaged records have room", () => {
     expectMended(reopened(disk), all);
   });
 
-  it("where a batch was cut off by a mending that came too late", () => {
+  it("where a batch was cut off by a repair that came too late", () => {
     const { disk, all } = logOf([[[1, [40]]], [[1, [50]]], [[4, [60]]], [[8, [70]]]]);
     disk.flip(first, segmentHeaderBytes + batchHeaderBytes + 5);
     let at = segmentHeaderBytes;
@@ -105,7 +111,7 @@ describe("copies of damaged records have room", () => {
     expectMended(log, [...two, ...behind]);
   });
 
-  it("once a full disk has some, and the log does not fail for it", () => {
+  it("once a full disk has space, and the log does not fail meanwhile", () => {
     const { log, leaders } = grownHole();
     log.disk.capacityBytes = log.disk.usedBytes;
     log.store.repair(leaders.slice(1, 3), () => undefined);
@@ -115,7 +121,7 @@ describe("copies of damaged records have room", () => {
     expectMended(log, leaders);
   });
 
-  it("in a batch whose cut was cut off by a power failure, its records fewer and as long as before", () => {
+  it("in a batch whose truncation a power failure interrupted, with fewer records of the same total length", () => {
     const { disk } = logOf([[[1, [40, 0, 0]]]]);
     disk.flip(first, segmentHeaderBytes + batchHeaderBytes + 5);
     const others = makeEntries(emptyLogEnd, 1, [44, 44], 4);
@@ -137,7 +143,7 @@ describe("copies of damaged records have room", () => {
     expectMended(reopened(rotten), [...others, ...behind]);
   });
 
-  it("and a header that is given again for a cut hides no good ones later", () => {
+  it("and a header that becomes readable again for a truncation hides no valid ones later", () => {
     const { disk, all } = logOf([[[1, [40]]], [[1, [50, 60, 70]]]]);
     const header = segmentHeaderBytes + frameBytes(88) + 5;
     disk.flip(first, header);

@@ -9,15 +9,15 @@ const options = { ...smallOptions, segmentBytes: 65_536, reserveBytes: 16_384, a
 const unfinished = (disk: MemoryDisk): string | undefined =>
   disk.files().find((name) => name.endsWith(".new"));
 
-describe("the segment that is written ahead", () => {
-  it("of a new log is the second: nobody waits for the disk while the first is zeroed, in few large pieces", () => {
+describe("the preallocated segment", () => {
+  it("of a new log is the second: the first is zeroed in a few large writes, while no append waits for the disk", () => {
     const disk = new MemoryDisk();
     new TestLog(disk, { ...options, segmentBytes: 1 << 20, reserveBytes: 65_536 });
     const pieces = disk.done.filter(({ kind, path }) => kind === "write" && path.endsWith("0000000000.new"));
     expect(pieces.slice(0, 16).map(({ bytes }) => bytes)).to.deep.equal(new Array(16).fill(65_536));
   });
 
-  it("is zeroed bit by bit, and there before clients have used up their room", () => {
+  it("is zeroed gradually, and is ready before clients have used up their space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     disk.run();
@@ -35,12 +35,12 @@ describe("the segment that is written ahead", () => {
     expect(ahead[0]?.zeros, "little at first").to.be.lessThan(20_000);
     for (const [at, { zeros }] of ahead.entries())
       expect(zeros - (ahead[at - 1]?.zeros ?? zeros), "little at a time").to.be.lessThan(12_289);
-    // 7/8 of what lies before the reserve.
+    // 7/8 of the space before the reserve.
     for (const { used, zeros } of ahead) if (used > 44_000) expect(zeros).to.equal(65_536);
     expect(log.failures).to.deep.equal([]);
   });
 
-  it("is waited for in full by what needs it at once, however far it was", () => {
+  it("is completed before a write that needs it immediately, however far its zeroing had got", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     disk.run();
@@ -55,7 +55,7 @@ describe("the segment that is written ahead", () => {
     log.close();
   });
 
-  it("is given up, and not written to its end, when a cut takes the segment before it", () => {
+  it("is abandoned unfinished when a truncation deletes the segment before it", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, { ...options, segmentBytes: 1 << 20, batchBytesMax: 65_536 });
     const all: Entry[] = [];
@@ -80,7 +80,7 @@ describe("the segment that is written ahead", () => {
     expect(log.failures).to.deep.equal([]);
   });
 
-  it("is given up when the log is closed, and made anew by the next opening", () => {
+  it("is abandoned when the log is closed, and recreated at the next open", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
     const all = makeEntries(emptyLogEnd, 1, [100, 200]);
@@ -103,7 +103,7 @@ describe("the segment that is written ahead", () => {
     expect(again.failures).to.deep.equal([]);
   });
 
-  it("fails the log when a full disk refuses even to take its name away: what is before it may not be cut then", () => {
+  it("fails the log if a full disk rejects even its removal, because the segments before it cannot then be truncated", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const all = makeEntries(emptyLogEnd, 1, [100, 3_000, 3_000]);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { toFilePosition } from "#core/storage/format/format";
 import { SparseIndex } from "#core/storage/sparse-index";
 
-/** Batches as distances from one to the next, some of them first behind damage. */
+/** Batches as distances from one to the next. Some of them are the first after a corrupt range. */
 const batches = fc.array(fc.record({ bytes: fc.integer({ min: 1, max: 40 }), always: fc.boolean() }), {
   minLength: 1,
   maxLength: 200,
@@ -35,7 +35,7 @@ describe("sparse index", () => {
     );
   });
 
-  it("forgets what is cut, and goes on", () => {
+  it("drops truncated batches, and accepts new ones", () => {
     const index = new SparseIndex(1, 4);
     for (let i = 0; i < 10; i++) index.add(i, (i + 1) * 4_096, i === 6);
     index.truncate(5 * 4_096);

@@ -5,14 +5,14 @@ import { endOf } from "#core/base/entry";
 import { reopened } from "./damaged-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 
-describe("a piece that was proven for a hole", () => {
-  it("is not put into what a cut that waited before it has left of that hole", () => {
+describe("a chunk that was verified for a corrupt range", () => {
+  it("is not written into what remains of that range after an earlier queued truncation", () => {
     const disk = ownDisk();
     flipRecord1(disk);
     const log = reopened(disk);
     expect(log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 4 }]);
-    // A peer had the node's own former log: its copies chained through the whole hole. Then a new leader's entry conflicts,
-    // and the first piece comes.
+    // A peer had the node's own former log, so its copies chained through the whole range. Then a new
+    // leader's entry conflicts, and the first chunk arrives.
     log.store.truncate(3, endOf(leaders[2] as Entry));
     log.store.append(leaders.slice(3));
     const piece = own[1] as Entry;

@@ -7,11 +7,11 @@ import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/
 import { logOf, reopened } from "./damaged-log.ts";
 
 const [first, second] = ["g0/segment-0000000000", "g0/segment-0000000001"];
-/** The leader's are larger than what they take the place of, so that they need the rest of the segment. */
+/** The leader's records are larger than those they replace, so they need the rest of the segment. */
 const others = makeEntries(emptyLogEnd, 1, [700, 700], 4);
 const fresh = makeEntries(endOfAll(others, emptyLogEnd), 2, [30, 40], 5);
 
-/** A log of one batch whose header is lost for good. */
+/** A log of one batch whose header is permanently lost. */
 function headless(): MemoryDisk {
   const { disk } = logOf([[[1, [40, 60, 0]]]]);
   disk.flip(first as string, segmentHeaderBytes + 5);
@@ -31,9 +31,9 @@ function expectMended(log: TestLog): void {
   expect(again.readAll().map(recordOf)).to.deep.equal([...others, ...fresh].map(recordOf));
 }
 
-describe("a hole at a log's end that may need the rest of its segment", () => {
+describe("a corrupt range at a log's end that may need the rest of its segment", () => {
   for (const closed of [false, true]) {
-    it(`has it when the log goes on after ${closed ? "it was closed in good order" : "a power failure"}`, () => {
+    it(`keeps that space when the log continues after ${closed ? "a clean shutdown" : "a power failure"}`, () => {
       let log = reopened(headless());
       cut(log);
       log.disk.run();
@@ -47,11 +47,11 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
     });
   }
 
-  it("has it whatever the size of the leader's record behind a batch that keeps its own", () => {
+  it("keeps that space whatever the size of the leader's record after a batch that keeps its own", () => {
     for (const mine of [0, 47]) {
       const { disk, all } = logOf([[[1, [mine]]], [[4, [0]]], [[8, [0]]]]);
       let at = segmentHeaderBytes;
-      // A record, and the headers of both batches behind it.
+      // Corrupt a record and the headers of both later batches.
       disk.flip(first as string, at + batchHeaderBytes + 5);
       for (const { size } of all.slice(0, 2)) {
         at += frameBytes(size);
@@ -72,7 +72,7 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
     }
   });
 
-  it("has it whatever comes piece by piece into a batch that is then cut off behind any of its records", () => {
+  it("keeps that space whatever chunks arrive for a batch that is then truncated after any of its records", () => {
     const { disk, all } = logOf([[[1, [0, 20]]], [[4, [0]]], [[8, [0]]]]);
     const [one, two, three] = all.map(({ size }) => size) as [number, number, number];
     const bodies = segmentHeaderBytes + batchHeaderBytes;
@@ -98,7 +98,7 @@ describe("a hole at a log's end that may need the rest of its segment", () => {
       }
   });
 
-  it("has it when the log is closed while the entry behind it waits for a full disk", () => {
+  it("keeps that space when the log is closed while the next entry waits on a full disk", () => {
     const disk = headless();
     disk.erase(second as string);
     disk.capacityBytes = disk.usedBytes;

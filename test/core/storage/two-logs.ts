@@ -8,8 +8,9 @@ import { entriesOf, logOf } from "./damaged-log.ts";
 const first = "g0/segment-0000000000";
 
 /**
- * A follower's log, whose five first records came in one batch as to one that catches up, and that of a leader with
- * other records from 1 on. From 3 on they are of a term that tells them apart, those before may be the follower's.
+ * A follower's log, whose first five records came in one batch, as during catch-up, and a leader's log that
+ * differs from index 1 on. From 3 on, the term reveals the difference. By their terms, the earlier ones could
+ * be the follower's.
  */
 export const own: readonly Entry[] = entriesOf(
   [
@@ -43,7 +44,9 @@ export function ownDisk(): MemoryDisk {
   ]).disk;
 }
 
-/** Changes the header of record 1, so that the rest of its batch cannot be read, or changes it back. */
+/**
+ * Toggles a bit in the header of record 1, which makes the rest of its batch unreadable or readable again.
+ */
 export function flipRecord1(disk: MemoryDisk): void {
   disk.flip(first, segmentHeaderBytes + batchHeaderBytes + (own[0] as Entry).size + 20);
 }

@@ -9,7 +9,7 @@ const old = makeEntries(emptyLogEnd, 1, [10, 900, 1_500, 10, 700]);
 const kept = old.slice(0, 2);
 const fresh = makeEntries(endOfAll(kept, emptyLogEnd), 2, [20, 20], 1);
 
-/** Cuts a log whose disk fails all reads. */
+/** Truncates a log whose disk fails all reads. */
 function unread(): { log: TestLog; asked: Done<void>[] } {
   const log = new TestLog(new MemoryDisk());
   log.store.append(old);
@@ -22,8 +22,8 @@ function unread(): { log: TestLog; asked: Done<void>[] } {
   return { log, asked };
 }
 
-describe("a cut that cannot be read for", () => {
-  it("waits, with all that comes behind it, and is made once the disk gives the log back", () => {
+describe("a truncation whose reads fail", () => {
+  it("waits, with everything queued after it, and completes once the disk is readable again", () => {
     const { log, asked } = unread();
     asked[0]?.(undefined, undefined);
     log.disk.run();
@@ -36,7 +36,7 @@ describe("a cut that cannot be read for", () => {
     expect(log.readAll().map(recordOf)).to.deep.equal([...kept, ...fresh].map(recordOf));
   });
 
-  it("fails the log when whoever is asked has enough of it", () => {
+  it("fails the log when the owner stops retrying", () => {
     const { log, asked } = unread();
     asked[0]?.(new DiskFault("io", "EIO"), undefined);
     log.disk.run();

@@ -7,7 +7,7 @@ import { DiskFault } from "#core/io/disk";
 
 const segment = (number: number): string => `g0/segment-${String(number).padStart(10, "0")}`;
 
-/** A log of which each entry fills a segment. */
+/** A log in which each entry fills a segment. */
 class WideLog {
   readonly log: TestLog;
   readonly all: Entry[] = [];
@@ -25,7 +25,7 @@ class WideLog {
     }
   }
 
-  /** Lets the segments go that hold none but the first `count` entries. */
+  /** Deletes the segments that hold only the first `count` entries. */
   trim(count: number): void {
     this.log.store.trim(count - 1);
     this.log.disk.run();
@@ -36,8 +36,8 @@ class WideLog {
   }
 }
 
-describe("a segment whose entries went", () => {
-  it("is the next one, without a zero being written", () => {
+describe("a segment whose entries were trimmed", () => {
+  it("is recycled as the next one, without being zeroed", () => {
     const wide = new WideLog();
     wide.append(3_000, 3_000, 3_000, 3_000);
     wide.trim(2);
@@ -58,11 +58,11 @@ describe("a segment whose entries went", () => {
     expect(again.readAll().map(recordOf)).to.deep.equal(wide.all.slice(2).map(recordOf));
   });
 
-  it("is kept for that alone, or with as many as are an eighth of the log", () => {
+  it("is kept for recycling on its own, or with others up to an eighth of the log", () => {
     const wide = new WideLog();
     wide.append(...new Array(12).fill(3_000));
     wide.trim(10);
-    // The one in use, the one before it and the one that is written ahead.
+    // The active segment, the one before it and the preallocated one.
     expect(wide.segments.length).to.equal(3 + 1);
     wide.append(...new Array(38).fill(3_000));
     expect(wide.segments.length).to.equal(1 + 40);
@@ -70,14 +70,14 @@ describe("a segment whose entries went", () => {
     expect(wide.segments.length).to.equal(1 + 32 + 4);
   });
 
-  it("of another length than segments have now is removed", () => {
+  it("is removed if its length differs from the current segment size", () => {
     const wide = new WideLog();
     wide.append(9_000, 3_000, 3_000);
     wide.trim(1);
     expect(wide.segments).to.deep.equal([1, 2, 3].map(segment));
   });
 
-  it("gives its room to a log whose disk is full", () => {
+  it("releases its space to a log whose disk is full", () => {
     const wide = new WideLog();
     wide.append(3_000, 3_000, 3_000);
     const { disk, store, synced } = wide.log;

@@ -15,7 +15,7 @@ function* openFile(disk: MemoryDisk): Task<DiskFile> {
   return yield* wait<DiskFile>((done) => disk.open("g0/file", "existing", done));
 }
 
-/** Carries a task out, one call of the disk after the other. */
+/** Runs a task, one disk call at a time. */
 function finish<T>(disk: MemoryDisk, task: Task<T>): T {
   let result: { readonly error: Error | undefined; readonly value: T | undefined } | undefined;
   runTask(task, (error, value) => {
@@ -36,7 +36,7 @@ function made(): { readonly disk: MemoryDisk; readonly file: DiskFile } {
 }
 
 describe("a window on a segment", () => {
-  it("gives the file's bytes wherever it is moved, read ahead or not", () => {
+  it("returns the file's bytes wherever it is moved, with or without read-ahead", () => {
     const moves = fc.array(fc.record({ by: fc.integer({ min: -900, max: 900 }), length: fc.nat(1_500) }));
     fc.assert(
       fc.property(moves, fc.boolean(), fc.boolean(), (steps, readsAhead, early) => {
@@ -59,7 +59,7 @@ describe("a window on a segment", () => {
     );
   });
 
-  it("has the next piece under way while one is used, and reads little twice", () => {
+  it("reads the next chunk while the current one is used, and rereads little", () => {
     const { disk, file } = made();
     const window = new Window(1_600, true);
     const segment = { number: 0, file, size };
@@ -74,7 +74,7 @@ describe("a window on a segment", () => {
     expect(bytes).to.be.within(size, size * 1.15);
   });
 
-  it("fails where a failed piece is asked for, not before", () => {
+  it("fails when a failed chunk is requested, not before", () => {
     const { disk, file } = made();
     const window = new Window(1_600, true);
     const segment = { number: 0, file, size };

@@ -40,7 +40,7 @@ describe("a stream reader without follow", () => {
     return state.sizes;
   }
 
-  it("ends at once in an empty stream", () => {
+  it("ends immediately in an empty stream", () => {
     for (const from of [undefined, "last", "end"] as const) expect(sizes(from)).to.deep.equal([]);
   });
 

@@ -12,15 +12,18 @@ import { decodeRecords, encodeRecords } from "#core/stream/record";
 import type { Segment } from "#core/stream/segment";
 import { decodeSegment, encodeSegment, segmentName } from "#core/stream/segment";
 
-/** Entries of Apache DistributedLog 4.17.3, and what its reader made of them: transaction id, position, control, payload. */
+/**
+ * Entries of Apache DistributedLog 4.17.3, and what its reader decoded: transaction id, position, control
+ * flag, payload.
+ */
 const golden = JSON.parse(
   fs.readFileSync(new URL("../../golden/distributedlog/packed-entries.json", import.meta.url), "utf8"),
 ) as readonly { entry: string; hex: string; records: readonly [number, number, boolean, string][] }[];
 const count = fc.integer({ min: 0, max: 2 ** 40 });
 const txid = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 
-describe("formats of streams", () => {
-  it("a place in a stream has DistributedLog's text and letters, and comes back from them", () => {
+describe("stream formats", () => {
+  it("a DLSN round-trips through DistributedLog's text and Base64 forms", () => {
     expect(encodeDlsn({ segment: 1, entryId: 0, slot: 0 })).to.equal("AQAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAA==");
     expect(encodeDlsn({ segment: 1, entryId: 21_044, slot: 0 })).to.equal(
       "AQAAAAAAAAABAAAAAAAAUjQAAAAAAAAAAA==",
@@ -44,7 +47,7 @@ describe("formats of streams", () => {
     expect(() => decodeDlsn("nonsense")).to.throw("not a valid DLSN");
   });
 
-  it("records come back from their entry, and a broken entry is refused", () => {
+  it("records round-trip through their entry, and a malformed entry is rejected", () => {
     const record: fc.Arbitrary<StreamRecord> = fc.record({
       txid,
       payload: fc.uint8Array({ maxLength: 40 }),
@@ -67,7 +70,7 @@ describe("formats of streams", () => {
     );
   });
 
-  it("records of DistributedLog come out of packed entries and of record sets", () => {
+  it("DistributedLog's records are decoded from compressed entries and from record sets", () => {
     for (const { entry, hex, records } of golden) {
       const bytes = new Uint8Array(Buffer.from(hex, "hex"));
       const decoded = decodeRecords(bytes).map(({ txid, position, control, payload }) => [
@@ -80,7 +83,7 @@ describe("formats of streams", () => {
     }
   });
 
-  it("a block of LZ4 gives as many bytes as were announced, or is refused", () => {
+  it("an LZ4 block decompresses to the declared size, or is rejected", () => {
     // "ab", then 9 bytes repeated from 2 back, then "c".
     const packed = Uint8Array.of(0x25, 0x61, 0x62, 2, 0, 0x10, 0x63);
     expect(Buffer.from(decompressLz4(packed, 12)).toString()).to.equal("abababababac");
@@ -95,7 +98,7 @@ describe("formats of streams", () => {
     );
   });
 
-  it("an entry whose record sets unpack to too many bytes or records is refused @slow", () => {
+  it("an entry whose record sets unpack to too many bytes or records is rejected @slow", () => {
     // One zero, repeated to nearly 8 MiB: as a set, two million empty records.
     const length = 1 + 19 + 255 * 32_000;
     const packed = new ByteWriter()
@@ -121,7 +124,7 @@ describe("formats of streams", () => {
     expect(() => decodeRecords(entryOf(Array(40).fill(1)))).to.throw("decompress to more than");
   }).timeout(30_000);
 
-  it("a log segment has DistributedLog's numbers, of this version and of those before", () => {
+  it("a log segment uses DistributedLog's encoding, of this version and of earlier ones", () => {
     const open: Segment = {
       ledgerId: 123_456_789n,
       sequence: 7,
@@ -173,7 +176,7 @@ describe("formats of streams", () => {
     expect(() => decodeBinding(new TextEncoder().encode("2\nBKDL\n{}"))).to.throw("not a namespace binding");
   });
 
-  it("an address of a namespace names its servers in each spelling", () => {
+  it("a namespace URI yields its servers in every supported form", () => {
     expect(parseNamespaceUri("distributedlog://a:1;b/x/y")).to.deep.equal({
       servers: "a:1,b:2181",
       path: "/x/y",

@@ -6,7 +6,7 @@ describe("the invariants of core/stream", () => {
   const first = { entryId: 0, slot: 2, record: { position: 3 } };
   const second = { entryId: 1, slot: 0, record: { position: 4 } };
 
-  it("rejects a skipped entry and a skipped record", () => {
+  it("reject a skipped entry and a skipped record", () => {
     checkAcknowledged(undefined, first);
     checkAcknowledged(first, second);
     const followedBy = (change: object) => () => checkAcknowledged(first, { ...second, ...change });
@@ -14,13 +14,13 @@ describe("the invariants of core/stream", () => {
     expect(followedBy({ record: { position: 5 } })).to.throw(AssertionError, "positions have no gaps");
   });
 
-  it("rejects the completion of a segment with records in flight", () => {
+  it("reject the completion of a segment with records in flight", () => {
     checkCompleted(undefined, 0);
     checkCompleted(first, 3);
     expect(() => checkCompleted(first, 4)).to.throw(AssertionError, "all its records");
   });
 
-  it("rejects a skipped or repeated segment number", () => {
+  it("reject a skipped or repeated segment number", () => {
     checkNextSegment(undefined, 9);
     checkNextSegment(9, 10);
     for (const sequence of [9, 11])

@@ -15,7 +15,10 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 describe("a client of write proxies", function () {
   this.timeout(60_000);
 
-  /** Proxies in one world, and a network between them and a client that loses nothing but whole proxies. */
+  /**
+   * Proxies in one world, and a network between them and a client. The only fault is the loss of a whole
+   * proxy.
+   */
   class Proxies implements ProxyNetwork {
     readonly rig: StreamRig;
     private readonly running = new Map<
@@ -120,7 +123,7 @@ describe("a client of write proxies", function () {
     for (const stream of ["s", "t"]) expect(records(rig, stream, 250)).to.deep.equal(wanted);
   });
 
-  it("tells what a proxy took with it, and goes on with another", () => {
+  it("reports the records that were in flight to a lost proxy, and continues with another", () => {
     const rig = new StreamRig();
     rig.run(rig.ports().store.create("s"));
     const proxies = new Proxies(rig);
@@ -141,7 +144,7 @@ describe("a client of write proxies", function () {
     expect(records(rig, "s", 3)).to.deep.equal(["one", "two", "three"]);
   });
 
-  it("says why a record waits, and no more once it is written", () => {
+  it("reports why a record is waiting, until it is written", () => {
     const rig = new StreamRig();
     rig.crashBookie(2, "kill");
     rig.pass(30 * second);
@@ -161,7 +164,7 @@ describe("a client of write proxies", function () {
     expect(client.whyWaiting("s")).to.equal(undefined);
   });
 
-  it("gives a record up that no proxy takes", () => {
+  it("gives up on a record that no proxy accepts", () => {
     const rig = new StreamRig();
     const lonely = clientOf(new Proxies(rig));
     expect(lonely.whyWaiting("s")).to.equal(undefined);

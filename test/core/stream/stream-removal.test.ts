@@ -16,7 +16,7 @@ const second = 1_000_000;
 const forEver: Retention = { span: undefined, truncatedOnly: false };
 const behindAll: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
 
-/** One stream, with whoever looks after it. */
+/** One stream and the clients that maintain it. */
 class Kept {
   readonly rig = new StreamRig();
   readonly ports = this.rig.ports();
@@ -40,7 +40,7 @@ class Kept {
       const payload = new Uint8Array(500).fill(this.places.length);
       this.places.push(this.rig.ask((done) => this.writer.append(payload, undefined, done)));
     }
-    // What a new segment lets go is removed beside the writing.
+    // Segments that a roll expires are removed concurrently with the writes.
     this.rig.pass(second);
   }
 
@@ -48,7 +48,7 @@ class Kept {
     return this.rig.run(this.ports.store.read("s")).all.map(({ sequence }) => sequence);
   }
 
-  /** The records that are there now. */
+  /** The records that currently exist. */
   records(from: Dlsn = firstDlsn): readonly ScannedRecord[] {
     const found: ScannedRecord[] = [];
     const { all } = this.rig.run(this.ports.store.read("s"));
@@ -89,7 +89,7 @@ const range = (from: number, to: number): readonly number[] =>
 describe("removal from streams", function () {
   this.timeout(60_000);
 
-  it("counts and scans what is between any two places, and truncates at any", () => {
+  it("counts and scans the records between any two DLSNs, and truncates at any", () => {
     const kept = new Kept(forEver);
     kept.write(14);
     const { places } = kept;
@@ -121,7 +121,7 @@ describe("removal from streams", function () {
     expect(kept.scan()).to.deep.equal(range(9, 18));
   });
 
-  it("removes old segments, but for the newest, and the stream goes on behind them", () => {
+  it("removes old segments except the newest, and the stream continues after them", () => {
     const kept = new Kept({ span: 72 * second, truncatedOnly: false });
     kept.write(8);
     kept.rig.pass(60 * second);
@@ -140,7 +140,7 @@ describe("removal from streams", function () {
     expect(last, "removed records count").to.equal(16);
   });
 
-  it("keeps old segments where only the application truncates", () => {
+  it("keeps old segments if only the application truncates", () => {
     const kept = new Kept({ span: 72 * second, truncatedOnly: true });
     kept.write(8);
     kept.rig.pass(100 * second);
@@ -148,11 +148,11 @@ describe("removal from streams", function () {
     expect(kept.segments()).to.deep.equal([1, 2, 3]);
   });
 
-  it("leads a reader on behind a segment that is removed under it", () => {
+  it("moves a reader past a segment that is removed while it reads", () => {
     const kept = new Kept({ span: undefined, truncatedOnly: true });
     kept.write(14);
     const ports = kept.rig.ports();
-    // One entry is fetched ahead, and has left its ledger when that goes.
+    // One entry is prefetched, so it has been read before its ledger is deleted.
     const limits = { ...ports.ledgers.limits, readAheadEntriesMax: 1 };
     const ledgers = Object.create(ports.ledgers, { limits: { value: limits } });
     const reader = new StreamReader({ ...ports, ledgers }, "s", { dlsn: firstDlsn });
@@ -160,12 +160,12 @@ describe("removal from streams", function () {
     expect(next()).to.equal(0);
     kept.rig.run(truncateStream(kept.ports, "s", kept.places[9] as Dlsn));
     kept.write(4);
-    // The bookies free the room of ledgers that are gone.
+    // The bookies free the disk space of deleted ledgers.
     kept.rig.pass(60 * second);
     expect([next(), next()]).to.deep.equal([1, 9]);
   });
 
-  it("deletes a stream with its ledgers, tells its writer, and leaves the streams below it", () => {
+  it("deletes a stream with its ledgers, notifies its writer, and keeps the streams below it", () => {
     const kept = new Kept(forEver);
     kept.rig.run(kept.ports.store.create("s/below"));
     kept.write(6);

@@ -28,7 +28,7 @@ interface Machine {
 /** Small segments, so that streams roll. */
 export const smallSegments: StreamConfig = { ...defaultStreamConfig, segmentBytesMax: 2_000 };
 
-/** Three whole bookies, their metadata and clients of streams, in one simulated world. */
+/** Three complete bookies, their metadata and stream clients, in one simulated world. */
 export class StreamRig {
   readonly world: World;
   readonly ensemble: SimEnsemble;
@@ -110,7 +110,7 @@ export class StreamRig {
     disk.onProcessExit(how);
   }
 
-  /** Of a new process. */
+  /** The ports of a new process. */
   ports(): StreamPorts & { readonly metadata: SimMetadata; readonly process: SimProcess } {
     const process = this.world.process(`c${this.clients}`);
     this.clients += 1;

@@ -51,7 +51,7 @@ describe("streams in shared metadata", () => {
     make("/ns");
   });
 
-  it("makes a stream as a whole, once, and lists those that there are", () => {
+  it("creates a stream atomically and only once, and lists the existing ones", () => {
     const store = new StreamStore(metadata, "/ns");
     expect([run(store.create("b")), run(store.create("a")), run(store.create("a"))]).to.deep.equal([
       true,
@@ -81,7 +81,7 @@ describe("streams in shared metadata", () => {
     expect([after.segments.last, after.txid.last]).to.deep.equal([1, 12n]);
   });
 
-  it("takes the binding of the nearest namespace that has one", () => {
+  it("uses the binding of the nearest namespace that has one", () => {
     const binding: Binding = {
       bkZkServers: "x:1",
       bkLedgersPath: "/x",

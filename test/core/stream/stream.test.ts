@@ -35,7 +35,7 @@ describe("a stream", function () {
   const numbers = (from: number, to: number): string[] =>
     Array.from({ length: to - from }, (_, n) => `record ${from + n}`);
 
-  it("gives its readers every record in order, over segments, from any place", () => {
+  it("delivers every record to its readers in order, across segments, from any position", () => {
     const rig = new StreamRig();
     rig.run(rig.ports().store.create("s"));
     const writer = writerOf(rig);
@@ -67,7 +67,7 @@ describe("a stream", function () {
     rig.ask((done) => writer.close(done));
   });
 
-  it("has one writer: who takes it over keeps all that was acknowledged, and the old one is told so", () => {
+  it("has one writer: a takeover keeps all acknowledged records, and the old writer is notified", () => {
     const rig = new StreamRig();
     rig.run(rig.ports().store.create("s"));
     const first = writerOf(rig);
@@ -114,7 +114,7 @@ describe("a stream", function () {
     expect(read.map(({ payload }) => text(payload))).to.deep.equal(["record 0"]);
   });
 
-  it("goes on while one of three bookies is down, and after all were killed", () => {
+  it("continues while one of three bookies is down, and after all were killed", () => {
     const rig = new StreamRig();
     rig.run(rig.ports().store.create("s"));
     const writer = writerOf(rig);

@@ -32,7 +32,7 @@ describe("write proxies", function () {
     return rig;
   };
 
-  it("name the one that owns a stream", () => {
+  it("report the owner of a stream", () => {
     const rig = withStreams("s", "t");
     const [a, b] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1")];
     expect(a.write("s", "one")).to.deep.equal({ dlsn: { segment: 1, entryId: 0, slot: 0 } });
@@ -55,14 +55,14 @@ describe("write proxies", function () {
     expect(c.write("s", "three")).to.have.property("dlsn");
   });
 
-  it("refuse writes of streams that do not exist", () => {
+  it("reject writes to streams that do not exist", () => {
     const { write } = proxyOf(withStreams(), "a:1");
     expect(() => write("s", "one"))
       .to.throw()
       .with.property("code", "no-such-stream");
   });
 
-  it("refuse impossible names for good, and serve every name that a stream can have", () => {
+  it("permanently reject invalid names, and serve every valid one", () => {
     const rig = withStreams("a/b", "größe", "constructor");
     const { write } = proxyOf(rig, "a:1");
     for (const name of ["", "../x", "a//b", "a/", "/a", "a\u0000", "😀", "x".repeat(2_000_000)])
@@ -76,7 +76,7 @@ describe("write proxies", function () {
       expect(() => rig.run(rig.ports().store.create(name))).to.throw("invalid stream name");
   });
 
-  it("refuse writes of a stream whose metadata is corrupt, and go on with the others", () => {
+  it("reject writes to a stream whose metadata is corrupt, and keep serving the others", () => {
     const rig = withStreams("s", "t");
     const { write, metadata } = proxyOf(rig, "a:1");
     rig.ask((done) => metadata.set("/ns/s/<default>/maxtxid", bytes("many"), -1, done));
@@ -86,7 +86,7 @@ describe("write proxies", function () {
     expect(write("t", "one")).to.have.property("dlsn");
   });
 
-  it("announce themselves below their namespace, until they go", () => {
+  it("register under their namespace until they stop", () => {
     const rig = withStreams();
     const [a, b] = [rig.ports().metadata, rig.ports().metadata];
     expect(rig.run(announce(a, "/ns", bytes("a")))).to.equal("/ns/.write_proxy/member_0000000000");

@@ -76,7 +76,7 @@ describe("an exception while a client is served", () => {
     }
   });
 
-  it("is thrown again where nothing logs it, as in the simulator", () => {
+  it("is rethrown where nothing logs it, as in the simulator", () => {
     const events = (connection: WireStream) => ({ frame: () => contain(connection, raise(bug), nothing) });
     expect(() => accepted(events, { reports: false }).stream.receive(twoFrames)).to.throw(bug);
   });

@@ -17,7 +17,7 @@ function lengthOf(bytes: number): Uint8Array {
   return length;
 }
 
-/** Counts the memory that frames still coming in take. */
+/** Counts the memory that partly received frames use. */
 class Meter {
   taken = 0;
   private readonly bytesMax: number;
@@ -38,7 +38,7 @@ class Meter {
 }
 
 describe("reader of foreign frames", () => {
-  it("gives the same frames wherever the bytes are cut, and keeps no memory for them", () => {
+  it("returns the same frames however the bytes are split, and retains no memory for them", () => {
     const sizes = fc.array(fc.oneof(fc.nat(20), fc.nat(30_000)), { maxLength: 12 });
     const cuts = fc.array(fc.nat(9_000), { minLength: 1, maxLength: 20 });
     fc.assert(
@@ -62,7 +62,7 @@ describe("reader of foreign frames", () => {
     );
   });
 
-  it("takes memory for what came, not for what a length claims", () => {
+  it("allocates for the bytes received, not for the declared length", () => {
     const meter = new Meter();
     const reader = new WireReader(protocol, true, meter);
     reader.feed(lengthOf(16 * mebibyte));
@@ -73,7 +73,7 @@ describe("reader of foreign frames", () => {
     expect(meter.taken).to.equal(0);
   });
 
-  it("gives up a frame for which the others have left no memory", () => {
+  it("abandons a frame when other connections have exhausted the memory budget", () => {
     const meter = new Meter(10_000);
     const reader = new WireReader(protocol, true, meter);
     reader.feed(lengthOf(mebibyte));

@@ -7,7 +7,7 @@ export interface Mutation {
   readonly to: string;
 }
 
-/** What takes the place of a field. */
+/** Replacement values for a field. */
 export const oddValues: { readonly [name: string]: unknown } = {
   missing: undefined,
   null: null,

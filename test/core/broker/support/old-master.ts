@@ -12,19 +12,19 @@ interface Sent {
   readonly queue?: number;
   readonly properties?: { readonly [name: string]: string };
   readonly storedAt?: number;
-  /** Where it is not the next one of its queue. */
+  /** The queue offset, if it is not the next one in the queue. */
   readonly offset?: number;
 }
 
 /** A RocketMQ master that writes its commit log. */
 export class OldMaster {
   readonly messages = new Map<number, Uint8Array>();
-  /** Everything before it is too old to be kept. */
+  /** Messages before this offset have expired. */
   kept = 0;
   end = 0;
   private readonly offsets = new Map<string, number>();
 
-  /** @returns its place. */
+  /** @returns the message's commit log offset. */
   store(topic: string, text: string, sent: Sent = {}): number {
     const { queue = 0, properties = {}, storedAt = 1_000 } = sent;
     const key = `${topic}@${queue}`;
@@ -63,7 +63,7 @@ export class OldMaster {
   });
 }
 
-/** `topics.json`, as of a time. */
+/** `topics.json`, last changed at the given time. */
 export const topicsOf = (changedAt: number, ...names: readonly string[]): object => ({
   topicConfigTable: Object.fromEntries(
     names.map((name) => [name, { topicName: name, readQueueNums: 4, writeQueueNums: 4, perm: 6 }]),

@@ -20,12 +20,12 @@ import { RemotingPeer } from "./remoting-peer.ts";
 
 const self = nodeId("n0");
 
-/** A broker that leads a group of its own: what it appends is applied a moment later. */
+/** A broker that leads a single-node group. Its appends are applied a moment later. */
 export class OwnBroker {
   readonly clock: FakeClock = new FakeClock(1_700_000_000_000);
   state: BrokerState;
   private leader: NodeId = self;
-  /** Entries before it are gone. */
+  /** Entries before this index have been deleted. */
   first = 0;
   private readonly log: Uint8Array[] = [];
   private broker: Broker;
@@ -37,12 +37,12 @@ export class OwnBroker {
   /** Entries that the disk cannot read. */
   readonly unreadable: Set<number> = new Set();
   readonly warnings: string[] = [];
-  /** Entries that were read. */
+  /** The number of entries read. */
   reads = 0;
 
   private readonly old: LegacyLog | undefined;
 
-  /** @param old the log of a master that the group took over, with what follows from it. */
+  /** @param old the log of a master that the group took over. `inherited` is the state imported from it. */
   constructor(old?: (clock: Clock) => LegacyLog, inherited?: ImportedState) {
     this.old = old?.(this.clock);
     this.state = new BrokerState(this.old?.end);
@@ -55,7 +55,7 @@ export class OwnBroker {
     return this.broker.rates;
   }
 
-  /** Another node is elected, or this one again. */
+  /** Elects another node, or this one again. */
   elect(leader: NodeId): void {
     this.leader = leader;
     this.state.roleChanged();
@@ -122,7 +122,7 @@ export class OwnBroker {
     return peer;
   }
 
-  /** The client's process ends, and another one connects. */
+  /** Closes the client's connection, as if its process had exited, and connects a new client. */
   reconnect(): void {
     this.peer.stream.ended();
     this.peer = this.connect();
@@ -142,7 +142,7 @@ export class OwnBroker {
     return state;
   }
 
-  /** Another process goes on from a snapshot. */
+  /** Restarts the broker from a snapshot. */
   restart(): void {
     this.broker.stop();
     const chunks = [...{ [Symbol.iterator]: () => this.state.snapshot() }];
@@ -171,7 +171,7 @@ export class OwnBroker {
     return this.ask(requests.sendMessageV2, { ...fields, ...more }, new TextEncoder().encode(text));
   }
 
-  /** What a queue has, from an offset on. */
+  /** The messages of a queue, starting at an offset. */
   pull(topic: string, from = 0, more: Fields = {}): readonly StoredMessage[] {
     const fields = { topic, queueId: "0", queueOffset: String(from), maxMsgNums: "32", sysFlag: "0" };
     return decodeMessages(this.ask(requests.pullMessage, { ...fields, ...more }).body);

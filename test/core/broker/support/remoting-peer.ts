@@ -14,7 +14,7 @@ export class RemotingPeer {
   readonly contained: unknown[] = [];
   readonly stream: WireStream;
   isClosed = false;
-  /** Whether the socket takes more after a write. */
+  /** Whether the socket accepts more data after a write. */
   reads = true;
   private sent = 0;
 

@@ -42,7 +42,7 @@ export function entryOf(
 export class BookieRig {
   readonly world: World;
   readonly disk: DiskWorld;
-  /** What the bookie has reported for its log. */
+  /** The rejections that the bookie has reported for logging. */
   readonly refusals: string[] = [];
   private readonly process;
   private readonly memtableBytesMax: number;
@@ -90,7 +90,7 @@ export class BookieRig {
     });
   }
 
-  /** Loses what was not synced, or not even that, and starts again. */
+  /** Restarts the bookie. A power loss discards unsynced data, and a kill does not. */
   restart(how: "kill" | "power"): void {
     this.process.life += 1;
     this.process.up = false;

@@ -8,7 +8,7 @@ const other = new Uint8Array(20).fill(2);
 const none = new Uint8Array(0);
 
 describe("a bookie", () => {
-  it("gives back what it took, of any ledger, in memory and in entry logs, and says what it has not", () => {
+  it("returns the entries of any ledger, from memory and from entry logs, and reports missing ones", () => {
     const rig = new BookieRig();
     for (let entryId = 0; entryId < 200; entryId++)
       for (const ledgerId of [5n, 2n ** 62n]) expect(rig.add(ledgerId, entryId)).to.equal("EOK");
@@ -21,7 +21,7 @@ describe("a bookie", () => {
     expect(rig.read(5n, -1), "the last one").to.equal("5/199");
   });
 
-  it("lists the entries that it has of a ledger, in memory and in entry logs", () => {
+  it("lists a ledger's entries, in memory and in entry logs", () => {
     const rig = new BookieRig();
     const ids = Array.from({ length: 300 }, (_, at) => at).filter((id) => id % 3 !== 1);
     for (const id of ids) rig.add(5n, id);
@@ -34,7 +34,7 @@ describe("a bookie", () => {
     expect(rig.ask({ type: "list-entries", ledgerId: 6n }).status).to.equal("ENOLEDGER");
   });
 
-  it("refuses by status what the protocol does not allow", () => {
+  it("rejects protocol violations with a status code", () => {
     const rig = new BookieRig();
     expect(rig.add(1n, 0)).to.equal("EOK");
     expect(rig.add(1n, 1, 0, { masterKey: other })).to.equal("EUA");
@@ -50,7 +50,7 @@ describe("a bookie", () => {
     expect(rig.add(1n, 2, 1, { flag: "RECOVERY_ADD" })).to.equal("EOK");
   });
 
-  it("keeps a fence over every crash, of ledgers that it never saw too, and takes what recoveries write back", () => {
+  it("keeps a fence across any crash, even for ledgers that it never saw, and accepts recovery writes", () => {
     for (const how of ["kill", "power"] as const) {
       const rig = new BookieRig();
       rig.add(1n, 0);
@@ -65,7 +65,7 @@ describe("a bookie", () => {
     }
   });
 
-  it("answers a fence only once it is durable, whatever the answer says", () => {
+  it("responds to a fence only once it is durable, whatever the status", () => {
     const rig = new BookieRig();
     rig.pass(1_000_000);
     const sent = rig.send({ type: "read", ledgerId: 9n, entryId: -1, masterKey: key, flag: "FENCE_LEDGER" });
@@ -76,7 +76,7 @@ describe("a bookie", () => {
     expect(sent.response?.status).to.equal("ENOENTRY");
   });
 
-  it("lets readers wait for what is confirmed, and gives them the next entry with it", () => {
+  it("lets readers long-poll the last add confirmed, and piggybacks the next entry", () => {
     const rig = new BookieRig();
     for (const entryId of [0, 1, 2]) rig.add(3n, entryId);
     const poll = (previousLac: number, timeoutMs: number): ReturnType<BookieRig["send"]> =>
@@ -100,7 +100,7 @@ describe("a bookie", () => {
     expect(rig.bookie.waitingReaders).to.equal(0);
   });
 
-  it("keeps what an idle writer confirmed", () => {
+  it("persists the explicit LAC of an idle writer", () => {
     const rig = new BookieRig();
     expect(rig.ask({ type: "read-lac", ledgerId: 4n }).status).to.equal("ENOENTRY");
     rig.add(4n, 0);
@@ -112,7 +112,7 @@ describe("a bookie", () => {
     expect(rig.ask({ type: "read", ledgerId: 4n, entryId: 0 })).to.include({ maxLac: 0 });
   });
 
-  it("forgets a ledger whose metadata is gone, and gives its room back", () => {
+  it("forgets a ledger whose metadata is deleted, and frees its disk space", () => {
     const rig = new BookieRig();
     for (let entryId = 0; entryId < 100; entryId++) rig.add(1n, entryId);
     rig.store.checkpoint();
@@ -129,7 +129,7 @@ describe("a bookie", () => {
     expect([rig.read(1n, 3), rig.read(2n, 0), files()]).to.deep.equal(["ENOLEDGER", "2/0", 1]);
   });
 
-  it("writes no entry log for a little, however often the clock asks", () => {
+  it("writes no entry log for a small amount of data, however often the timer fires", () => {
     const rig = new BookieRig(1, 16 * 1_024);
     const files = (): number =>
       rig.disk.tree.list("ledgers").filter((name) => name.startsWith("entries-")).length;
@@ -154,11 +154,11 @@ describe("a bookie", () => {
     for (const entryId of [0, 15, 99]) expect(rig.read(1n, entryId)).to.equal(`1/${entryId}`);
   });
 
-  it("moves what is left in files of deleted ledgers together, and gives their room back", () => {
+  it("compacts the live entries in files of deleted ledgers, and frees their disk space", () => {
     const rig = new BookieRig(1, 64 * 1_024);
     const files = (): number =>
       rig.disk.tree.list("ledgers").filter((name) => name.startsWith("entries-")).length;
-    // A ledger that stays has a little in each file.
+    // A surviving ledger has a little data in each file.
     for (let round = 0; round < 10; round++) {
       rig.add(1n, round);
       const text = "x".repeat(1_000);
@@ -180,7 +180,7 @@ describe("a bookie", () => {
     }
   });
 
-  it("leaves logs alone in which something cannot be read", () => {
+  it("does not compact entry logs that are partly unreadable", () => {
     const rig = new BookieRig(1, 64 * 1_024);
     const logs = (): readonly string[] =>
       rig.disk.tree.list("ledgers").filter((name) => name.startsWith("entries-"));
@@ -221,7 +221,7 @@ describe("a bookie", () => {
         const rig = new BookieRig(seed, 300);
         const acked = new Set<string>();
         const fenced = new Set<bigint>();
-        // A number is never given to another ledger.
+        // A ledger id is never reused.
         const ids = [0n, 1n, 2n, 3n];
         for (const { do: what, ledger, entry } of steps) {
           const id = ids[ledger] ?? 0n;
@@ -236,7 +236,7 @@ describe("a bookie", () => {
           } else if (what === "checkpoint") rig.store.checkpoint();
           else if (what === "look") rig.store.checkpointIfDue();
           else if (what === "crash") {
-            // In the middle of whatever is under way, with adds on their way.
+            // Crash in the middle of ongoing work, with adds in flight.
             rig.send({
               type: "add",
               ledgerId: 9_999n,

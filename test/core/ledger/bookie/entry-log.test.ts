@@ -27,7 +27,7 @@ function open(bytes: Uint8Array): EntryLog | Error | undefined {
 }
 
 describe("an entry log", () => {
-  it("of the first version is read, and each ledger has its share of it", () => {
+  it("of the first version is readable, and records each ledger's share of it", () => {
     const bytes = new Uint8Array(readFileSync(golden));
     const log = open(bytes) as EntryLog;
     expect([...log.ledgers]).to.deep.equal([3n, 7n, 2n ** 40n]);
@@ -48,7 +48,7 @@ describe("an entry log", () => {
     expect(log.liveBytes).to.equal(bytes.length / 2);
   });
 
-  it("of a later version is refused by name, and a damaged one as damaged", () => {
+  it("of a later version is rejected with wrong-version, and a corrupt one with damaged", () => {
     const bytes = new Uint8Array(readFileSync(golden));
     bytes[bytes.length - 5] = 0x39;
     expect(open(bytes)).to.include({ code: "damaged" });

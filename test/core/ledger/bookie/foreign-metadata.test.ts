@@ -4,7 +4,7 @@ import { SimEnsemble } from "#sim/metadata/ensemble";
 import { root } from "../support/node-cluster.ts";
 import { Cluster, collectInterval, rounds, text } from "../support/switched-cluster.ts";
 
-describe("a bookie and metadata that is not its own", () => {
+describe("a bookie and foreign metadata", () => {
   const accidents = {
     "is empty": (c: Cluster) => c.switchTo(new SimEnsemble(c.world)),
     "has another instance id": (c: Cluster) =>
@@ -15,7 +15,7 @@ describe("a bookie and metadata that is not its own", () => {
     "has lost its layout": (c: Cluster) => c.remove(`${root}/LAYOUT`),
   };
   for (const [name, accident] of Object.entries(accidents))
-    it(`deletes nothing, refuses writes and says why when the metadata ${name}`, () => {
+    it(`deletes nothing, rejects writes and reports why when the metadata ${name}`, () => {
       const c = new Cluster();
       const id = c.write("kept");
       const writer = c.create();
@@ -41,7 +41,7 @@ describe("a bookie and metadata that is not its own", () => {
       .and.not.include("metaformat");
   });
 
-  it("makes a client say that there is no cluster, not that there is no ledger", () => {
+  it("makes a client report a missing cluster, not a missing ledger", () => {
     const c = new Cluster();
     c.write("first");
     c.session.moveTo(new SimEnsemble(c.world));
@@ -66,7 +66,7 @@ describe("a bookie and metadata that is not its own", () => {
     const [{ metadata, node }] = c.bookies;
     const exists = metadata.exists.bind(metadata);
     let lookups = 0;
-    // The break falls into the grace period, in which no request is in flight that could fail.
+    // The connection breaks during the grace period, when no request is in flight that could fail.
     metadata.exists = (path, done, watch) =>
       exists(
         path,

@@ -118,7 +118,7 @@ function replaced(fields: readonly Field[], [name, ...rest]: readonly string[], 
   });
 }
 
-/** Sends the frames to a fresh bookie, and checks that it is unharmed, also after a replay and a checkpoint. */
+/** Sends the frames to a fresh bookie, and checks that it is intact, even after a replay and a checkpoint. */
 function survives(frames: readonly Uint8Array[]): void {
   const rig = new BookieRig(1, 1_024 * 1_024);
   for (const ledgerId of [7n, bystander]) rig.add(ledgerId, 0);
@@ -192,7 +192,7 @@ describe("a bookie and mutated requests", function () {
       }
   });
 
-  it("reports why it refuses a request or a frame", () => {
+  it("reports why it rejects a request or a frame", () => {
     const rig = new BookieRig();
     const client = new WireClient(rig);
     const response = client.ask(encode(replaced(valid.add, ["part", "entry"], entryOf(8n, 1, 0))));

@@ -11,7 +11,7 @@ import { NodeCluster, root } from "../support/node-cluster.ts";
 import { Cluster, collectInterval, rounds, text } from "../support/switched-cluster.ts";
 
 describe("a bookie and metadata that was restored from a backup", () => {
-  it("deletes nothing and takes no new ledger until the restore is accepted, whatever the zxid and the restarts", () => {
+  it("deletes nothing and accepts no new ledger until the restore is accepted, whatever the zxid and the restarts", () => {
     const flags = fc.record({
       passes: fc.boolean(),
       isDown: fc.boolean(),
@@ -52,7 +52,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     );
   });
 
-  it("resumes by itself when the current metadata comes back", () => {
+  it("resumes automatically when the current metadata comes back", () => {
     const c = new Cluster();
     const { backup, after, original } = c.backUp();
     c.switchTo(backup);
@@ -64,7 +64,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.read(c.write("new"))).to.equal("new");
   });
 
-  it("asks again when the same backup is restored a second time", () => {
+  it("requires acceptance again when the same backup is restored a second time", () => {
     const c = new Cluster();
     const { backup } = c.backUp();
     const again = backup.copy();
@@ -79,7 +79,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.write("newer") > id).to.equal(true);
   });
 
-  it("lets the writer of a ledger that the backup knows go on, and stops the writer of an orphan", () => {
+  it("lets the writer of a ledger that is in the backup continue, and stops the writer of an orphan", () => {
     const c = new Cluster();
     const known = c.create();
     c.append(known);
@@ -128,7 +128,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.read(after)).to.equal("after");
   });
 
-  it("takes a lost watermark as missing proof", () => {
+  it("treats a lost watermark as missing proof", () => {
     const c = new Cluster();
     const { backup, after } = c.backUp();
     const [bookie] = c.bookies;
@@ -141,7 +141,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.holders(after)).to.equal(3);
   });
 
-  it("takes a bookie that is younger than the backup once its cookie is recreated", () => {
+  it("accepts a bookie that is newer than the backup once its cookie is recreated", () => {
     const c = new Cluster();
     const backup = c.ensemble.copy();
     const young = c.addBookie({ collectInterval });
@@ -163,7 +163,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.run(bookieIds(c.session, root)).writable).to.have.length(4);
   });
 
-  it("refuses directories that are an old copy of the bookie's", () => {
+  it("rejects directories that are an old copy of the bookie's", () => {
     const c = new Cluster();
     const [bookie] = c.bookies;
     const old = c.run(readWholeFile(new SimDisk(bookie.disk), "ledgers/watermark"));
@@ -174,7 +174,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.refusal(bookie)).to.match(/^wrong-cluster: .* an old copy/);
   });
 
-  it("refuses a journal that ends before what the watermark has seen", () => {
+  it("rejects a journal that ends before the position in the watermark", () => {
     const c = new Cluster();
     const [bookie] = c.bookies;
     const disk = () => new SimDisk(bookie.disk);

@@ -9,7 +9,7 @@ export class WireClient {
   readonly contained: unknown[] = [];
   readonly server: BookieConnection;
   isClosed = false;
-  /** While true, the client takes no responses. */
+  /** While true, the client reads no responses. */
   isStalled = false;
   private readonly rig: BookieRig;
 

@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { second } from "#core/base/units";
 import { NodeCluster, repair } from "../support/node-cluster.ts";
 
-describe("repair and ledger metadata that cannot be right", () => {
-  it("counts such ledgers as lacking, and repairs the others", () => {
+describe("repair and invalid ledger metadata", () => {
+  it("counts such ledgers as under-replicated, and repairs the others", () => {
     const cluster = new NodeCluster(3);
     const [lost, first, other] = cluster.bookies.map(({ id }) => id);
     const sound = cluster.written(3);

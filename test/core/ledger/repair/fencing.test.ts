@@ -58,7 +58,7 @@ describe("repair of an open ledger with a lost bookie", () => {
     expect(state()).to.equal("OPEN");
   });
 
-  it("does not add up absences, also where the repairer was cut off in between", () => {
+  it("does not add up separate absences, even if the auditor was partitioned in between", () => {
     const { cluster } = withOpenLedger();
     const [first, other, restarted] = cluster.bookies;
     const cut = (isCut) => {

@@ -22,7 +22,7 @@ describe("the status of a bookie", () => {
   });
 
   for (const restarted of ["the returning bookie", "the other bookies"])
-    it(`never reports 0 lacking ledgers before the copies exist, across a restart of ${restarted}`, () => {
+    it(`never reports 0 under-replicated ledgers before the copies exist, across a restart of ${restarted}`, () => {
       const cluster = new NodeCluster(3);
       const ledgerId = cluster.written(600, striped);
       const [returning, ...others] = cluster.bookies;
@@ -46,7 +46,7 @@ describe("the status of a bookie", () => {
       cluster.until(() => cluster.isAllWell);
     });
 
-  it("counts the ledgers of an absent bookie as lacking, on every bookie", () => {
+  it("counts the ledgers of an absent bookie as under-replicated, on every bookie", () => {
     const cluster = new NodeCluster(3);
     cluster.written(3);
     cluster.written(3);

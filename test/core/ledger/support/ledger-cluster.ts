@@ -22,7 +22,7 @@ export const password = utf8("secret");
 /** Bookies, metadata and clients in one simulated world. */
 export class LedgerCluster extends LedgerWorld {
   readonly bookies: readonly MemoryBookie[];
-  /** Bookies that clients have found to fail. */
+  /** Bookies that clients have reported as failing. */
   readonly suspected = new Set<string>();
   private clients = 0;
 
@@ -73,7 +73,7 @@ export class LedgerCluster extends LedgerWorld {
     return this.call((done) => writer.append(utf8(text), done, ownId));
   }
 
-  /** Everything that a stream gives, as text. */
+  /** All entries that a stream returns, as text. */
   texts(client: Ledgers, reader: LedgerReader, options: Partial<EntryStreamOptions> = {}): string[] {
     const all = { from: 0, to: Number.POSITIVE_INFINITY, follow: false, ...options };
     const stream = new EntryStream(reader, client.limits, all);

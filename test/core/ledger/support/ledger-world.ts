@@ -13,7 +13,7 @@ export class LedgerWorld {
   readonly world: World;
   readonly tree = new MemoryTree();
 
-  /** @param settings faults of the network; none unless given. */
+  /** @param settings network faults. The default is none. */
   constructor(seed = 1, settings: Partial<FaultSettings> = {}) {
     this.world = new World({ seed, settings: { ...calmSettings(), ...settings } });
   }
@@ -46,7 +46,7 @@ export class LedgerWorld {
     this.world.scheduler.run(this.world.scheduler.now + micros);
   }
 
-  /** Runs a task to its end. */
+  /** Runs a task to completion. */
   run<T>(task: Task<T>): T {
     const end: { outcome?: { error: Error | undefined; value: T | undefined } } = {};
     runTask(task, (error, value) => {

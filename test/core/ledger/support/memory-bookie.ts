@@ -17,16 +17,16 @@ interface StoredLedger {
 }
 
 /**
- * A bookie in memory, with the rules that a ledger client relies on: a fenced ledger takes only what a recovery writes, and
- * only who knows the master key writes or fences. What it has stored survives a crash.
+ * An in-memory bookie with the rules that a ledger client relies on: a fenced ledger accepts only recovery
+ * writes, and writing or fencing requires the master key. Stored data survives a crash.
  */
 export class MemoryBookie {
   readonly id: string;
   readonly machine: SimProcess;
   readonly ledgers = new Map<bigint, StoredLedger>();
-  /** What it was asked, in order. */
+  /** The requests received, in order. */
   readonly requests: BookieRequest[] = [];
-  /** Answers of its own choice; undefined for the right one, "silence" for none. */
+  /** Overrides the status of a response. Undefined gives the normal response, and "silence" gives none. */
   whim: (request: BookieRequest) => Status | "silence" | undefined = () => undefined;
   private readonly world: LedgerWorld;
   private readonly root: string;
@@ -82,7 +82,7 @@ export class MemoryBookie {
     this.serve();
   }
 
-  /** It takes no more entries but those of recoveries. */
+  /** From now on, the bookie accepts only recovery writes. */
   turnReadOnly(): void {
     this.register("available/readonly");
     this.whim = (request) => (request.type === "add" && request.priority !== 100 ? "EREADONLY" : undefined);

@@ -19,15 +19,15 @@ interface Node {
   counter: number;
 }
 
-/** Nodes that several clients share. */
+/** Znodes that several clients share. */
 export class MemoryTree {
   readonly nodes = new Map<string, Node>([["", { data: new Uint8Array(0), version: 0, counter: 0 }]]);
   readonly watches = new Map<string, Set<Watch>>();
   /** Every write, in order. */
   readonly writes: string[] = [];
-  /** So many of the next writes take effect, and their answers are lost. */
+  /** This many of the next writes take effect, but their responses are lost. */
   answersToLose = 0;
-  /** Nothing is answered. */
+  /** While true, no request is answered. */
   isSilent = false;
 
   text(path: string): string {
@@ -35,7 +35,7 @@ export class MemoryTree {
   }
 }
 
-/** The metadata port over a tree in memory: no sessions, so ephemerals last. */
+/** The metadata port over an in-memory tree. It has no sessions, so ephemeral znodes never expire. */
 export class MemoryMetadata implements Metadata {
   private readonly tree: MemoryTree;
   private readonly clock: Clock;

@@ -22,11 +22,11 @@ export const root = "/ledgers";
 export const password = new Uint8Array(0);
 export const repair = { interval: second, lostAfter: 20 * second, openLedgerGrace: 10 * second };
 
-/** A whole bookie on a simulated machine. */
+/** A complete bookie on a simulated machine. */
 export class BookieHost {
   readonly id: string;
   readonly machine: SimProcess;
-  /** What it has reported through its events. */
+  /** The events that it has reported. */
   readonly events: string[] = [];
   node!: BookieNode;
   metadata!: SimMetadata;
@@ -100,7 +100,9 @@ export class BookieHost {
   }
 }
 
-/** Whole bookies, a metadata ensemble and one client, without faults other than those that a test injects. */
+/**
+ * Complete bookies, a metadata ensemble and one client, without faults other than those that a test injects.
+ */
 export class NodeCluster extends LedgerWorld {
   readonly ensemble = new SimEnsemble(this.world);
   readonly bookies: BookieHost[] = [];

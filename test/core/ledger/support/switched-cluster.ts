@@ -10,7 +10,7 @@ export const collectInterval = 4 * second;
 export const rounds = 4 * collectInterval;
 export const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
-/** Three bookies whose metadata can be exchanged. */
+/** Three bookies whose metadata ensemble can be swapped. */
 export class Cluster extends NodeCluster {
   private clients = 0;
 
@@ -82,7 +82,7 @@ export class Cluster extends NodeCluster {
     this.call((done) => this.session.remove(path, -1, done));
   }
 
-  /** @returns the error of the start. */
+  /** @returns the startup error. */
   refusal(bookie: BookieHost): string {
     try {
       bookie.start();

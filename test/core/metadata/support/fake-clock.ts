@@ -6,7 +6,7 @@ interface Armed {
   fire: (() => void) | undefined;
 }
 
-/** Time that stands still until a test moves it. */
+/** A clock that advances only when a test moves it. */
 export class FakeClock implements Clock {
   /** How many timers have fired. */
   fired = 0;
@@ -15,7 +15,7 @@ export class FakeClock implements Clock {
   private timers: Armed[] = [];
   private readonly pending: (() => void)[] = [];
 
-  /** @param epochMs the time of day when the clock is made. */
+  /** @param epochMs the wall-clock time at which the clock starts. */
   constructor(epochMs: number) {
     this.epoch = epochMs * 1_000 - this.now;
   }
@@ -42,12 +42,12 @@ export class FakeClock implements Clock {
     this.pending.push(fire);
   }
 
-  /** Runs what is to happen at this moment. */
+  /** Runs the callbacks that are due now. */
   settle(): void {
     for (let next = this.pending.shift(); next !== undefined; next = this.pending.shift()) next();
   }
 
-  /** Lets time pass, and everything happen that falls due. */
+  /** Advances time, and runs every callback that falls due. */
   pass(micros: Micros): void {
     const end = this.now + micros;
     this.settle();

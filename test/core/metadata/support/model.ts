@@ -1,4 +1,4 @@
-/** What the tests of the tree ask for. Paths lie below each other, so that most rules are met soon. */
+/** An operation in the tree tests. The paths are nested, so that most rules are exercised quickly. */
 export type Step =
   | { readonly op: "create"; readonly path: string; readonly data: string; readonly flags: number }
   | { readonly op: "delete"; readonly path: string; readonly version: number }
@@ -12,7 +12,7 @@ interface Node {
   readonly ephemeral: boolean;
 }
 
-/** The rules for znodes in a few lines: a map that is copied before every multi. */
+/** A compact model of the znode rules: a map that is copied before every multi. */
 export class Model {
   nodes = new Map<string, Node>([["", { data: "", version: 0, created: 0, ephemeral: false }]]);
 
@@ -22,7 +22,7 @@ export class Model {
     );
   }
 
-  /** @returns an error code, or the path that was made, or nothing. */
+  /** @returns an error code, the created path, or undefined. */
   run(step: Step): number | string | undefined {
     if (step.op === "create") return this.create(step.path, step.data, step.flags);
     const node = this.nodes.get(step.path);
@@ -48,7 +48,7 @@ export class Model {
     return path;
   }
 
-  /** All of the steps, or none. @returns what came of each: errors only, when one fails. */
+  /** Runs all of the steps or none. @returns the result of each, or only errors if one fails. */
   multi(steps: readonly Step[]): (number | string | undefined)[] {
     const before = new Map(this.nodes);
     const results: (number | string | undefined)[] = [];

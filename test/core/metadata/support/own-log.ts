@@ -13,12 +13,12 @@ import { MetadataState } from "#core/metadata/state";
 import type { BytePipe } from "#core/wire/wire-stream";
 import { WireStream } from "#core/wire/wire-stream";
 
-/** A log of which every entry is committed a moment after it was appended, and applied to each of the states. */
+/** A log that commits each entry a moment after its append, and applies it to every state. */
 export class OwnLog {
   readonly bodies: Uint8Array[] = [];
   private readonly clock: Clock;
   private readonly states: MetadataState[] = [];
-  /** Entries that wait for the log to be reached again. */
+  /** Entries held until the log is reachable again. */
   private held: Uint8Array[] = [];
   private isCutOff = false;
 
@@ -26,7 +26,7 @@ export class OwnLog {
     this.clock = clock;
   }
 
-  /** Where the log is applied from now on. */
+  /** Creates a state that the log is applied to from now on. */
   state(): MetadataState {
     const state = new MetadataState();
     this.states.push(state);
@@ -34,7 +34,7 @@ export class OwnLog {
     return state;
   }
 
-  /** Whether nobody reaches the log: entries are kept, as a client of the log keeps them. */
+  /** While true, the log is unreachable. Entries are queued, as a log client queues them. */
   set cutOff(cutOff: boolean) {
     this.isCutOff = cutOff;
     for (const body of cutOff ? [] : this.held.splice(0)) this.append(body);
@@ -51,7 +51,7 @@ export class OwnLog {
     });
   }
 
-  /** The log as a server sees it whose node leads, or does not. */
+  /** The log as one server sees it. `leads` reports whether that server's node is the leader. */
   of(leads: () => boolean): MetadataLog {
     return {
       get leads() {
@@ -114,13 +114,13 @@ export function serverOn(
   return { server, state };
 }
 
-/** A client that knows nothing but bytes. */
+/** A client that handles only raw bytes. */
 export class RawClient {
-  /** Frames that came, without their lengths. */
+  /** The frames received, without their length prefixes. */
   readonly frames: Uint8Array[] = [];
   isOver = false;
   isPaused = false;
-  /** Whether the client takes what it is sent. */
+  /** Whether the client reads what it is sent. */
   reads = true;
   private bytes = new Uint8Array(0);
   private readonly stream: WireStream;
@@ -169,7 +169,7 @@ export class RawClient {
     this.bytes = all.slice(at);
   }
 
-  /** Bytes as they are, their length among them. */
+  /** Writes raw bytes, including any length prefix. */
   write(bytes: Uint8Array): void {
     if (!this.isOver) this.stream.receive(bytes);
   }

@@ -10,14 +10,14 @@ export function linesOf(name: string): readonly string[] {
 }
 
 export interface RecordedFrame {
-  /** Without its length. */
+  /** Without its length prefix. */
   readonly frame: Uint8Array;
   readonly byServer: boolean;
-  /** It asks for a session, or answers that. */
+  /** Whether the frame is a connect request or its response. */
   readonly isFirst: boolean;
 }
 
-/** Every whole frame of all recordings. */
+/** Every complete frame of all recordings. */
 export function recordedFrames(): readonly RecordedFrame[] {
   return recordings.flatMap((name) => {
     const greeted = new Set<string>();

@@ -3,17 +3,17 @@ import { FakeClock } from "./fake-clock.ts";
 import { OwnLog, RawClient, serverOn } from "./own-log.ts";
 import { linesOf } from "./recordings.ts";
 
-/** When the recordings were made: times of that month are masked on both sides. */
+/** When the recordings were made. Timestamps from that month are masked on both sides. */
 const recordedMs = 1_798_049_000_000;
 const times = /000001a2[0-9a-f]{8}/g;
 
 interface Step {
   readonly ms: number;
   readonly conn: string;
-  /** `+`: transactions of others, such as sessions of earlier recordings that expired. */
+  /** `+` marks unrelated transactions, such as the expiry of sessions from earlier recordings. */
   readonly dir: ">" | "<" | "+" | " ";
   readonly what: string;
-  /** The latest note before it. */
+  /** The most recent note before this step. */
   readonly note: string;
 }
 
@@ -44,7 +44,7 @@ const unordered: readonly number[] = [
   operations.whoAmI,
 ];
 
-/** One client's connection in a recording and here. */
+/** One client's connection, in the recording and in the replay. */
 interface Line {
   readonly client: RawClient;
   taken: number;
@@ -53,7 +53,7 @@ interface Line {
   greeted: boolean;
 }
 
-/** Sends what a client of the recording sent, and compares every frame that comes back. @returns what differs. */
+/** Sends what the recorded clients sent, and compares every response frame. @returns the differences. */
 export function replay(name: string): readonly Difference[] {
   return new Replay(name !== "create-ttl-off").run(stepsOf(name));
 }
@@ -63,7 +63,7 @@ class Replay {
   private readonly server;
   private readonly state;
   private readonly lines = new Map<string, Line>();
-  /** Session ids and passwords: the recording's, and those given here. */
+  /** Maps the recording's session ids and passwords to those issued in the replay. */
   private readonly ids = new Map<string, string>();
   private readonly differences: Difference[] = [];
 
@@ -84,7 +84,7 @@ class Replay {
       else if (step.dir === ">") this.send(step);
       else if (step.dir === "<") this.expect(step);
       else if (step.what.startsWith("open")) this.open(step);
-      // A recording may name the end before the bytes that led to it.
+      // A recording may list the close before the bytes that caused it.
       else if (step.what.includes("server")) ended.push(step);
       else if (step.what !== "answered in text") this.lineOf(step).client.reset();
     }
@@ -129,7 +129,7 @@ class Replay {
 
   private expect(step: Step): void {
     const line = this.lineOf(step);
-    // What hangs on time may come a little later here.
+    // Time-dependent frames may arrive slightly later in the replay.
     for (let more = 0; more < 10 && line.client.frames[line.taken] === undefined; more++)
       this.clock.pass(100_000);
     const frame = line.client.frames[line.taken];
@@ -148,7 +148,7 @@ class Replay {
     if (a !== b) this.differences.push({ note: step.note, expected, got: ours });
   }
 
-  /** The session id and the password of an answer to a ConnectRequest. */
+  /** Records the session id and the password in the response to a ConnectRequest. */
   private learn(theirs: string, ours: string): void {
     for (const [from, to] of [
       [16, 32],
@@ -160,7 +160,10 @@ class Replay {
   }
 }
 
-/** What two answers have in common: lists without their order; of the root, which other recordings changed too, the header. */
+/**
+ * Normalizes a response for comparison. List order is ignored. For the root, which other recordings also
+ * changed, only the header is kept.
+ */
 function comparable(
   text: string,
   asked: { readonly type: number; readonly path: string } | undefined,

@@ -22,7 +22,7 @@ import { TestClient } from "./test-client.ts";
 const group = groupId("metadata");
 const timeoutMs = 10_000;
 
-/** Where clients connect to the machine of a node. */
+/** The client address of a node's machine. */
 function clientAddress(address: Address): Address {
   return address.replace(/:\d+$/, ":2181");
 }
@@ -34,7 +34,7 @@ export class Ensemble {
   private readonly services = new Map<NodeId, MetadataService>();
   private readonly nodes = new Map<NodeId, Node>();
   private clients = 0;
-  /** How much of their log servers keep that start from now on; all of it unless given. */
+  /** The log retention of servers that start from now on. By default they keep everything. */
   keeping: Retention | undefined;
 
   constructor(seed: number, nodes = 3, keeping?: Retention) {
@@ -106,18 +106,18 @@ export class Ensemble {
     throw new Error("nobody leads");
   }
 
-  /** Of the simulated world. */
+  /** The simulated time. */
   get now(): Micros {
     return this.world.scheduler.now;
   }
 
-  /** What the servers that are up have applied. */
+  /** The applied states of the running servers. */
   states(): MetadataState[] {
     const up = this.cluster.nodes.filter((node) => this.cluster.hasStarted(node));
     return up.flatMap((node) => this.services.get(node)?.state ?? []);
   }
 
-  /** A client of a server, connected to the session of an earlier answer, or to a new one. */
+  /** A client of a server. It resumes the session of an earlier response, or opens a new one. */
   client(at: NodeId, session?: ConnectResponse): TestClient {
     const client = this.dial(at);
     client.greet(timeoutMs, session);
@@ -125,7 +125,7 @@ export class Ensemble {
     return client;
   }
 
-  /** A client that has said nothing yet. */
+  /** A client that has sent nothing yet. */
   dial(at: NodeId): TestClient {
     const process = this.world.process(`client${this.clients++}`);
     this.world.begin(process);

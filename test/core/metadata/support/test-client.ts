@@ -19,14 +19,14 @@ export interface Reply extends ReplyHeader {
 
 /** The client's end of a connection. */
 export interface Line {
-  /** All that came. */
+  /** All frames received. */
   readonly frames: readonly Uint8Array[];
   readonly isOver: boolean;
   send(frame: Uint8Array): void;
   reset(): void;
 }
 
-/** A client that speaks the protocol, and leaves time to the test. */
+/** A client that speaks the protocol. The test controls time. */
 export class TestClient {
   private readonly line: Line;
   private xid = 0;
@@ -36,7 +36,7 @@ export class TestClient {
     this.line = line;
   }
 
-  /** Whether the connection has ended. */
+  /** Whether the connection is closed. */
   get isOver(): boolean {
     return this.line.isOver;
   }
@@ -52,7 +52,7 @@ export class TestClient {
     this.line.send(w.finish());
   }
 
-  /** Asks for a session: a new one, or the one of an earlier answer. */
+  /** Requests a new session, or resumes the one of an earlier response. */
   greet(
     timeOut: number,
     { sessionId, passwd }: Pick<ConnectResponse, "sessionId" | "passwd"> = fresh,
@@ -63,7 +63,7 @@ export class TestClient {
     );
   }
 
-  /** The answer to `greet`. */
+  /** The response to `greet`. */
   session(): ConnectResponse {
     return connectResponse.get(this.next());
   }
@@ -75,7 +75,7 @@ export class TestClient {
     return new ByteReader(frame);
   }
 
-  /** Frames that were not looked at yet. */
+  /** The number of frames not yet read. */
   get waiting(): number {
     return this.line.frames.length - this.taken;
   }
@@ -118,7 +118,7 @@ export class TestClient {
     this.ask(operations.exists, (w) => pathWatch.put(w, { path, watch }));
   }
 
-  /** Of the answer to an `exists`; undefined when there is no such node. */
+  /** The stat in the response to an `exists`, or undefined if the znode does not exist. */
   stat(): Stat | undefined {
     const { err, body } = this.reply();
     return err === 0 ? stat.get(body) : undefined;

@@ -32,14 +32,14 @@ function step(
 }
 
 describe("bootstrap of a group", () => {
-  it("waits for every voter, and names whom it waits for", () => {
+  it("waits for every voter, and lists those that it is waiting for", () => {
     expect(step(n0, { stage: "empty" }, [[n1, peer("empty")]])).to.deep.equal({
       change: "none",
       waitingFor: [n2],
     });
   });
 
-  it("lets the lowest id propose the cluster, and nobody else", () => {
+  it("lets only the lowest id propose the cluster", () => {
     const empty = peer("empty");
     expect(
       step(n0, { stage: "empty" }, [
@@ -81,14 +81,14 @@ describe("bootstrap of a group", () => {
     expect(step(n0, own, [[n1, peer("active", uuid("b"))]]).change).to.equal("activate");
   });
 
-  it("finds an empty directory wiped when it meets an active voter", () => {
+  it("considers an empty directory wiped when it meets an active voter", () => {
     expect(step(n0, { stage: "empty" }, [[n1, peer("active", uuid("b"))]])).to.deep.equal({
       change: "wiped",
       cluster: uuid("b"),
     });
   });
 
-  it("finds a directory wiped that took the place of one an active voter knows", () => {
+  it("considers a directory wiped if it replaced one that an active voter knows", () => {
     const own = { stage: "adopted" as const, cluster: uuid("b") };
     expect(step(n0, own, [[n1, peer("active", uuid("b"), "2222222222222222")]]).change).to.equal("wiped");
     expect(step(n0, own, [[n1, peer("active", uuid("b"), "1111111111111111")]]).change).to.equal("activate");
@@ -103,7 +103,7 @@ describe("bootstrap of a group", () => {
     });
   });
 
-  it("needs no answer when it is forced", () => {
+  it("needs no response when it is forced", () => {
     expect(step(n0, { stage: "empty", force: true }, [])).to.deep.equal({
       change: "adopt",
       cluster: uuid("a"),
@@ -111,7 +111,7 @@ describe("bootstrap of a group", () => {
     expect(step(n0, { stage: "adopted", cluster: uuid("a"), force: true }, []).change).to.equal("activate");
   });
 
-  it("never lets a voter be wiped by itself, nor two clusters arise, whatever order messages and crashes come in", () => {
+  it("never spuriously marks a voter as wiped, nor forms two clusters, in any order of messages and crashes", () => {
     const action = fc.record({
       kind: fc.constantFrom("tell", "step", "restart"),
       from: fc.nat({ max: 2 }),

@@ -24,7 +24,7 @@ const anyOne: fc.Arbitrary<One> = fc.record({
   rival: fc.boolean(),
 });
 
-/** n0 leads; of each other member it is drawn what it has, and what answers. */
+/** n0 leads. For each other member, the input sets its state and which directory responds. */
 function viewOf(others: readonly One[]): MembersView {
   const contacts = new Map<Member["node"], MemberContact>();
   const members = others.map(({ voted, replaced, live, caughtUp, rival }, i): Member => {
@@ -48,10 +48,10 @@ function isServed(view: MembersView, members: readonly Member[]): boolean {
   return live.length >= majority(voters.length);
 }
 
-describe("what a leader proposes about the members", () => {
+describe("a leader's membership proposals", () => {
   const anyView = fc.array(anyOne, { maxLength: 6 }).map(viewOf);
 
-  it("moves one vote at a time, of a live directory that has caught up and has no rival, where a majority answers before and after", () => {
+  it("change one vote at a time, for a live, caught-up directory without a rival, if a majority responds before and after", () => {
     fc.assert(
       fc.property(anyView, (view) => {
         const next = nextMembers(view);
@@ -69,7 +69,7 @@ describe("what a leader proposes about the members", () => {
     );
   });
 
-  it("gives a vote before it takes another one", () => {
+  it("grant a vote before they revoke another", () => {
     const lost = { voted: true, replaced: true, live: true, caughtUp: true, rival: false };
     const whole = { ...lost, replaced: false };
     const next = nextMembers(viewOf([lost, { ...lost, voted: false }, whole, whole]));
@@ -82,7 +82,7 @@ describe("what a leader proposes about the members", () => {
     ]);
   });
 
-  it("comes to an end at which whoever could have its vote has it, and says why of the others", () => {
+  it("terminate with every eligible member a voter, and explain why the others are not", () => {
     fc.assert(
       fc.property(anyView, (view) => {
         let { members } = view;
@@ -105,7 +105,7 @@ describe("what a leader proposes about the members", () => {
     );
   });
 
-  it("adds at the address that is told, moves who is there, and removes nobody whom a majority needs", () => {
+  it("add a node at the given address, move an existing one, and remove no node that a majority needs", () => {
     const whole = { voted: true, replaced: false, live: true, caughtUp: true, rival: false };
     const view = viewOf([whole, { ...whole, live: false }]);
     const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [Member["node"], Member["node"], Member["node"]];

@@ -5,7 +5,10 @@ import { MembershipChanger } from "#core/node/membership/membership-changer";
 
 const nodes = ["n0", "n1", "n2"] as NodeId[];
 
-/** The roster of n0 in a group whose log names no members, led by `leader`; n2 runs an older build. */
+/**
+ * The `MembershipChanger` of n0 in a group led by `leader` whose log lists no members. n2 runs an older
+ * build.
+ */
 function rosterUnder(leader: string, votes = true): MembershipChanger {
   const hello = (node: NodeId) => ({
     incarnation: node,
@@ -47,12 +50,12 @@ function refusalOf(roster: MembershipChanger): string {
 }
 
 describe("a group with a node of an older build", () => {
-  it("refuses to change its members, and names whom to upgrade, whoever leads", () => {
+  it("rejects membership changes, and names the node to upgrade, whichever node leads", () => {
     for (const leader of ["n0", "n2"])
       expect(refusalOf(rosterUnder(leader))).to.match(/^wrong-version: .*: upgrade n2$/);
   });
 
-  it("leaves it to the leader to tell of the members, unless that one runs the older build", () => {
+  it("lets the leader report the members, unless the leader runs the older build", () => {
     expect(refusalOf(rosterUnder("n1"))).to.match(/^not-leader/);
     expect([
       rosterUnder("n0").reportsStatus,

@@ -32,12 +32,12 @@ class Accepting {
       onHello: () => undefined,
       surplus: (peer: string, reason: string) => void this.surplus.push(`${peer}: ${reason}`),
     } as unknown as LinkGroup;
-    // Clients alone are bounded by connectionsMax: one of them leaves all peers their connections.
+    // connectionsMax bounds only clients, so a limit of one still leaves all peers their connections.
     const limits = { ...defaultLimits, connectionsMax: 1 };
     this.links = new PeerLinks({} as NodePorts, limits, new Map([[group, told]]), new Map());
   }
 
-  /** @param from who introduces himself on it, if anybody. */
+  /** @param from the node that identifies itself on the connection, if any. */
   accept(service: Service, from?: string): void {
     const at = this.closed.push(false) - 1;
     const connection = {
@@ -50,14 +50,14 @@ class Accepting {
     if (from !== undefined) events.frame(encodeHello("hello", group, helloOf(from)));
   }
 
-  /** Which of all that were accepted are open, by number. */
+  /** The numbers of the accepted connections that are still open. */
   get open(): number[] {
     return this.closed.flatMap((closed, at) => (closed ? [] : [at]));
   }
 }
 
-describe("the connections of peers", () => {
-  it("cost a node that has none nearly nothing", () => {
+describe("peer connections", () => {
+  it("cost almost nothing on a node without peers", () => {
     const clock = new FakeClock(0);
     const links = new PeerLinks({ clock } as unknown as NodePorts, defaultLimits, new Map(), new Map());
     links.start();
@@ -66,7 +66,7 @@ describe("the connections of peers", () => {
     links.stop();
   });
 
-  it("are bounded by a limit of their own: the newest few of each peer's lane stay, and a log line tells of the rest", () => {
+  it("have their own limit: the newest few per peer and lane stay open, and the rest are logged", () => {
     const world = new Accepting();
     for (const peer of ["n1", "n2"])
       for (const lane of ["peer-control", "peer-bulk"] as const)
@@ -79,7 +79,7 @@ describe("the connections of peers", () => {
     expect(world.surplus).to.deep.equal(["n1: more than 4 of one peer (peer-bulk)"]);
   });
 
-  it("on which nobody has introduced himself are bounded too, and take no room of the others", () => {
+  it("on which no peer has identified itself are bounded too, and do not displace the others", () => {
     const world = new Accepting();
     world.accept("peer-control", "n1");
     for (let at = 0; at < 70; at++) world.accept("peer-bulk");
@@ -91,7 +91,7 @@ describe("the connections of peers", () => {
   });
 });
 
-/** One node's links to n1, and what they dial; time passes by `later`. */
+/** One node's links to n1, and the connections that they dial. `later` advances time. */
 class Dialling {
   readonly dialled: { readonly events: ConnectionEvents; closed: boolean }[] = [];
   private timers: (() => void)[] = [];
@@ -138,7 +138,7 @@ describe("a peer's address that leads to another node", () => {
   const refusal = (name: string): Uint8Array =>
     encodeRefusal(name as GroupId, { code: "unknown-node", message: "n0 is no other voter" });
 
-  it("is dialled anew after that one refused, so that the name is looked up again", () => {
+  it("is dialled again after that node refuses, so that the name is resolved again", () => {
     const world = new Dialling(["g"]);
     world.dialled[0]?.events.opened();
     world.dialled[0]?.events.frame(refusal("g"));
@@ -147,7 +147,7 @@ describe("a peer's address that leads to another node", () => {
     expect(world.dialled).to.have.length(2);
   });
 
-  it("is dialled anew after this node refused that one, of another cluster", () => {
+  it("is dialled again after this node refuses that one for belonging to another cluster", () => {
     const world = new Dialling(["g"]);
     world.dialled[0]?.events.opened();
     world.dialled[0]?.events.frame(
@@ -157,7 +157,7 @@ describe("a peer's address that leads to another node", () => {
     expect(world.dialled).to.have.length(2);
   });
 
-  it("is kept while one of several groups is welcome there", () => {
+  it("is kept while one of several groups is accepted there", () => {
     const world = new Dialling(["g", "h"]);
     world.dialled[0]?.events.opened();
     world.dialled[0]?.events.frame(refusal("h"));

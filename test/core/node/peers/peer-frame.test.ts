@@ -38,7 +38,7 @@ const hello: fc.Arbitrary<Hello> = fc.record({
 });
 
 describe("frames between peers", () => {
-  it("carry a hello there unchanged", () => {
+  it("carry a hello unchanged", () => {
     fc.assert(
       fc.property(hello, fc.constantFrom("hello" as const, "welcome" as const), (sent, type) => {
         const reader = new ByteReader(encodeHello(type, group, sent));
@@ -48,7 +48,7 @@ describe("frames between peers", () => {
     );
   });
 
-  it("carry refusals and fetches there unchanged", () => {
+  it("carry refusals and fetches unchanged", () => {
     const refusal = new ByteReader(
       encodeRefusal(group, { code: "wrong-cluster", message: "another ø cluster" }),
     );
@@ -59,7 +59,7 @@ describe("frames between peers", () => {
     expect(decodeFetch(fetch)).to.deep.equal({ first: 7, last: 2 ** 40 });
   });
 
-  it("carry records that chain, and refuse one that was changed on the way", () => {
+  it("carry chained records, and reject one that was changed in transit", () => {
     const body = new Uint8Array([1, 2, 3]);
     const entries = encodeEntries(emptyLogEnd, 3, [
       { kind: "no-op", body: new Uint8Array(0), session: 0, sequence: 0 },
@@ -83,7 +83,7 @@ describe("frames between peers", () => {
     }
   });
 
-  it("end in a typed error, never in another one, whatever bytes arrive @slow", () => {
+  it("fail only with a typed error, whatever bytes arrive @slow", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 7 }), (bytes, type) => {
         const frame = new Uint8Array([1, type, 0, 2, 103, 48, ...bytes]);
@@ -101,7 +101,7 @@ describe("frames between peers", () => {
     );
   });
 
-  it("of another version are refused by name", () => {
+  it("of another version are rejected with wrong-version", () => {
     expect(() => readFrameHeader(new ByteReader(new Uint8Array([9, 1, 0, 2, 103, 48]))))
       .to.throw(LogError)
       .with.property("code", "wrong-version");

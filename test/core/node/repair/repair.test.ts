@@ -11,7 +11,7 @@ import { Repair } from "#core/node/repair/repair";
 const group = groupId("g0");
 const others = [nodeId("n1"), nodeId("n2")];
 
-/** One hole in a log, whose records come back only as whole pieces that chain. */
+/** A log with one corrupt range, which is repaired only by complete chunks that chain. */
 class HurtLog {
   readonly held: number[] = [];
   readonly pieces: number[] = [];
@@ -66,7 +66,7 @@ class HurtLog {
     return last === undefined ? this.before : endOf(last);
   }
 
-  /** Answers the last request out of a peer's log, `count` records at a time. */
+  /** Answers the last request from a peer's log, `count` records at a time. */
   answer(log: readonly Entry[], count: number): void {
     const request = this.asked[this.asked.length - 1] as { first: number; last: number };
     const entries = log.slice(request.first, Math.min(request.last + 1, request.first + count));
@@ -84,7 +84,7 @@ describe("repair", () => {
   const lengths = Array.from({ length: 400 }, (_, n) => (n * 37) % 300);
   const whole = makeEntries(emptyLogEnd, 3, lengths);
 
-  it("of a hole that is not larger than what may be held takes each copy once", () => {
+  it("of a range that fits in the buffer fetches each copy once", () => {
     const log = new HurtLog(whole, 10, 19, 100_000);
     log.repair.requestCopies();
     for (let turns = 0; !log.mended; turns++) {
@@ -96,7 +96,7 @@ describe("repair", () => {
     expect(log.asked.filter(({ first }) => first === 10)).to.have.length(1);
   });
 
-  it("holds no more copies than it may, however large the hole is", () => {
+  it("never exceeds its buffer limit, however large the range is", () => {
     for (const count of [1, 3, 7]) {
       const log = new HurtLog(whole, 1, 398, 4_000);
       log.repair.requestCopies();
@@ -111,7 +111,7 @@ describe("repair", () => {
     }
   });
 
-  it("goes on with the peer whose copies fit, though another one has another log there", () => {
+  it("continues with the peer whose copies fit, even if another peer has a different log there", () => {
     const common = whole.slice(0, 50);
     const stranger = [...common, ...makeEntries(endOf(common[49] as Entry), 2, lengths.slice(50), 1)];
     const log = new HurtLog(whole, 60, 139, 100_000);
@@ -125,7 +125,7 @@ describe("repair", () => {
     }
   });
 
-  it("puts nothing in place before copies have chained through the whole hole, of whomever they are", () => {
+  it("writes nothing until copies have chained through the whole range, whichever peers they come from", () => {
     const fork = 60;
     const common = whole.slice(0, fork);
     const stranger = [...common, ...makeEntries(endOf(common[fork - 1] as Entry), 3, lengths.slice(fork), 1)];
@@ -137,7 +137,7 @@ describe("repair", () => {
       expect(log.placed).to.deep.equal([]);
       log.repair.requestCopies();
     }
-    // Some of either: what fits neither is begun anew.
+    // Mix copies from both logs. A chain that fits neither is restarted.
     fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 5, maxLength: 60 }), (mixed) => {
         const hurt = new HurtLog(whole, 50, 350, 4_000);

@@ -7,7 +7,7 @@ import { openStore } from "#core/storage/recovery/open-store";
 
 const none = (): void => undefined;
 
-/** Indexes that are handed on while the log is opened; at most `wanted` of them. */
+/** The indexes that are replayed while the log is opened, at most `wanted` of them. */
 function replayed(disk: MemoryDisk, wanted = Number.POSITIVE_INFINITY): { seen: number[]; told: number } {
   const seen: number[] = [];
   let told = -2;
@@ -31,7 +31,7 @@ function replayed(disk: MemoryDisk, wanted = Number.POSITIVE_INFINITY): { seen: 
   return { seen, told };
 }
 
-/** Entries in batches of one, of which `committed` are committed; the log is idle then. */
+/** An idle log of single-entry batches, of which `committed` are committed. */
 function written(count: number, committed: number): TestLog {
   const log = new TestLog(new MemoryDisk());
   for (const entry of makeEntries(emptyLogEnd, 1, new Array<number>(count).fill(900))) {
@@ -46,14 +46,14 @@ function written(count: number, committed: number): TestLog {
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n);
 
-describe("what is committed is replayed while a log is opened", () => {
-  it("from the first entry on, and nothing that may still be cut", () => {
+describe("committed entries are replayed while a log is opened", () => {
+  it("from the first entry on, without any that may still be truncated", () => {
     const { disk } = written(12, 9);
     expect(replayed(disk.crashed(() => 0))).to.deep.equal({ seen: upTo(9), told: 8 });
     expect(replayed(written(3, 0).disk.killed())).to.deep.equal({ seen: [], told: -1 });
   });
 
-  it("as far as it is wanted, and not behind damage", () => {
+  it("as far as requested, and not past corruption", () => {
     const { disk } = written(12, 12);
     expect(
       replayed(
@@ -68,7 +68,7 @@ describe("what is committed is replayed while a log is opened", () => {
     expect(told).to.be.within(1, 10);
   });
 
-  it("also of a log that was never idle, but for the segment in use", () => {
+  it("even if the log was never idle, except for the active segment", () => {
     const log = new TestLog(new MemoryDisk());
     makeEntries(emptyLogEnd, 1, new Array<number>(12).fill(900)).forEach((entry, index) => {
       log.store.append([entry]);
@@ -79,7 +79,7 @@ describe("what is committed is replayed while a log is opened", () => {
     expect(told).to.be.within(4, 10);
   });
 
-  it("once a leader's own disk has what the others committed before", () => {
+  it("once a leader's own disk has what the others committed earlier", () => {
     const log = new TestLog(new MemoryDisk());
     log.store.committed(2);
     log.store.append(makeEntries(emptyLogEnd, 1, [10, 10, 10]));
@@ -89,7 +89,7 @@ describe("what is committed is replayed while a log is opened", () => {
     expect(replayed(log.disk.killed()).told).to.equal(2);
   });
 
-  it("while it says how much of the files has been read", () => {
+  it("with progress reports on how much of the files has been read", () => {
     const told: (readonly [number, number])[] = [];
     const events = { synced: none, saved: none, failed: none };
     const progress = (readBytes: number, bytes: number): void => void told.push([readBytes, bytes]);
@@ -109,7 +109,7 @@ describe("what is committed is replayed while a log is opened", () => {
     expect(read).to.deep.equal([...new Set(read)].sort((a, b) => a - b));
     const totals = [...new Set(told.map(([, bytes]) => bytes))];
     expect(totals.length).to.equal(1);
-    // Behind the last entry there is at most the rest of its segment, and the one that comes next.
+    // The last entry is followed by at most the rest of its segment and the next segment.
     const [total] = totals as [number];
     expect(read.at(-1)).to.be.within(total - 2 * smallOptions.segmentBytes, total);
   });

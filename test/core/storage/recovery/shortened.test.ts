@@ -29,7 +29,7 @@ function cutShort(disk: MemoryDisk, name: string, length: number): MemoryDisk {
   return copy;
 }
 
-/** @returns undefined when the directory is refused as damaged. */
+/** @returns undefined if the directory is rejected as corrupt. */
 function opened(disk: MemoryDisk): TestLog | undefined {
   try {
     return new TestLog(disk);
@@ -45,7 +45,10 @@ function toldLength(disk: MemoryDisk, number: number): number | undefined {
   return decodeSegmentHeader(disk.content(nameOf(number)), 0, seed, number)?.fileBytes;
 }
 
-/** Cuts a segment to every length: each is refused, or every record is there, the file has its length, and the log goes on. */
+/**
+ * Shortens a segment to every length. Each result is either rejected, or has every record, regains its length
+ * and accepts appends.
+ */
 function cutEverywhere(disk: MemoryDisk, all: readonly Entry[], number: number): { refused: number } {
   const { length } = disk.content(nameOf(number));
   let refused = 0;
@@ -66,14 +69,14 @@ function cutEverywhere(disk: MemoryDisk, all: readonly Entry[], number: number):
   return { refused };
 }
 
-describe("a segment's file that was cut short", () => {
-  it("is refused wherever a record may be gone, and gets its length back where only zeros are", () => {
+describe("a shortened segment file", () => {
+  it("is rejected if a record may be lost, and regains its length if only zeros are", () => {
     const { disk, all } = made([300, 40, 900]);
     expect(toldLength(disk, 0)).to.equal(8_192);
     expect(cutEverywhere(disk, all, 0).refused).to.be.within(60, 200);
   });
 
-  it("is told from a torn tail in a segment that grew for one entry, too", () => {
+  it("is distinguished from a torn tail even in a segment that grew for one entry", () => {
     const { disk, all } = made([9_000]);
     const { length } = disk.content(nameOf(0));
     expect(length).to.be.greaterThan(8_192);
@@ -84,7 +87,7 @@ describe("a segment's file that was cut short", () => {
       expect(opened(cutShort(disk, nameOf(0), to))).to.equal(undefined);
   });
 
-  it("is told so after the log was cut back to the segment's beginning and grew there", () => {
+  it("is detected after the log was truncated to the segment's start and grew there", () => {
     const { disk } = made([300, 40]);
     const log = new TestLog(disk);
     log.store.truncate(0);
@@ -104,7 +107,7 @@ describe("a segment's file that was cut short", () => {
     ).to.equal(undefined);
   });
 
-  it("and is the one in use is not taken for one that is being made", () => {
+  it("that is the active segment is not mistaken for one that is being created", () => {
     const { disk } = made([3_000, 3_000]);
     expect(toldLength(disk, 1)).to.equal(8_192);
     for (const to of [0, 1, 4_095]) expect(opened(cutShort(disk, nameOf(1), to))).to.equal(undefined);
@@ -113,7 +116,7 @@ describe("a segment's file that was cut short", () => {
     expect(opened(robbed)).to.equal(undefined);
   });
 
-  it("before the last one is damage only where records were, and has its length again when it is the last", () => {
+  it("before the last one is corrupt only where records were, and regains its length once it is the last", () => {
     const { disk, all } = made([2_000, 600, 2_900, 3_000]);
     const used = 4_096 + 64 + 2_112 + 64 + 704;
     const log = new TestLog(cutShort(disk, nameOf(0), used));
@@ -128,7 +131,7 @@ describe("a segment's file that was cut short", () => {
     expect(again.readAll().map(recordOf)).to.deep.equal([...all.slice(0, 2), ...more].map(recordOf));
   });
 
-  it("is never what a crash leaves, at any moment of making a segment, beginning it, and making it grow", () => {
+  it("never results from a crash while a segment is created, started or grown", () => {
     let runs = 0;
     for (let calls = 0, left = true; left; calls++) {
       runs += everyChoice((choose) => {
@@ -142,7 +145,7 @@ describe("a segment's file that was cut short", () => {
         for (let n = 0; n < calls; n++) disk.step();
         left = disk.waiting > 0;
         const synced = log.synced[log.synced.length - 1] ?? -1;
-        // One choice of sectors is as good as another: lengths and names are what counts.
+        // Only lengths and names matter, so any choice of sectors will do.
         let choices = 0;
         const after = disk.crashed((count) => {
           choices += 1;
