@@ -110,6 +110,14 @@ describe("e2e: quorumlog dev and the client commands", function () {
     expect(await rows("stream list")).to.deep.equal([{ stream: "kept" }]);
   });
 
+  it("stores no line after one that is too large", async () => {
+    await rows("stream create prefix");
+    const input = `a\n${"x".repeat(2_000_000)}\nb\n`;
+    expect(await failure("stream append prefix - --lines", input)).to.deep.equal([1, "record-too-large"]);
+    expect(await texts("stream tail prefix")).to.deep.equal(["a"]);
+    await rows("stream delete prefix --yes");
+  });
+
   it("writes, reads and deletes a ledger, and never formats a cluster twice", async () => {
     const [{ ledgerId }] = await rows("ledger create - --lines --password secret", "a\nb\nc\n");
     expect((await rows("ledger format"))[0]).to.include({ created: false });

@@ -34,6 +34,8 @@ export async function readItem(run: ClientRun, source: AppendSource): Promise<Ui
 /**
  * Appends each line of an input, in order and pipelined. It stops at the first failure.
  * @param noun the plural of what the service calls one item.
+ * @param mayBeRefused whether the service may reject a line for its size. No later line is sent until such a
+ * line is stored, because the stored lines would otherwise have a gap.
  * @throws CommandFault that says how many lines were stored.
  */
 export async function appendLines<Result>(
@@ -41,6 +43,7 @@ export async function appendLines<Result>(
   source: AppendSource,
   noun: string,
   append: (data: Uint8Array) => Promise<Result>,
+  mayBeRefused: (data: Uint8Array) => boolean,
 ): Promise<Appended<Result>> {
   const failed = new AbortController();
   const input = addAbortSignal(AbortSignal.any([run.signal, failed.signal]), inputOf(source));
@@ -77,6 +80,7 @@ export async function appendLines<Result>(
       inFlight.push({ done: previous, bytes: line.length });
       bytes += line.length;
       sent += 1;
+      if (mayBeRefused(line)) await previous;
     }
   } catch (error) {
     inputFailure = { error };

@@ -1,5 +1,6 @@
 import { Argument, Command, InvalidArgumentError } from "commander";
 import type { Task } from "../../core/base/task.ts";
+import { mebibyte } from "../../core/base/units.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -143,7 +144,7 @@ async function create(run: ClientRun, source: AppendSource, values: CreateValues
     const append = (data: Uint8Array): Promise<number> => ledger.append(data, run.options);
     try {
       if (single !== undefined) await append(single);
-      else await appendLines(run, source, "entries", append);
+      else await appendLines(run, source, "entries", append, (data) => data.length > mebibyte);
     } catch (error) {
       const { code, message, retry } = commandFaultOf(error);
       const closed = await ledger.close({ timeoutMs: run.timeoutMs }).then(

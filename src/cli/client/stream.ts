@@ -2,6 +2,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { compareDlsn } from "../../core/stream/dlsn.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { recordBytesMax } from "../../core/stream/record.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { formatDlsn, parseDlsn } from "../../prod/index.ts";
@@ -159,7 +160,8 @@ async function append(
     const at = await one(await readItem(run, source));
     return await run.print({ stream, position: at }, `appended at ${at}`);
   }
-  const { count, first = null, last = null } = await appendLines(run, source, "records", one);
+  const isTooLarge = (data: Uint8Array): boolean => data.length > recordBytesMax;
+  const { count, first = null, last = null } = await appendLines(run, source, "records", one, isTooLarge);
   const span = count === 0 ? "" : `, from ${first} to ${last}`;
   await run.print({ stream, records: count, first, last }, `appended ${count} records${span}`);
 }

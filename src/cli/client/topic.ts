@@ -1,4 +1,5 @@
 import { Argument, Command, Option } from "commander";
+import { kibibyte } from "../../core/base/units.ts";
 import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core/broker/codes.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
 import { propertyOf } from "../../core/broker/message.ts";
@@ -186,7 +187,9 @@ async function send(
     return { id, queue: Number(response.fields["queueId"]), offset: Number(response.fields["queueOffset"]) };
   };
   if (single === undefined) {
-    const { count } = await appendLines(run, source, "messages", one);
+    // The size limit of a broker is configurable, and includes the headers.
+    const mayBeRefused = ({ length }: Uint8Array): boolean => length > 64 * kibibyte;
+    const { count } = await appendLines(run, source, "messages", one, mayBeRefused);
     return await run.print({ topic, messages: count }, `sent ${count} messages`);
   }
   const sent = await one(single);
