@@ -108,14 +108,14 @@ describe("e2e: the behaviour that all services share", function () {
         ...{ zkServers, bookiePort, codahaleStatsHttpPort, advertisedAddress: "127.0.0.1" },
         ...{ journalDirectory: `${work}/${name}/journal`, ledgerDirectories: `${work}/${name}/ledgers` },
       });
-    const startProxy = async (): Promise<Server> => {
+    const startProxy = async (zkSessionTimeoutSeconds = 4): Promise<Server> => {
       const [port, httpPort] = await freePorts(2);
       return start(httpPort, [program("dlog"), "writeproxy"], {
         WP_CONF_FILE: conf("proxy", {
           bkcEnsembleSize: 1,
           bkcWriteQuorumSize: 1,
           bkcAckQuorumSize: 1,
-          zkSessionTimeoutSeconds: 4,
+          zkSessionTimeoutSeconds,
         }),
         ...{
           WP_NAMESPACE: `distributedlog://${zkServers}/s`,
@@ -178,6 +178,22 @@ describe("e2e: the behaviour that all services share", function () {
       await proxy.servesMetricsOf("writeProxy");
       expect(bookie.log).to.contain('"level":30');
       expect(metadata.log).not.to.contain('"level":30');
+    });
+
+    it("stop gracefully with an open segment while the metadata server does not respond", async () => {
+      const namespace = ["--namespace", `distributedlog://${zkServers}/s`, "--timeout", "60s"];
+      await proxy.stop();
+      // The session outlasts the time that a server has to stop.
+      proxy = await startProxy(40);
+      await proxy.ready();
+      await succeeds("quorumlog", "stream", "create", "open", ...namespace);
+      await succeeds("quorumlog", "stream", "append", "open", "kept", ...namespace);
+      metadata.child.kill("SIGSTOP");
+      await proxy.stop().finally(() => metadata.child.kill("SIGCONT"));
+      expect(proxy.log).to.contain("stopping without completing every segment");
+      proxy = await startProxy();
+      await Promise.all([proxy.ready(), bookie.ready()]);
+      expect(await succeeds("quorumlog", "stream", "tail", "open", ...namespace)).to.contain("kept");
     });
 
     it("report the loss of their dependencies", async () => {

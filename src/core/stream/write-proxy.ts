@@ -208,6 +208,9 @@ export class WriteProxy {
       if (left === 0) done();
     };
     for (const owned of writers) {
+      // Queued records have not been written. Report that now, while the client is still connected.
+      for (const write of owned.waiting.splice(0))
+        this.refuse(write.done, new StreamFault("closed", "the proxy is stopping"));
       if (owned.writer === undefined) onClosed();
       else owned.writer.close(() => runTask(this.unlock(owned), onClosed));
     }

@@ -40,6 +40,11 @@ export interface ProxyOptions {
   readonly shard: number;
 }
 
+/**
+ * How long a stopping proxy tries to complete its segments. Giving up loses nothing: as after a crash, the next
+ * writer recovers every acknowledged record.
+ */
+const handOverMsMax = 5_000;
 /** How long clients have to disconnect when the proxy stops. */
 const shutdownMsMax = 1_000;
 const announceAgainMs = 1_000;
@@ -176,7 +181,7 @@ export class ProxyServer {
 
   private waitForBinding(): Promise<void> {
     const { metadata, namespace } = this.cluster;
-    const why = `no bookkeeper is bound to ${this.proxyOptions.namespace}; bind one with \`dlog admin bind\``;
+    const why = `no bookkeeper is bound to ${this.proxyOptions.namespace}; bind one with \`quorumlog namespace create\` or \`dlog admin bind\``;
     return this.wait.until("reading the namespace's binding", async () => {
       if ((await promisedTask(findBinding(metadata, namespace))) === undefined)
         throw new LogError("unavailable", why);
@@ -230,12 +235,10 @@ export class ProxyServer {
     this.wait.cancel();
     for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
-    const { metadata, turns } = this.cluster;
-    const { member, proxy } = this;
-    turns.enter();
-    if (member !== undefined)
-      await new Promise<void>((done) => metadata.remove(member, anyVersion, () => done()));
-    if (proxy !== undefined) await new Promise<void>((done) => proxy.close(done));
+    if (!(await completesWithin(handOverMsMax, this.handOver())))
+      this.logger.warn(
+        "stopping without completing every segment, because bookies or metadata servers did not respond in time; the next writer of each stream recovers it",
+      );
     this.port.close();
     await new Promise<void>((done) => {
       const timer = setTimeout(() => {
@@ -250,4 +253,20 @@ export class ProxyServer {
     this.monitor.close();
     await this.cluster.close();
   }
+
+  private async handOver(): Promise<void> {
+    const { metadata, turns } = this.cluster;
+    const { member, proxy } = this;
+    turns.enter();
+    if (member !== undefined)
+      await new Promise<void>((done) => metadata.remove(member, anyVersion, () => done()));
+    if (proxy !== undefined) await new Promise<void>((done) => proxy.close(done));
+  }
+}
+
+function completesWithin(ms: number, work: Promise<void>): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, ms, false);
+    work.then(() => resolve(true), reject).finally(() => clearTimeout(timer));
+  });
 }

@@ -55,6 +55,20 @@ describe("write proxies", function () {
     expect(c.write("s", "three")).to.have.property("dlsn");
   });
 
+  it("reject queued writes at once when they stop", () => {
+    const rig = withStreams("s");
+    const { proxy } = proxyOf(rig, "a:1");
+    const faults: unknown[] = [];
+    proxy.write("s", bytes("one"), undefined, (error) => faults.push(error));
+    const whenStopped = rig.ask<unknown[]>((done) =>
+      proxy.close(() => rig.ports().clock.soon(() => done(undefined, [...faults]))),
+    );
+    expect(whenStopped).to.have.length(1);
+    expect(whenStopped[0]).to.include({ code: "closed" });
+    rig.pass(second);
+    expect(faults).to.have.length(1);
+  });
+
   it("reject writes to streams that do not exist", () => {
     const { write } = proxyOf(withStreams(), "a:1");
     expect(() => write("s", "one"))

@@ -37,6 +37,9 @@ const flags: { readonly [kind in NodeKind]: number } = {
 /** A failing write goes through the log like any other, so later reads see every write before it. */
 const barrierPath = "/zookeeper/quorumlog-nothing";
 
+/** How long `close` waits for the server, so that a long session timeout does not delay a shutdown. */
+const closeTimeMax: Micros = 3_000 * millisecond;
+
 type Watcher = (event: Event) => void;
 /** The library's errors have a code, but not all are typed as `Error`. */
 type Settle<T> = (error: unknown, value: T) => void;
@@ -187,7 +190,10 @@ export class ZookeeperMetadata implements Metadata {
       this.endCalls();
       done(undefined, undefined);
     };
-    const timer = this.clock.at(this.clock.monotonic() + this.sessionTimeout / 3, end);
+    const timer = this.clock.at(
+      this.clock.monotonic() + Math.min(this.sessionTimeout / 3, closeTimeMax),
+      end,
+    );
     current.client.once("disconnected", () => {
       this.turns.enter();
       this.clock.soon(end);
