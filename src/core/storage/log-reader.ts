@@ -2,6 +2,7 @@ import type { Entry, LogEnd } from "../base/entry.ts";
 import { endOf } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
+import { kibibyte } from "../base/units.ts";
 import type { CorruptRange, LocatedBatch } from "./corruption.ts";
 import { indexesOf } from "./corruption.ts";
 import type { FilePosition } from "./format/format.ts";
@@ -13,6 +14,12 @@ import { LogWalk } from "./log-walk.ts";
 import type { Anchor } from "./scanner.ts";
 import { Scanner } from "./scanner.ts";
 import type { SparseIndex } from "./sparse-index.ts";
+
+/**
+ * The size of the disk reads for a single entry, which usually lies within one index interval. A broker reads each
+ * message separately, so a full window per entry would dominate the cost of consuming a backlog.
+ */
+const singleReadBytesMax = 64 * kibibyte;
 
 /** A point-in-time view of the log, for one read. */
 export interface LogView {
@@ -109,7 +116,8 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
   const entries: Entry[] = [];
   let front: LogEnd | undefined;
   let bytes = 0;
-  const { end, corruption } = yield* walkFrom(view, first, (entry, before) => {
+  const readBytesMax = last === first ? Math.min(view.readBytesMax, singleReadBytesMax) : view.readBytesMax;
+  const { end, corruption } = yield* walkFrom({ ...view, readBytesMax }, first, (entry, before) => {
     if (entry.index < first) return bytes < limit.bytesMax && entry.index < last;
     if (entries.length > 0 && bytes + entry.size > limit.bytesMax) return false;
     front ??= before;

@@ -5,6 +5,7 @@ import { AssertionError } from "#core/base/assert";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
+import { mebibyte } from "#core/base/units";
 import { DiskFault } from "#core/io/disk";
 
 describe("log store", () => {
@@ -34,6 +35,21 @@ describe("log store", () => {
       expect(read.before.pos).to.equal(entry.pos);
     }
     expect(again.read(11, 1_000)).to.deep.equal({ before: again.store.end, entries: [] });
+  });
+
+  it("reads a single entry of any size without loading a full window", () => {
+    const disk = new MemoryDisk();
+    const large = { segmentBytes: 4 * mebibyte, aheadBytes: 4 * mebibyte, readBytesMax: mebibyte };
+    const log = new TestLog(disk, { ...smallOptions, ...large });
+    const all = makeEntries(emptyLogEnd, 1, [100, 100, 200_000, 100]);
+    log.store.append(all);
+    disk.run();
+    for (const entry of all) {
+      disk.done.length = 0;
+      expect(log.read(entry.index, 1, entry.index).entries.map(recordOf)).to.deep.equal([recordOf(entry)]);
+      const reads = disk.done.filter(({ kind }) => kind === "read");
+      expect(reads.reduce((sum, { bytes }) => sum + bytes, 0)).to.be.within(1, mebibyte / 2);
+    }
   });
 
   it("writes pending entries as one batch with one sync, within the batch limit", () => {
