@@ -3,9 +3,14 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
+import { createSecureContext } from "node:tls";
+import { promisify } from "node:util";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
 import { LocalCluster } from "#bench/support/local-cluster";
+import { Turns } from "#prod/base/turn";
+import { dialProxy } from "#prod/stream/grpc-proxy-link";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog } from "./support/run.ts";
@@ -65,6 +70,45 @@ describe("e2e: write proxies with TLS", function () {
     for await (const { data } of client.read("s", { from: dlsn })) {
       expect(new TextDecoder().decode(data)).to.equal("one");
       break;
+    }
+  });
+
+  it("prints no warning about a proxy that has an IP address", async () => {
+    const { ca, cert, key } = tlsOf("writer");
+    const tls = ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key, "--timeout", "60s"];
+    const { code, stderr } = await quorumlog([
+      "stream",
+      "append",
+      "s",
+      "x",
+      "--namespace",
+      namespace,
+      ...tls,
+    ]);
+    expect(code, stderr).to.equal(0);
+    expect(stderr).not.to.contain("Warning");
+  });
+
+  it("accepts a proxy's certificate only for an IP address that it names", async () => {
+    const secure = createSecureContext({ ca: fs.readFileSync(file("ca")) });
+    const server = new Server();
+    const pair = { cert_chain: fs.readFileSync(file("n0")), private_key: fs.readFileSync(file("n0-key")) };
+    const dial = async (host: string): Promise<string> => {
+      const address = `${host}:${await freePort()}`;
+      await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createSsl(null, [pair]));
+      return await new Promise((resolve) => {
+        const end = (outcome: string) => () => {
+          resolve(outcome);
+          link.close();
+        };
+        const events = { opened: end("opened"), lost: end("lost"), answered: end("answered") };
+        const link = dialProxy(address, events, { turns: new Turns(), tls: secure });
+      });
+    };
+    try {
+      expect([await dial("127.0.0.1"), await dial("127.0.0.2")]).to.deep.equal(["opened", "lost"]);
+    } finally {
+      server.forceShutdown();
     }
   });
 

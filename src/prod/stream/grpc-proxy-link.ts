@@ -1,4 +1,6 @@
+import { isIP } from "node:net";
 import type { SecureContext } from "node:tls";
+import { checkServerIdentity } from "node:tls";
 import type { ChannelOptions, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { credentials, makeGenericClientConstructor } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
@@ -24,10 +26,20 @@ type Call = ClientDuplexStream<readonly ProxyWrite[], readonly WriteResult[]>;
 
 const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
 
+function clientOf(address: string, tls: SecureContext | undefined): InstanceType<typeof StreamsClient> {
+  if (tls === undefined) return new StreamsClient(address, credentials.createInsecure(), options);
+  const host = /^\[?(.*?)\]?:\d+$/.exec(address)?.[1] ?? address;
+  if (isIP(host) === 0) return new StreamsClient(address, credentials.createFromSecureContext(tls), options);
+  // SNI does not allow IP addresses (RFC 6066), so send a placeholder. The certificate must still name the address.
+  const verified = credentials.createFromSecureContext(tls, {
+    checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+  });
+  return new StreamsClient(address, verified, { ...options, "grpc.ssl_target_name_override": "write-proxy" });
+}
+
 /** A connection to one write proxy. Records that are sent together share a message. */
 export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls }: Dialling): ProxyLink {
-  const channelCredentials = tls ? credentials.createFromSecureContext(tls) : credentials.createInsecure();
-  const client = new StreamsClient(address, channelCredentials, options);
+  const client = clientOf(address, tls);
   let call: Call | undefined;
   let isClosed = false;
   let waiting: ProxyWrite[] = [];
