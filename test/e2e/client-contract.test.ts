@@ -143,6 +143,28 @@ describe("e2e: the three clients", function () {
     expect(faults).to.deep.equal([read, read, read, "outcome-unknown unknown", "timeout unknown"]);
   });
 
+  it("prints no warning for many tails of one ledger or stream", async () => {
+    await using ledgers = new LedgerClient({ zkServers: servers.zkServers });
+    await using client = new StreamClient({ namespace: servers.namespace });
+    const ledger = await ledgers.create({ ensembleSize: 1 });
+    await client.create("popular");
+    const warnings: string[] = [];
+    const collect = ({ message }: Error): void => void warnings.push(message);
+    process.on("warning", collect);
+    try {
+      const tails = Array.from({ length: 30 }, () => [ledger.tail(), client.tail("popular")]).flat();
+      const firsts = Promise.all(tails.map((tail) => tail.next()));
+      // Requests of a session are answered in order, so these follow those of the tails.
+      await Promise.all([ledgers.open(ledger.ledgerId, { recover: false }), client.list()]);
+      await Promise.all([ledger.append("one"), client.append("popular", "one")]);
+      await firsts;
+      await Promise.all(tails.map((tail) => tail.return()));
+    } finally {
+      process.off("warning", collect);
+    }
+    expect(warnings).to.deep.equal([]);
+  });
+
   describe("StreamClient", () => {
     let client: StreamClient;
     beforeEach(() => {

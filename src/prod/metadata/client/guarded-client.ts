@@ -1,4 +1,4 @@
-import type { EventEmitter } from "node:events";
+import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import type { Client, Transaction } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
@@ -19,12 +19,22 @@ interface ConnectionManager {
   socket?: Socket;
   chrootPath?: string;
   packetQueue: EventEmitter & { queue: Packet[] };
+  watcherManager: WatcherManager;
   connect(): void;
   onSocketConnected(): void;
   onSocketData(buffer: Buffer): void;
   onSocketClosed(hasError: boolean): void;
   onPacketQueueReadable(): void;
 }
+
+const watchKinds = [
+  ["registerDataWatcher", "dataWatchers"],
+  ["registerChildWatcher", "childWatchers"],
+  ["registerExistenceWatcher", "existenceWatchers"],
+] as const;
+
+type WatcherManager = Record<(typeof watchKinds)[number][0], (path: string, watcher: unknown) => void> &
+  Record<(typeof watchKinds)[number][1], Record<string, EventEmitter>>;
 
 interface ExceptionModule {
   create(code: number): Error;
@@ -72,6 +82,7 @@ export interface GuardedClient {
  * - it never completed requests that were still unsent when the session expired;
  * - its xid overflowed after 2^31 requests;
  * - an unknown error code crashed the process;
+ * - it printed a leak warning for the eleventh watch on one path;
  * - it re-registered all watches in one request, which servers reject above 1 MiB.
  * @param refused is called when a server accepts a connection and closes it without completing the handshake.
  */
@@ -96,6 +107,7 @@ export function guardedClient(
   failUnsentOnClose(connection, STATES, exceptions);
   wrapXids(connection);
   splitWatches(connection);
+  allowManyWatchers(connection.watcherManager);
   reportRefusals(connection, STATES, refused);
   return {
     client,
@@ -140,6 +152,17 @@ function splitWatches(connection: ConnectionManager): void {
     connected.call(connection);
     restorer.split(connection.packetQueue.queue, connection.chrootPath);
   };
+}
+
+/** Each reader of a ledger or a stream watches the same znode, and the library keeps one emitter per path. */
+function allowManyWatchers(manager: WatcherManager): void {
+  for (const [method, emitters] of watchKinds) {
+    const register = manager[method];
+    manager[method] = (path, watcher) => {
+      manager[emitters][path] ??= new EventEmitter().setMaxListeners(0);
+      register.call(manager, path, watcher);
+    };
+  }
 }
 
 function reportRefusals(connection: ConnectionManager, states: States, refused: () => void): void {
