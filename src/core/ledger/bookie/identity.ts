@@ -182,7 +182,7 @@ function* instanceOf(metadata: Metadata, root: string): Task<string> {
     return yield* readInstanceId(metadata, root);
   } catch (fault) {
     if (isMetadataFault(fault, "no-node")) {
-      const remedy = "create one with `bkshell metaformat`";
+      const remedy = "create one with `quorumlog ledger format` or `bkshell metaformat`";
       throw new LogError("wrong-cluster", `there is no cluster of bookies at ${root}; ${remedy}`, {
         cause: fault,
       });
