@@ -8,7 +8,7 @@ import {
 } from "./support/source-rules.ts";
 import { sourcesUnder } from "./support/sources.ts";
 
-interface Planted {
+interface Injected {
   readonly path: string;
   readonly bad: string;
   readonly good?: string;
@@ -17,7 +17,7 @@ interface Planted {
 interface Rule {
   readonly sentence: string;
   readonly check: (source: Source) => string[];
-  readonly planted: readonly Planted[];
+  readonly planted: readonly Injected[];
 }
 
 const rules: readonly Rule[] = [

@@ -41,12 +41,12 @@ interface Found {
   readonly checker: string;
 }
 
-interface Planted {
+interface Injected {
   readonly file: string;
   readonly mutant: Mutant;
 }
 
-function catalogue(folder: string): Planted[] {
+function catalogue(folder: string): Injected[] {
   const files = fs.readdirSync(folder).filter((name) => name.endsWith(".json"));
   return files.map((file) => {
     const mutant = parseMutant(fs.readFileSync(path.join(folder, file), "utf8"));
@@ -56,19 +56,19 @@ function catalogue(folder: string): Planted[] {
 }
 
 describe("the catalogue of mutants", () => {
-  const planted = catalogue(folder);
+  const injected = catalogue(folder);
   /** Includes the mutants that the simulator does not find yet. */
-  const all = [...planted, ...catalogue(path.join(folder, "open"))];
+  const all = [...injected, ...catalogue(path.join(folder, "open"))];
 
   it("holds at least a hundred, each in a file named after it", () => {
-    expect(planted.length).to.be.at.least(100);
-    for (const { file, mutant } of planted) expect(file).to.equal(`${mutant.name}.json`);
+    expect(injected.length).to.be.at.least(100);
+    for (const { file, mutant } of injected) expect(file).to.equal(`${mutant.name}.json`);
   });
 
   it("covers every area of the protocol", () => {
-    const found = planted.map(({ mutant }) => mutant.area);
+    const found = injected.map(({ mutant }) => mutant.area);
     for (const area of areas) expect(found, area).to.include(area);
-    for (const { mutant } of planted) expect(areas, mutant.name).to.include(mutant.area);
+    for (const { mutant } of injected) expect(areas, mutant.name).to.include(mutant.area);
   });
 
   it("finds the text of every edit exactly once, and every edit changes something", () => {
@@ -92,12 +92,12 @@ describe("the catalogue of mutants", () => {
 
   it("names scenarios that exist", () => {
     const names = scenarios.map((scenario) => scenario.name);
-    for (const { mutant } of planted)
+    for (const { mutant } of injected)
       if (mutant.scenario !== undefined) expect(names, mutant.name).to.include(mutant.scenario);
   });
 
   it("mutates only core, and states the rule that each breaks and its source", () => {
-    for (const { mutant } of planted) {
+    for (const { mutant } of injected) {
       expect(mutant.file, mutant.name).to.match(/^src\/core\//);
       expect(mutant.breaks, mutant.name).to.match(/^[A-Z].*\.$/);
       expect(mutant.source, mutant.name).to.not.equal("");
@@ -107,7 +107,7 @@ describe("the catalogue of mutants", () => {
   it("records a scenario and a seed for each, and credits few to assertions alone", () => {
     const golden = fs.readFileSync(path.join(projectRoot, "test/golden/mutants.json"), "utf8");
     const found = JSON.parse(golden) as Readonly<Record<string, Found>>;
-    expect(Object.keys(found)).to.have.members(planted.map(({ mutant }) => mutant.name));
+    expect(Object.keys(found)).to.have.members(injected.map(({ mutant }) => mutant.name));
     for (const [name, { scenario, seed, runs }] of Object.entries(found)) {
       expect(
         scenarios.map((one) => one.name),
@@ -116,6 +116,6 @@ describe("the catalogue of mutants", () => {
       expect(Math.min(seed, runs), name).to.be.at.least(1);
     }
     const byAssertions = Object.values(found).filter(({ checker }) => checker === "assertion");
-    expect(byAssertions.length).to.be.at.most(planted.length / 10);
+    expect(byAssertions.length).to.be.at.most(injected.length / 10);
   });
 });

@@ -54,9 +54,9 @@ export class Cluster extends Machines {
     this.operator = new Operator(world, {
       nodes: () => this.nodes,
       machines: () => this.machines,
-      lifeOf: (node) => this.of(node).process.life,
+      generationOf: (node) => this.of(node).process.life,
       isWhole: (node) => this.isWhole(node),
-      restart: (node, life) => this.replace(node, life),
+      restart: (node, generation) => this.replace(node, generation),
     });
     this.seconds = new DuplicateProcesses(world, {
       of: (node) => this.of(node),

@@ -135,11 +135,11 @@ export class Machines {
       trace: this.world.trace,
     });
     slot.instance = instance;
-    const { life } = process;
+    const { life: generation } = process;
     this.turn(slot, () =>
       instance.start((error) => {
         // If the process has exited in the meantime, ignore the result of its start.
-        if (process.life === life) this.onStartCompleted(slot, error);
+        if (process.life === generation) this.onStartCompleted(slot, error);
       }),
     );
   }
@@ -160,10 +160,10 @@ export class Machines {
     plan: { readonly how: CrashKind; readonly turns: number; readonly crashed: () => void },
   ): void {
     const { process } = this.of(node);
-    const { life } = process;
+    const { life: generation } = process;
     process.turnsLeft = Math.max(1, plan.turns);
     process.onTurnsDone = () => {
-      if (process.life === life && this.crash(node, plan.how)) plan.crashed();
+      if (process.life === generation && this.crash(node, plan.how)) plan.crashed();
     };
   }
 
@@ -172,10 +172,10 @@ export class Machines {
     const slot = this.of(node);
     const { process, instance } = slot;
     if (!process.up || instance === undefined) return;
-    const { life } = process;
+    const { life: generation } = process;
     this.turn(slot, () =>
       instance.stop(() => {
-        if (process.life !== life) return;
+        if (process.life !== generation) return;
         this.world.count("orderly-stop");
         this.world.trace.fault(node, "crash", gracefulStop);
         this.onExit(slot, "kill");
@@ -251,10 +251,10 @@ export class Machines {
     if (on) this.world.count("read-only");
     this.world.trace.fault(node, on ? "read-only" : "writable", "");
     const { instance } = slot;
-    const { life } = slot.process;
+    const { life: generation } = slot.process;
     if (instance === undefined) return;
     this.turn(slot, () => {
-      if (slot.process.life === life) instance.setReadOnly?.(slot.readOnly);
+      if (slot.process.life === generation) instance.setReadOnly?.(slot.readOnly);
     });
   }
 
@@ -330,9 +330,9 @@ export class Machines {
   }
 
   /** An operator restarts a process, unless it has restarted in the meantime. */
-  protected replace(node: NodeId, life: number): void {
+  protected replace(node: NodeId, generation: number): void {
     const slot = this.of(node);
-    if (slot.process.life !== life || !slot.process.up) return;
+    if (slot.process.life !== generation || !slot.process.up) return;
     this.world.count("replaced");
     this.world.trace.fault(node, "crash", "an operator starts it anew");
     this.onExit(slot, "kill");
@@ -356,9 +356,9 @@ export class Machines {
     this.world.trace.fault(slot.node, "failed-start", error.message);
     this.world.trace.fault(slot.node, "crash", "its start failed");
     this.onExit(slot, "kill");
-    const { life } = slot.process;
+    const { life: generation } = slot.process;
     this.world.scheduler.call(this.world.scheduler.now + this.world.settings["process.downMax"], () => {
-      if (slot.process.life === life) this.start(slot.node);
+      if (slot.process.life === generation) this.start(slot.node);
     });
   }
 

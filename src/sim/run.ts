@@ -74,7 +74,7 @@ export class SimRun {
   private readonly injections = new Tally<Disturbance>();
   private readonly workload: WorkloadPort;
   private readonly service: ServiceRun;
-  private readonly answers: AnsweredCalls;
+  private readonly answeredCalls: AnsweredCalls;
   private readonly settled: Settled;
   private readonly missing: UnhealedMinority;
   /** By this time, every connection or dial that stalled during the faults has timed out. */
@@ -150,7 +150,7 @@ export class SimRun {
     this.settled = new Settled(this.checkers.model, this.cluster);
     this.missing = new UnhealedMinority(this.world, this.cluster, budget);
     const latencyMax = this.settings["network.latencyMax"];
-    this.answers = new AnsweredCalls(this.workload, this.groups, this.settled, latencyMax);
+    this.answeredCalls = new AnsweredCalls(this.workload, this.groups, this.settled, latencyMax);
     this.guard(() => this.begin());
   }
 
@@ -242,7 +242,7 @@ export class SimRun {
   /** Checks whether the current phase has completed or timed out. */
   private poll(): void {
     const due = this.now >= this.deadline;
-    const unanswered = this.answers.overdue(this.now);
+    const unanswered = this.answeredCalls.overdue(this.now);
     if (unanswered !== undefined) return this.end("liveness", unanswered);
     if (this.phase === "faults") {
       if (due) this.heal();
@@ -250,7 +250,8 @@ export class SimRun {
     else if (this.phase === "quiet") this.pollQuiet(due);
     else if (this.phase === "progress") this.pollProgress(due);
     else if (this.phase === "busy") {
-      if (this.now >= this.timeoutsExpiredAt && this.answers.begins(this.now)) this.enter("busy", busyFor);
+      if (this.now >= this.timeoutsExpiredAt && this.answeredCalls.begins(this.now))
+        this.enter("busy", busyFor);
       else if (due) this.finish();
     } else if (this.phase === "finish") {
       if (this.finished) this.pollTails(false);

@@ -15,7 +15,7 @@ describe("bench @slow", () => {
       spawnSync(process.execPath, [path.join(projectRoot, "dist/bench/main.js"), ...args], {
         encoding: "utf8",
       });
-    for (const [args, told] of [
+    for (const [args, reported] of [
       [["--help"], /^Usage: npm run bench -- NAME[\s\S]*\n {2}append\n[\s\S]*\n {2}metadata\n {2}sim\n/],
       [["sim", "--help"], /^Usage: npm run bench -- sim[\s\S]*--rounds N/],
       [["append", "--help"], /^Usage: npm run bench -- append[\s\S]*--/],
@@ -23,7 +23,7 @@ describe("bench @slow", () => {
     ] as const) {
       const { status, stdout, stderr } = run(...args);
       expect([status, stderr], args.join(" ")).to.deep.equal([0, ""]);
-      expect(stdout).to.match(told);
+      expect(stdout).to.match(reported);
     }
     expect(run("smi").status).to.equal(64);
   });

@@ -4,8 +4,8 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { Cluster, eventually, sleep } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
-import { rudeFrames, sayRudely, services } from "./support/rude-frames.ts";
-import { callRudely, methods, rudeMessages } from "./support/rude-grpc.ts";
+import { rudeFrames, sayRudely, services } from "./support/invalid-frames.ts";
+import { callRudely, methods, rudeMessages } from "./support/invalid-grpc.ts";
 
 /** Deterministic bytes that match no protocol. */
 function garbage(bytes: number): Buffer {
@@ -105,9 +105,9 @@ describe("e2e: bad input", function () {
     const original = cluster.command.bind(cluster);
     Object.assign(cluster, { command: () => original(twin, ["--peers", peers]) });
     try {
-      const told = await refusalOf(twin);
-      expect(told).to.contain("ended with 69").and.to.contain("directory-in-use");
-      expect(told).to.contain(`in use by process ${first.child?.pid}`);
+      const reported = await refusalOf(twin);
+      expect(reported).to.contain("ended with 69").and.to.contain("directory-in-use");
+      expect(reported).to.contain(`in use by process ${first.child?.pid}`);
     } finally {
       Object.assign(cluster, { command: original });
     }
@@ -175,12 +175,12 @@ describe("e2e: bad input", function () {
       fs.renameSync(node.data, aside);
       fs.cpSync(other.node("n2").data, node.data, { recursive: true });
       await cluster.start(node);
-      const told = await eventually("the node out", async () => {
+      const reported = await eventually("the node out", async () => {
         const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
         const text = await answer.text();
         return answer.status === 503 && /cluster/.test(text) ? text : undefined;
       });
-      expect(told).to.match(
+      expect(reported).to.match(
         /group default on n2 belongs to cluster [0-9a-f]{32}, on n[01] to [0-9a-f]{32}|on n[01] belongs/,
       );
       expect(fs.readFileSync(node.log, "utf8")).to.match(/cluster/);

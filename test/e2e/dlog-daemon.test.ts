@@ -59,8 +59,8 @@ describe("e2e: bin/dlog-daemon.sh", function () {
     const lines = ["DLOG_PID_DIR=$DL_HOME/its-pids", "SERVICE_PORT=7", "DLOG_START_TIMEOUT=soon", ""];
     fs.writeFileSync(path.join(work, "conf/dlogenv.sh"), lines.join("\n"));
     const script = path.join(work, "bin/dlog-daemon.sh");
-    const told = await run(script, ["start", "zookeeper", "x"]);
-    expect([told.code, told.stderr]).to.deep.equal([
+    const reported = await run(script, ["start", "zookeeper", "x"]);
+    expect([reported.code, reported.stderr]).to.deep.equal([
       1,
       'DLOG_START_TIMEOUT is "soon"; allowed: a whole number of seconds\n',
     ]);

@@ -5,7 +5,7 @@ import { commandsOf, programsOf } from "./support/documents.ts";
 import { runProgram, Terminal } from "./support/terminal.ts";
 
 /** Commands that are not run here, each with the reason. */
-const leftOut: readonly { readonly command: RegExp; readonly reason: string }[] = [
+const skipped: readonly { readonly command: RegExp; readonly reason: string }[] = [
   { command: /^npm (ci|test)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
@@ -109,15 +109,15 @@ describe("e2e: the documents", function () {
         if (seen.has(text)) continue;
         seen.add(text);
         it(`line ${line}: ${text}`, async function () {
-          const reason = leftOut.find(({ command }) => command.test(text))?.reason;
+          const reason = skipped.find(({ command }) => command.test(text))?.reason;
           if (reason !== undefined) skipLoudly(this, reason);
           const more = shorter.find(([command]) => command.test(text))?.[1] ?? "";
           const ran = await terminal.type(`${text}${more}`);
           if (ran === undefined) return;
           if (unsynced.test(ran.stdout.toString()))
             skipLoudly(this, "the benchmark's disk probe is unreliable while other tests use the disk");
-          const said = `${ran.stderr}${ran.stdout.toString().slice(-2_000)}`;
-          expect(ran.code, said).to.equal(/ --follow\b/.test(text) ? 130 : 0);
+          const output = `${ran.stderr}${ran.stdout.toString().slice(-2_000)}`;
+          expect(ran.code, output).to.equal(/ --follow\b/.test(text) ? 130 : 0);
         });
       }
 

@@ -30,8 +30,8 @@ describe("e2e: output that cannot be written", function () {
 
   it("exits with 74 and one line, and the append still takes effect", async () => {
     const appended = await intoFull(["log", "append", "--data", "kept"]);
-    const told = /^quorumlog: standard output cannot be written: ENOSPC[^\n]*\n$/;
-    expect(appended.stderr).to.match(told);
+    const reported = /^quorumlog: standard output cannot be written: ENOSPC[^\n]*\n$/;
+    expect(appended.stderr).to.match(reported);
     expect(appended.code).to.equal(74);
     const tail = await quorumlog(["log", "tail"], { env: { QUORUMLOG_PEERS: cluster.peers } });
     expect(tail.stdout.toString()).to.match(/kept\n$/);
@@ -45,7 +45,7 @@ describe("e2e: output that cannot be written", function () {
       small,
     ]) {
       const result = await intoFull(args);
-      expect(result.stderr, args.join(" ")).to.match(told);
+      expect(result.stderr, args.join(" ")).to.match(reported);
       expect(result.code, args.join(" ")).to.equal(74);
     }
   });

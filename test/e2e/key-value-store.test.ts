@@ -20,14 +20,14 @@ describe("the example of a replicated program", function () {
     const file = path.join(projectRoot, "dist/examples/key-value-node.js");
     const nodes = ["n0", "n1", "n2"].map((node) => {
       const child = spawn(process.execPath, [file, node], { cwd, stdio: ["pipe", "pipe", "inherit"] });
-      let said = "";
-      child.stdout.on("data", (text) => (said += text));
+      let output = "";
+      child.stdout.on("data", (text) => (output += text));
       const ended = new Promise((resolve) => child.on("exit", resolve));
       const answer = async (line: string, wanted: RegExp): Promise<void> => {
-        said = "";
+        output = "";
         child.stdin.write(`${line}\n`);
-        while (!wanted.test(said)) {
-          if (child.exitCode !== null) throw new Error(`${node} ended with ${child.exitCode}: ${said}`);
+        while (!wanted.test(output)) {
+          if (child.exitCode !== null) throw new Error(`${node} ended with ${child.exitCode}: ${output}`);
           await new Promise((resolve) => setTimeout(resolve, 20));
         }
       };
@@ -41,8 +41,10 @@ describe("the example of a replicated program", function () {
       await c?.answer("list", /colour\n/);
       const peers = "127.0.0.1:22911;127.0.0.1:22912;127.0.0.1:22913";
       const command = ["--peers", peers, "--data", '{"set":"shape","value":"round"}'];
-      const told = await quorumlog(["log", "append", ...command], { cwd, timeoutMs: 40_000 });
-      expect(told.stdout.toString(), told.stderr).to.match(/^appended at index \d+, term \d+\n\{"ok":2\}\n$/);
+      const reported = await quorumlog(["log", "append", ...command], { cwd, timeoutMs: 40_000 });
+      expect(reported.stdout.toString(), reported.stderr).to.match(
+        /^appended at index \d+, term \d+\n\{"ok":2\}\n$/,
+      );
     } finally {
       for (const { child } of nodes) child.stdin.end();
       await Promise.all(nodes.map(({ ended }) => ended));

@@ -238,11 +238,11 @@ describe("e2e: the library and the service", function () {
       expect(answers.map(({ indexes }) => indexes)).to.deep.equal([[next, next + 1], [next + 2]]);
       // A rejected batch must not suppress the responses to earlier ones, or the client would append them
       // again.
-      const told: unknown[] = [];
-      const refused = stub.AppendStream().on("data", (answer: object) => told.push(answer));
+      const reported: unknown[] = [];
+      const refused = stub.AppendStream().on("data", (answer: object) => reported.push(answer));
       for (const data of [["d"], ["e"], []]) refused.write({ data: data.map((text) => Buffer.from(text)) });
       const fault = await new Promise<ServiceError>((resolve) => refused.on("error", resolve));
-      expect([told.length, fault.code]).to.deep.equal([2, 3]);
+      expect([reported.length, fault.code]).to.deep.equal([2, 3]);
       const batches = await streamed(other.Tail({ from: next, follow: false }), undefined);
       const entries = batches.flatMap(({ entries: some }) => some as { data: Buffer }[]);
       expect(entries.map(({ data }) => data.toString())).to.deep.equal(["a", "b", "c", "d", "e"]);

@@ -162,10 +162,10 @@ describe("e2e: quorumlog log", function () {
       ],
       [0, ["--help"], /^$/],
     ];
-    const check = async ([code, args, told]: (typeof cases)[number]): Promise<void> => {
+    const check = async ([code, args, reported]: (typeof cases)[number]): Promise<void> => {
       const result = await log(args);
       expect(result.code, `${args.join(" ")}: ${result.stderr}`).to.equal(code);
-      expect(result.stderr, args.join(" ")).to.match(told);
+      expect(result.stderr, args.join(" ")).to.match(reported);
       expect(result.stderr).to.not.match(/\n\s+at .*\.js:\d/);
       if (code !== 0) expect(result.stdout.toString()).to.equal("");
     };
@@ -173,18 +173,24 @@ describe("e2e: quorumlog log", function () {
   });
 
   it("also prints an error as JSON on the last line of standard error with --json", async () => {
-    const told = async (...args: readonly string[]): Promise<unknown> => {
+    const reported = async (...args: readonly string[]): Promise<unknown> => {
       const { stderr } = await log([...args, "--json"]);
       return (JSON.parse(stderr.trimEnd().split("\n").at(-1) ?? "") as { readonly error: unknown }).error;
     };
-    expect(await told("get", "--index", "99999")).to.include({ code: "index-out-of-range", retry: "never" });
-    expect(await told("append", "--file", "/none")).to.deep.equal({
+    expect(await reported("get", "--index", "99999")).to.include({
+      code: "index-out-of-range",
+      retry: "never",
+    });
+    expect(await reported("append", "--file", "/none")).to.deep.equal({
       code: "unreadable-input",
       retry: "never",
       message: "/none: there is no such file",
     });
     const nobody = ["--peers", "n0-127.0.0.1:1", "--timeout", "1s"];
-    expect(await told("append", "--data", "x", ...nobody)).to.include({ code: "timeout", retry: "later" });
+    expect(await reported("append", "--data", "x", ...nobody)).to.include({
+      code: "timeout",
+      retry: "later",
+    });
     expect((await log(["get", "--index", "99999"])).stderr).to.not.contain("{");
   });
 
@@ -229,9 +235,9 @@ describe("e2e: quorumlog log", function () {
     const only = `${leader.id}-127.0.0.1:${leader.port}`;
     const args = [program, "log", "append", "-", "--timeout", "3s", "--peers", only];
     const child = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "pipe"] });
-    let told = "";
+    let reported = "";
     child.stderr.on("data", (bytes: Buffer) => {
-      told += bytes.toString();
+      reported += bytes.toString();
     });
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
     // The command waits for its input. When that arrives, the leader is still in office but no follower
@@ -241,8 +247,8 @@ describe("e2e: quorumlog log", function () {
     child.stdin.end("perhaps");
     const code = await ended;
     for (const node of cluster.nodes) node.child?.kill("SIGCONT");
-    expect(code, told).to.equal(75);
-    expect(told).to.contain("outcome-unknown");
-    expect(told).to.match(/The outcome is unknown: the entry may or may not be in the log/);
+    expect(code, reported).to.equal(75);
+    expect(reported).to.contain("outcome-unknown");
+    expect(reported).to.match(/The outcome is unknown: the entry may or may not be in the log/);
   });
 });

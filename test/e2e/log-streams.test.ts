@@ -56,8 +56,8 @@ describe("e2e: many entries on the command line", function () {
     expect(stored.at(-1)).to.deep.equal(Buffer.from(bytes));
     const long = await log(["append", "-", "--lines"], `one\n${"x".repeat(entryBodyBytesMax + 1)}\n`);
     expect([long.code, long.stderr]).to.satisfy(
-      ([code, said]: [number, string]) =>
-        code === 1 && /line 2 exceeds the entry size limit.*\n.*1 entries/.test(said),
+      ([code, output]: [number, string]) =>
+        code === 1 && /line 2 exceeds the entry size limit.*\n.*1 entries/.test(output),
     );
     const unreadable = await log(["append", "--file", cluster.root, "--lines"]);
     expect(`${unreadable.code} ${unreadable.stderr}`).to.match(/^66 .*it is a directory/s);
@@ -121,14 +121,14 @@ describe("e2e: many entries on the command line", function () {
     const env = { ...process.env, QUORUMLOG_PEERS: cluster.peers };
     const args = [program, "log", "tail", "--follow", "--last", "1", "--timeout", "3s"];
     const child = spawn(process.execPath, args, { env });
-    let told = "";
+    let reported = "";
     child.stderr.on("data", (bytes) => {
-      told += bytes;
+      reported += bytes;
     });
     const node = cluster.nodes[0];
     if (node === undefined) throw new Error("the cluster has a node");
     const until = async (text: string): Promise<void> => {
-      while (!told.includes(text)) await sleep(50);
+      while (!reported.includes(text)) await sleep(50);
     };
     // The tail has started.
     await once(child.stdout, "data");

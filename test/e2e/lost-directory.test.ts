@@ -55,8 +55,8 @@ describe("e2e: a directory that is removed under running nodes", function () {
     try {
       await eventually("three nodes", async () => said.includes("What to type next") || undefined, 20_000);
       fs.rmSync(directory, { recursive: true });
-      const told = /^n[012] has failed: .* has been deleted, although this process has it open/gm;
-      await eventually("three losses", async () => said.match(told)?.length === 3 || undefined, 5_000);
+      const reported = /^n[012] has failed: .* has been deleted, although this process has it open/gm;
+      await eventually("three losses", async () => said.match(reported)?.length === 3 || undefined, 5_000);
     } finally {
       child.kill("SIGTERM");
       expect(await exit).to.deep.equal([0, null]);

@@ -80,11 +80,11 @@ describe("e2e: membership changes", function () {
     const other = await OneNode.start();
     try {
       await members("add", `n3=127.0.0.1:${other.port}`);
-      const told = await eventually("the other group's refusal", async () => {
+      const reported = await eventually("the other group's refusal", async () => {
         const reason = (await client.members()).find(({ node }) => node === "n3")?.reason;
         return reason === "it is not responding" ? undefined : reason;
       });
-      expect(told).to.match(/^it rejects the leader: n[012] is no other voter of group default on n0$/);
+      expect(reported).to.match(/^it rejects the leader: n[012] is no other voter of group default on n0$/);
     } finally {
       await other.stop();
     }

@@ -40,8 +40,8 @@ describe("e2e: read-only nodes", function () {
       eventually("an append acknowledged", async () => load.firstAckAfter(since));
     await acknowledged(0);
 
-    const said = await log("readonly", "--node", old.id, "on", "--json");
-    expect(said.stdout.toString(), said.stderr).to.equal(`{"node":"${old.id}","readOnly":true}\n`);
+    const output = await log("readonly", "--node", old.id, "on", "--json");
+    expect(output.stdout.toString(), output.stderr).to.equal(`{"node":"${old.id}","readOnly":true}\n`);
     const next = await eventually("another leader", async () => {
       const now = await cluster.leader(client);
       return now.id === old.id ? undefined : now;

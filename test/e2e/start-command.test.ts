@@ -27,8 +27,8 @@ describe("e2e: quorumlog start", function () {
   let directory: string;
   let child: ChildProcess | undefined;
   let pids: number[] = [];
-  let said = "";
-  let complained = "";
+  let output = "";
+  let errorOutput = "";
 
   beforeEach(() => {
     directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-start-"));
@@ -40,8 +40,8 @@ describe("e2e: quorumlog start", function () {
   });
 
   const start = async (base: number): Promise<void> => {
-    said = "";
-    complained = "";
+    output = "";
+    errorOutput = "";
     // Start it as a user would, in a process group that a terminal's Ctrl-C would reach.
     const args = [
       "start",
@@ -56,21 +56,21 @@ describe("e2e: quorumlog start", function () {
     const started = spawn("npm", args, { cwd: projectRoot, detached: true });
     child = started;
     started.stdout.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
     started.stderr.on("data", (bytes: Buffer) => {
-      complained += bytes.toString();
+      errorOutput += bytes.toString();
     });
     await eventually(
       "the table of three nodes",
       async () => {
-        if (started.exitCode !== null) throw new Error(`ended with ${started.exitCode}: ${complained}`);
-        return said.includes("What to type next") ? true : undefined;
+        if (started.exitCode !== null) throw new Error(`ended with ${started.exitCode}: ${errorOutput}`);
+        return output.includes("What to type next") ? true : undefined;
       },
       15_000,
     );
     usableMs.push(Math.round(performance.now() - begun));
-    pids = [...said.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
+    pids = [...output.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
     expect(pids).to.have.length(3);
   };
 
@@ -90,17 +90,17 @@ describe("e2e: quorumlog start", function () {
     const base = await freeBase();
     await start(base);
     expect(new Set(pids).size).to.equal(3);
-    expect(said).to.match(/n0 +\w+ +\d+ +127\.0\.0\.1:\d+ +http:\/\/127\.0\.0\.1:\d+ +\/.*data\/n0/);
-    expect(said.match(/ leader /g)).to.have.length(1);
+    expect(output).to.match(/n0 +\w+ +\d+ +127\.0\.0\.1:\d+ +http:\/\/127\.0\.0\.1:\d+ +\/.*data\/n0/);
+    expect(output.match(/ leader /g)).to.have.length(1);
     expect(await (await fetch(`http://127.0.0.1:${base + 1_000}/ping`)).text()).to.equal("pong");
 
-    const leader = /^(n\d) +leader +(\d+)/m.exec(said);
+    const leader = /^(n\d) +leader +(\d+)/m.exec(output);
     process.kill(Number(leader?.[2]), "SIGKILL");
     const again = await eventually(
       "the report of the death",
-      async () => /Start it again: (.*)\n/.exec(complained)?.[1],
+      async () => /Start it again: (.*)\n/.exec(errorOutput)?.[1],
     );
-    expect(complained).to.contain(
+    expect(errorOutput).to.contain(
       `${leader?.[1]} (pid ${leader?.[2]}) was killed by SIGKILL; the others keep running`,
     );
     const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${base + at}`).join(";");
@@ -291,10 +291,10 @@ describe("e2e: quorumlog start", function () {
   });
 
   it("refuses an invalid port, an unknown option and an unknown key", async () => {
-    const refused = async (code: number, args: readonly string[], told: RegExp): Promise<void> => {
+    const refused = async (code: number, args: readonly string[], reported: RegExp): Promise<void> => {
       const result = await quorumlog(["start", ...args], { cwd: directory });
       expect(result.code, args.join(" ")).to.equal(code);
-      expect(result.stderr).to.match(told);
+      expect(result.stderr).to.match(reported);
     };
     fs.writeFileSync(path.join(directory, "bad.conf"), "dLegerSelfId=n0\ndLegerPeer=x\nhttpPort=0\n");
     await Promise.all([

@@ -141,8 +141,8 @@ describe("e2e: write proxies with TLS", function () {
       break;
     }
     runner.kill("SIGINT");
-    let said = "";
-    for await (const bytes of runner.stdout) said += bytes;
-    expect(said).to.match(/^[1-9]\d* records acknowledged\n$/);
+    let output = "";
+    for await (const bytes of runner.stdout) output += bytes;
+    expect(output).to.match(/^[1-9]\d* records acknowledged\n$/);
   });
 });

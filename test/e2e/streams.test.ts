@@ -17,7 +17,7 @@ const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 describe("e2e: dlog local, and streams as a library", function () {
   this.timeout(90_000);
   let local: ChildProcess | undefined;
-  let said = "";
+  let output = "";
   let namespace = "";
 
   before(async () => {
@@ -26,16 +26,16 @@ describe("e2e: dlog local, and streams as a library", function () {
     while (port > 62_000) port = await freePort();
     local = spawn(process.execPath, [dlog, "local", "--port", `${port}`]);
     local.stdout?.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
     local.stderr?.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
-    while (!said.includes("Ctrl-C stops it")) {
-      expect(local.exitCode, said).to.equal(null);
+    while (!output.includes("Ctrl-C stops it")) {
+      expect(local.exitCode, output).to.equal(null);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    namespace = /distributedlog:\S+/.exec(said)?.[0] ?? "";
+    namespace = /distributedlog:\S+/.exec(output)?.[0] ?? "";
   });
   after(() => local?.kill("SIGKILL"));
 
@@ -65,7 +65,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     });
 
   it("prints the command that runs the ledger example", async () => {
-    const command = /ZK_SERVERS=.*ledger\.js/.exec(said)?.[0] ?? "";
+    const command = /ZK_SERVERS=.*ledger\.js/.exec(output)?.[0] ?? "";
     const { stdout } = await promisify(execFile)("bash", ["-c", command]);
     expect(stdout).to.contain("one two three");
   });

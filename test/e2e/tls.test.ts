@@ -60,8 +60,8 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
 
   it("appends, reads, transfers leadership and survives the loss of the leader", async () => {
     const { index } = await client.append("secret");
-    const said = await log("reader", "get", "--index", String(index));
-    expect(said.stdout.toString(), said.stderr).to.equal("secret");
+    const output = await log("reader", "get", "--index", String(index));
+    expect(output.stdout.toString(), output.stderr).to.equal("secret");
     expect((await log("writer", "append", "--data", "more")).code).to.equal(0);
     const old = await cluster.leader(client);
     const next = old.id === "n1" ? "n2" : "n1";
@@ -95,10 +95,10 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
       [undefined, ["tail", "--follow", "--tls-ca", file("client-admin")], /not signed by a CA in tlsCa/],
     ];
     await Promise.all(
-      cases.map(async ([who, args, told]) => {
+      cases.map(async ([who, args, reported]) => {
         const { code, stderr } = await log(who, ...args, "--timeout", "15s");
         expect(code, `${args.join(" ")}: ${stderr}`).to.equal(1);
-        expect(stderr, args.join(" ")).to.match(told);
+        expect(stderr, args.join(" ")).to.match(reported);
       }),
     );
     const half = await log(undefined, "tail", "--tls-ca", file("ca"), "--tls-cert", file("client-admin"));

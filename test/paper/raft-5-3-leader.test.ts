@@ -124,9 +124,9 @@ describe("Raft §5.3, log replication: the leader", () => {
     m.propose("a");
     m.synced();
     m.accept(1, 1);
-    const told = m.sent("heartbeat");
+    const reported = m.sent("heartbeat");
     // The other follower is not known to hold entry 1, so it is not sent that commit index.
-    expect(told.map((sent) => [sent.to, sent.commitIndex])).to.deep.equal([[node(1), 1]]);
+    expect(reported.map((sent) => [sent.to, sent.commitIndex])).to.deep.equal([[node(1), 1]]);
     m.accept(2, 1);
     expect(m.sent("heartbeat").map((sent) => [sent.to, sent.commitIndex])).to.deep.equal([[node(2), 1]]);
     m.propose("b");

@@ -50,10 +50,10 @@ describe("TLS on a node's port", () => {
   });
 
   it("is dialled with Nagle's algorithm disabled", async () => {
-    const told = new Set<unknown>();
+    const reported = new Set<unknown>();
     const original = net.Socket.prototype.setNoDelay;
     net.Socket.prototype.setNoDelay = function (on) {
-      if (on === true && this instanceof tls.TLSSocket) told.add(this);
+      if (on === true && this instanceof tls.TLSSocket) reported.add(this);
       return original.call(this, on);
     };
     try {
@@ -61,7 +61,7 @@ describe("TLS on a node's port", () => {
     } finally {
       net.Socket.prototype.setNoDelay = original;
     }
-    expect(told.size).to.equal(1);
+    expect(reported.size).to.equal(1);
   });
 
   it("reports to an unauthorised client what it lacks", async () => {
@@ -95,8 +95,8 @@ describe("TLS on a node's port", () => {
       ["self-signed", ping, bad(selfSigned({ units: ["admin"] })), /it is self-signed, and is not in/],
       ["plain text", ping, undefined, /this node requires TLS, but the connection is plaintext: set tlsCa/],
     ];
-    for (const [name, frame, material, told] of cases)
-      expect(refusalOf(await ask(port.address, "client", frame, material)), name).to.match(told);
+    for (const [name, frame, material, reported] of cases)
+      expect(refusalOf(await ask(port.address, "client", frame, material)), name).to.match(reported);
   });
 
   it("closes a refused connection once, after the response", async () => {
@@ -158,11 +158,11 @@ describe("TLS on a node's port", () => {
         /its CA/,
       ],
     ];
-    for (const [name, material, told] of cases) {
+    for (const [name, material, reported] of cases) {
       const { closed, distrust } = await ask(port.address, "peer-control", hello, material);
       expect(closed, name).to.equal("protocol");
-      expect(distrust, name).to.match(told);
-      expect(port.told.at(-1), name).to.match(told);
+      expect(distrust, name).to.match(reported);
+      expect(port.told.at(-1), name).to.match(reported);
     }
   });
 
@@ -211,10 +211,10 @@ describe("TLS on a node's port", () => {
         /certificate is not yet valid/,
       ],
     ];
-    for (const [name, own, told] of cases) {
+    for (const [name, own, reported] of cases) {
       const wrong = await Port.open(own);
       const answer = await ask(wrong.address, "client", ping, client("read"));
-      expect(refusalOf(answer), name).to.match(told);
+      expect(refusalOf(answer), name).to.match(reported);
       const peer = await ask(
         wrong.address,
         "peer-control",
@@ -222,7 +222,7 @@ describe("TLS on a node's port", () => {
         authority.material(authority.node("n2")),
       );
       expect([peer.closed, peer.distrust], name).to.satisfy(
-        ([closed, why]: string[]) => closed === "protocol" && told.test(why ?? ""),
+        ([closed, why]: string[]) => closed === "protocol" && reported.test(why ?? ""),
       );
       wrong.close();
     }
@@ -230,8 +230,8 @@ describe("TLS on a node's port", () => {
 
   it("a port without TLS reports that to a TLS client", async () => {
     const plain = await Port.open(undefined);
-    const told = refusalOf(await ask(plain.address, "client", ping, client("read")));
-    expect(told).to.match(/does not use TLS: omit tlsCa/);
+    const reported = refusalOf(await ask(plain.address, "client", ping, client("read")));
+    expect(reported).to.match(/does not use TLS: omit tlsCa/);
     expect(plain.told).to.include("tls: ");
     plain.close();
   });
@@ -281,7 +281,7 @@ describe("TLS on a node's port", () => {
       socket.on("error", (error) => resolve(error.message)).on("secureConnect", () => resolve("let in"));
     });
     expect(old).to.match(/protocol version/);
-    const said = (text: string): Promise<string> =>
+    const output = (text: string): Promise<string> =>
       new Promise((resolve) => {
         const socket = net.connect({ host, port: Number(number) }, () => socket.write(text));
         let answer = "";
@@ -290,8 +290,8 @@ describe("TLS on a node's port", () => {
         });
         socket.on("error", () => undefined).on("close", () => resolve(answer));
       });
-    expect(await said("GET / HTTP/1.1\r\n\r\n")).to.match(/^HTTP\/1\.1 400/);
-    expect(await said("what is this")).to.equal("");
+    expect(await output("GET / HTTP/1.1\r\n\r\n")).to.match(/^HTTP\/1\.1 400/);
+    expect(await output("what is this")).to.equal("");
     // A stalled partial handshake is dropped without affecting other connections.
     const half = net.connect({ host, port: Number(number) }, () =>
       half.write(Buffer.from([0x16, 0x03, 0x01])),

@@ -23,7 +23,7 @@ interface Rehearsed {
   readonly events: readonly TimedTraceEvent[];
 }
 
-function rehearse(nemesis: (world: FaultControls) => void, nodes = 5, seed = 1): Rehearsed {
+function simulate(nemesis: (world: FaultControls) => void, nodes = 5, seed = 1): Rehearsed {
   const events: TimedTraceEvent[] = [];
   const scenario = { ...toyScenario, duration: 20_000_000, faults: {}, nemesis };
   const result = runSeed(scenario, seed, {
@@ -45,7 +45,7 @@ const faultsOf = ({ events }: Rehearsed, fault: string) =>
 
 describe("nemesis", () => {
   it("restarts every crashed node exactly once, however many turns precede the crash", () => {
-    const rehearsed = rehearse((world) => {
+    const rehearsed = simulate((world) => {
       crashNode(world, { min: 100_000, max: 500_000 });
       powerLoss(world, every);
     });
@@ -66,7 +66,7 @@ describe("nemesis", () => {
   for (const kind of ["halves", "one-way", "deaf", "ring"] as const satisfies PartitionKind[]) {
     it(`partitions and heals: ${kind}`, () => {
       const last = { min: 200_000, max: 800_000 };
-      const rehearsed = rehearse((world) => partition(world, every, { last, kinds: [kind] }));
+      const rehearsed = simulate((world) => partition(world, every, { last, kinds: [kind] }));
       const cuts = faultsOf(rehearsed, "cut");
       expect(cuts.length).to.be.greaterThan(5);
       expect(faultsOf(rehearsed, "heal").length).to.equal(cuts.length);
@@ -83,11 +83,11 @@ describe("nemesis", () => {
   it("partitions a two-node group", () => {
     const last = { min: 200_000, max: 800_000 };
     const act = (world: FaultControls): void => partition(world, every, { last, kinds: ["halves"] });
-    expect(rehearse(act, 2).result.faults["cut"]).to.be.greaterThan(5);
+    expect(simulate(act, 2).result.faults["cut"]).to.be.greaterThan(5);
   });
 
   it("pauses, slows and clogs temporarily, and never beyond the fault phase", () => {
-    const rehearsed = rehearse((world) => {
+    const rehearsed = simulate((world) => {
       pause(world, every);
       slowDisk(world, every);
       clog(world, every, { last: { min: 100_000, max: 300_000 } });
@@ -103,19 +103,19 @@ describe("nemesis", () => {
   });
 
   it("delays entries while votes and heartbeats pass, and occasionally the reverse", () => {
-    const rehearsed = rehearse((world) => {
+    const rehearsed = simulate((world) => {
       laneLag(world, every);
       firstEntriesLag(world, every);
     });
     const { faults } = rehearsed.result;
     for (const fault of ["clog-bulk", "clog-control"]) expect(faults[fault], fault).to.be.greaterThan(0);
     expect(faults["clog-bulk"]).to.be.greaterThan(faults["clog-control"] as number);
-    expect(rehearse((world) => laneLag(world, every), 1).result.faults).to.deep.equal({});
+    expect(simulate((world) => laneLag(world, every), 1).result.faults).to.deep.equal({});
   });
 
   it("wipes only the disks of nodes that are down, and makes wall clocks jump", () => {
     const wiped: boolean[] = [];
-    const rehearsed = rehearse((world) => {
+    const rehearsed = simulate((world) => {
       const [node] = world.nodes as [NodeId];
       world.after(second, () => world.jumpClock(node, -3_600 * second));
       world.after(2 * second, () => wiped.push(world.wipe(node)));

@@ -189,18 +189,18 @@ describe("a run", () => {
   it("counts each kind of fault and records it in the trace", () => {
     const events: TimedTraceEvent[] = [];
     const result = run(4, { listener: (event) => events.push(event) });
-    const told = (fault: string, detail?: string): number =>
+    const reported = (fault: string, detail?: string): number =>
       events.filter(
         ({ event }) =>
           event.kind === "fault" &&
           event.fault === fault &&
           (detail === undefined || event.detail === detail),
       ).length;
-    expect(result.faults["crash"]).to.equal(told("crash", "kill"));
-    expect(result.faults["power-loss"]).to.equal(told("crash", "power"));
+    expect(result.faults["crash"]).to.equal(reported("crash", "kill"));
+    expect(result.faults["power-loss"]).to.equal(reported("crash", "power"));
     for (const fault of ["loss", "cut"]) {
       expect(result.faults[fault], fault).to.be.greaterThan(0);
-      expect(result.faults[fault]).to.equal(told(fault));
+      expect(result.faults[fault]).to.equal(reported(fault));
     }
   });
 });

@@ -28,7 +28,7 @@ const beside = (createService: CreateService): Scenario => ({
 });
 
 /** @returns the result, and the machines that each kind of fault hit. */
-function rehearse(
+function simulate(
   scenario: Scenario,
   seed: number,
 ): { result: RunResult; struck: (fault: string) => string[] } {
@@ -59,7 +59,7 @@ describe("a service alongside the log", () => {
   it("gets faults like the log, each within its own budget, and both keep what they acknowledged @slow", () => {
     const wiped = { n: 0, keeper: 0 };
     for (let seed = 1; seed <= 5; seed++) {
-      const { result, struck } = rehearse(beside(keepers()), seed);
+      const { result, struck } = simulate(beside(keepers()), seed);
       expect(result.violation, `seed ${seed}: ${result.violation?.message}`).to.equal(undefined);
       expect(result.verdict).to.equal("pass");
       expect(result.elections).to.be.greaterThan(0);
@@ -76,7 +76,7 @@ describe("a service alongside the log", () => {
 
   it("is caught when it acknowledges data that is not yet on disk @slow", () => {
     const found = [1, 2, 3, 4, 5, 6].some(
-      (seed) => rehearse(beside(keepers({ hasty: true })), seed).result.violation?.checker === "kept",
+      (seed) => simulate(beside(keepers({ hasty: true })), seed).result.violation?.checker === "kept",
     );
     expect(found).to.equal(true);
   }).timeout(60_000);
@@ -93,7 +93,7 @@ describe("a service without the log", () => {
     const sizes = new Set<number>();
     const harmed = new Set<string>();
     for (let seed = 1; seed <= 5; seed++) {
-      const { result, struck } = rehearse({ ...alone, createService }, seed);
+      const { result, struck } = simulate({ ...alone, createService }, seed);
       expect(result.violation, `seed ${seed}: ${result.violation?.message}`).to.equal(undefined);
       expect(result.elections).to.be.greaterThan(0);
       expect(ofKind("metadata", struck("crash"))).to.be.greaterThan(0);
@@ -112,7 +112,7 @@ describe("a service without the log", () => {
   it("may share metadata that is simulated without machines", () => {
     const scenario = { ...alone, roles: { worker: 3 }, createService: registry };
     for (let seed = 1; seed <= 3; seed++) {
-      const { result, struck } = rehearse(scenario, seed);
+      const { result, struck } = simulate(scenario, seed);
       expect(result.violation, `seed ${seed}: ${result.violation?.explanation}`).to.equal(undefined);
       expect(struck("crash")).to.include("worker0");
     }

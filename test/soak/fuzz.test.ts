@@ -25,7 +25,7 @@ function firstOf(decoder: Decoder): string | undefined {
 }
 
 /** Accepts inputs that begin with 1 and refuses the rest. `fault` handles those that contain a 7. */
-function planted(fault: (input: Uint8Array) => unknown): Decoder {
+function injected(fault: (input: Uint8Array) => unknown): Decoder {
   return {
     name: "planted",
     valid: fc.uint8Array({ minLength: 1, maxLength: 8, max: 9 }),
@@ -88,7 +88,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
   });
 
   it("reports any other exception, with the input and the command that replays it", () => {
-    const decoder = planted(() => {
+    const decoder = injected(() => {
       throw new TypeError("x is undefined");
     });
     const [failure] = fed(decoder, 0, 2_000).failures;
@@ -101,7 +101,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
   });
 
   it("reports a typed error that is not one of the decoder's own", () => {
-    const decoder = planted(() => {
+    const decoder = injected(() => {
       throw new LogError("disk-error", "what disk?");
     });
     expect(firstOf(decoder)).to.contain("unexpected LogError disk-error");
@@ -110,7 +110,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
   it("reports a length that is trusted before it is checked", () => {
     // Keep every buffer, so that a garbage collection during a measurement cannot hide an allocation.
     const kept: Uint8Array[] = [];
-    const decoder = planted((input) => {
+    const decoder = injected((input) => {
       kept.push(new Uint8Array(2 ** 20 + input.length));
       return input;
     });
@@ -118,7 +118,7 @@ describe("fuzzing, the short form of the soak @slow", () => {
   });
 
   it("reports a slow input", () => {
-    const decoder = planted(() => {
+    const decoder = injected(() => {
       for (const until = performance.now() + 220; performance.now() < until; );
       return undefined;
     });

@@ -23,7 +23,7 @@ const failure = {
   details: { seed: 7, at: [1, 2] },
 };
 
-function planted(run: (context: SoakContext) => Promise<SoakResult>): Soak {
+function injected(run: (context: SoakContext) => Promise<SoakResult>): Soak {
   return {
     summary: "Shows what is planted.",
     usage: "[--seed N]",
@@ -38,7 +38,7 @@ async function ran(
   args: readonly string[],
   { isTTY = false, interrupt = false } = {},
 ): Promise<{ code: number; stdout: string; stderr: string }> {
-  const told = { stdout: "", stderr: "" };
+  const reported = { stdout: "", stderr: "" };
   const listeners: (() => void)[] = [];
   const stop = {
     requested: interrupt,
@@ -49,14 +49,14 @@ async function ran(
     },
   };
   const output = {
-    stdout: { write: (text: string) => (told.stdout += text) },
-    stderr: { isTTY, write: (text: string) => (told.stderr += text) },
+    stdout: { write: (text: string) => (reported.stdout += text) },
+    stderr: { isTTY, write: (text: string) => (reported.stderr += text) },
   };
   const code = await runSoak("planted", soak, args, { output, stop });
-  return { code, ...told };
+  return { code, ...reported };
 }
 
-const passes = planted(() => Promise.resolve(result));
+const passes = injected(() => Promise.resolve(result));
 
 describe("the soak runner @slow", () => {
   it("prints one table and exits with 0 when nothing failed", async () => {
@@ -78,7 +78,7 @@ describe("the soak runner @slow", () => {
 
   it("prints one JSON object and nothing else with --json", async () => {
     const { code, stdout } = await ran(
-      planted(() => Promise.resolve({ ...result, failures: [failure] })),
+      injected(() => Promise.resolve({ ...result, failures: [failure] })),
       ["--json"],
     );
     expect(code).to.equal(1);
@@ -91,7 +91,7 @@ describe("the soak runner @slow", () => {
   it("exits with 1 on any failure, and reports it with its details and replay command", async () => {
     const failures = new Array<typeof failure>(13).fill(failure);
     const { code, stdout } = await ran(
-      planted(() => Promise.resolve({ ...result, failures })),
+      injected(() => Promise.resolve({ ...result, failures })),
       [],
     );
     expect(code).to.equal(1);
@@ -103,7 +103,7 @@ describe("the soak runner @slow", () => {
   });
 
   it("exits with 64 for an unknown option or an invalid value", async () => {
-    const reads = planted(({ values }) => {
+    const reads = injected(({ values }) => {
       integerOption(values, "seed", 1);
       return Promise.resolve(result);
     });
@@ -124,7 +124,7 @@ describe("the soak runner @slow", () => {
   });
 
   it("shows progress only on a terminal: position, rate and time remaining", async () => {
-    const works = planted(async ({ progress }) => {
+    const works = injected(async ({ progress }) => {
       progress.begin("steps", 400);
       for (let step = 0; step <= 100; step += 100) {
         progress.step(step);
@@ -140,7 +140,7 @@ describe("the soak runner @slow", () => {
   });
 
   it("exits with 130 on Ctrl-C, and reports how far it got", async () => {
-    const works = planted(async ({ progress }) => {
+    const works = injected(async ({ progress }) => {
       progress.begin("steps", 10);
       progress.step(3);
       await progress.yieldToEventLoop();
@@ -152,7 +152,7 @@ describe("the soak runner @slow", () => {
   });
 
   it("treats an error after Ctrl-C as an interruption, since its processes have exited", async () => {
-    const cutOff = planted(({ progress }) => {
+    const cutOff = injected(({ progress }) => {
       progress.begin("steps", 10);
       return Promise.reject(new Error("connection refused"));
     });
@@ -161,7 +161,7 @@ describe("the soak runner @slow", () => {
   });
 
   it("propagates a bug in a soak", async () => {
-    const buggy = planted(() => Promise.reject(new TypeError("a bug")));
+    const buggy = injected(() => Promise.reject(new TypeError("a bug")));
     let thrown: unknown;
     await ran(buggy, []).catch((error: unknown) => {
       thrown = error;
@@ -220,8 +220,8 @@ describe("npm run soak @slow", () => {
       "--json",
     );
     expect(code).to.equal(0);
-    const told = JSON.parse(stdout) as { decoders: { decoder: string; inputs: number }[] };
-    expect(told).to.include({ soak: "fuzz", verdict: "pass", seed: 3, inputs: 500 });
-    expect(told.decoders[0]).to.include({ decoder: "peer-list", inputs: 500, failed: 0 });
+    const reported = JSON.parse(stdout) as { decoders: { decoder: string; inputs: number }[] };
+    expect(reported).to.include({ soak: "fuzz", verdict: "pass", seed: 3, inputs: 500 });
+    expect(reported.decoders[0]).to.include({ decoder: "peer-list", inputs: 500, failed: 0 });
   });
 });

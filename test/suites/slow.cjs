@@ -5,4 +5,5 @@ module.exports = {
   spec: ["test/**/*.test.ts"],
   ignore: ["test/e2e/**", "test/interop/**"],
   fgrep: "@slow",
+  timeout: 60_000,
 };

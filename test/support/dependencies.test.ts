@@ -110,8 +110,8 @@ describe("dependencies", () => {
   });
 
   it("fails when a package is injected into the production tree, but not for a development one", () => {
-    const planted = { "node_modules/a/node_modules/left-pad": {}, "node_modules/only-dev": { dev: true } };
-    expect(unexpected({ packages: { ...lock.packages, ...planted } })).to.deep.equal(["left-pad"]);
+    const injected = { "node_modules/a/node_modules/left-pad": {}, "node_modules/only-dev": { dev: true } };
+    expect(unexpected({ packages: { ...lock.packages, ...injected } })).to.deep.equal(["left-pad"]);
   });
 
   it("every direct dependency is pinned to one exact version", () => {

@@ -117,8 +117,8 @@ const metaSlot: Decoder = {
         votedFor: fc.oneof(fc.constant("" as const), node),
         peers: fc.array(fc.record({ node, incarnation: hex(16) }), { maxLength: 16 }),
       }),
-      cut: fc.record({
-        place: fc.record({ segment: u32, offset: u32 }),
+      lastTruncation: fc.record({
+        filePosition: fc.record({ segment: u32, offset: u32 }),
         generation: u32,
         previous: fc.record({ index, term: u53, chainCrc: u32, pos: u53 }),
       }),

@@ -93,10 +93,12 @@ async function listbookies(
   { ledgersRoot }: BookieSettings,
   options: Options,
 ): Promise<boolean> {
-  const asked = ["rw", "ro", "a"].filter((one) => options.has(one));
-  if (asked.length !== 1) throw new UsageError("specify exactly one of -rw, -ro and -a");
+  const selected = ["rw", "ro", "a"].filter((one) => options.has(one));
+  if (selected.length !== 1) throw new UsageError("specify exactly one of -rw, -ro and -a");
   const { writable, readOnly } = await promisedTask(bookieIds(metadata, ledgersRoot));
-  const wanted = { rw: writable, ro: readOnly, a: [...writable, ...readOnly] }[asked[0] as "rw" | "ro" | "a"];
+  const wanted = { rw: writable, ro: readOnly, a: [...writable, ...readOnly] }[
+    selected[0] as "rw" | "ro" | "a"
+  ];
   for (const id of wanted) {
     const bookie = await promisedTask(readBookie(metadata, ledgersRoot, id));
     if (bookie !== undefined)

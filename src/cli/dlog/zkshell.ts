@@ -23,9 +23,9 @@ export async function zkshellCommand(args: readonly string[]): Promise<number> {
   // ZooKeeper's own shell takes the servers with `-server`.
   const [servers = "", ...command] = args[0] === "-server" ? args.slice(1) : args;
   if (servers === "" || servers.startsWith("-")) {
-    const asked = servers === "-h" || servers === "--help";
-    (asked ? process.stdout : process.stderr).write(usage);
-    return asked ? exitCodes.ok : exitCodes.usage;
+    const helpRequested = servers === "-h" || servers === "--help";
+    (helpRequested ? process.stdout : process.stderr).write(usage);
+    return helpRequested ? exitCodes.ok : exitCodes.usage;
   }
   const isSingleCommand = command.length > 0;
   if (!isSingleCommand) {

@@ -49,7 +49,7 @@ export async function shorten(
       listener: (event) => story.listen(event),
     },
     checkDeterminism: false,
-    begun: (begun) => {
+    onStart: (begun) => {
       run = begun;
       messages = new Messages(begun);
     },

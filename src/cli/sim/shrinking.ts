@@ -35,7 +35,7 @@ export async function shrinkRun(
   { found, interrupt }: { readonly found: Candidate; readonly interrupt: Interrupt },
 ): Promise<Smallest> {
   const property = nameOf(failed.violation);
-  const waited = performance.now();
+  const wallClockStart = performance.now();
   const begun = process.cpuUsage();
   const seconds = (): number => processorSeconds(begun);
   // If the failure occurred during the faults, candidates need not run long after they end.
@@ -51,7 +51,7 @@ export async function shrinkRun(
       smallest = candidate;
     },
   });
-  const stopped = (): boolean => interrupt.requested || performance.now() - waited > timeMaxMs;
+  const stopped = (): boolean => interrupt.requested || performance.now() - wallClockStart > timeMaxMs;
   try {
     for (let step = search.next(); ; ) {
       if (step.done === true)
@@ -63,7 +63,7 @@ export async function shrinkRun(
         run: { ...run, assertions: plan.assertions },
         checkDeterminism: false,
         stopped: () => isPast() || stopped(),
-        begun: (begun) => {
+        onStart: (begun) => {
           current = begun;
         },
         sliceEvents,

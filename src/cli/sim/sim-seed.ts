@@ -16,7 +16,7 @@ export interface SeedOptions {
   /** Events between two calls of `stopped`. */
   readonly sliceEvents?: number;
   /** Called with the run before its first event. */
-  readonly begun?: (run: SimRun) => void;
+  readonly onStart?: (run: SimRun) => void;
 }
 
 /** Runs one seed, yielding to the event loop periodically. @returns undefined if it was stopped. */
@@ -32,7 +32,7 @@ export async function simulateSeed(
     created += 1;
     const runOptions = created > 1 || listener === undefined ? rest : { ...rest, listener };
     const run = new SimRun(scenario, seed, { ...runOptions, ...service });
-    if (created === 1) options.begun?.(run);
+    if (created === 1) options.onStart?.(run);
     return run;
   };
   const run = options.checkDeterminism ? new DeterminismCheck(createRun) : createRun();

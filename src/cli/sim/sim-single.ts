@@ -158,7 +158,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
       progress.show(() => progressOf(current));
       return interrupt.requested;
     },
-    begun: (run) => {
+    onStart: (run) => {
       current = run;
       header = () => {
         header = () => undefined;

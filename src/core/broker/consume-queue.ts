@@ -24,14 +24,14 @@ const recordBytes = 24;
 const sizeMin = 16;
 
 interface Columns {
-  readonly places: Float64Array;
+  readonly commitLogOffsets: Float64Array;
   readonly times: Float64Array;
   readonly tags: Uint32Array;
   readonly orders: Uint32Array;
 }
 
 const columnsOf = (size: number): Columns => ({
-  places: new Float64Array(size),
+  commitLogOffsets: new Float64Array(size),
   times: new Float64Array(size),
   tags: new Uint32Array(size),
   orders: new Uint32Array(size),
@@ -57,10 +57,10 @@ export class ConsumeQueue {
 
   add({ commitLogOffset, storedAt, tag, order }: ConsumeQueueEntry): void {
     const count = this.end - this.first;
-    if (this.start + count === this.columns.places.length) this.grow(count);
-    const { places, times, tags, orders } = this.columns;
+    if (this.start + count === this.columns.commitLogOffsets.length) this.grow(count);
+    const { commitLogOffsets, times, tags, orders } = this.columns;
     const at = this.start + count;
-    places[at] = commitLogOffset;
+    commitLogOffsets[at] = commitLogOffset;
     // Keep times monotonic for binary search, although the clocks of successive leaders differ.
     times[at] = count === 0 ? storedAt : Math.max(storedAt, times[at - 1] ?? 0);
     tags[at] = tag;
@@ -71,7 +71,7 @@ export class ConsumeQueue {
   private grow(count: number): void {
     const old = this.columns;
     this.columns = columnsOf(Math.max(sizeMin, 2 * count));
-    for (const name of ["places", "times", "tags", "orders"] as const)
+    for (const name of ["commitLogOffsets", "times", "tags", "orders"] as const)
       this.columns[name].set(old[name].subarray(this.start, this.start + count));
     this.start = 0;
   }
@@ -80,9 +80,9 @@ export class ConsumeQueue {
   at(offset: number): ConsumeQueueEntry | undefined {
     if (!(offset >= this.first && offset < this.end)) return undefined;
     const at = this.start + offset - this.first;
-    const { places, times, tags, orders } = this.columns;
+    const { commitLogOffsets, times, tags, orders } = this.columns;
     return {
-      commitLogOffset: places[at] ?? -1,
+      commitLogOffset: commitLogOffsets[at] ?? -1,
       storedAt: times[at] ?? 0,
       tag: tags[at] ?? 0,
       order: orders[at] ?? 0,
@@ -107,7 +107,7 @@ export class ConsumeQueue {
 
   /** @returns the queue offset of the message at this commit log offset, or of the next one. */
   queueOffsetAt(commitLogOffset: number): number {
-    return this.search((at) => (this.columns.places[at] ?? 0) >= commitLogOffset);
+    return this.search((at) => (this.columns.commitLogOffsets[at] ?? 0) >= commitLogOffset);
   }
 
   /** Drops the messages before a commit log offset. */
@@ -139,7 +139,7 @@ export class ConsumeQueue {
 }
 
 function* records(
-  { places, times, tags, orders }: Columns,
+  { commitLogOffsets, times, tags, orders }: Columns,
   { from, to }: { readonly from: number; readonly to: number },
   countMax: number,
 ): Generator<Uint8Array> {
@@ -147,7 +147,7 @@ function* records(
     const count = Math.min(countMax, to - next);
     const bytes = new Uint8Array(count * recordBytes);
     for (let at = 0; at < bytes.length; at += recordBytes, next++) {
-      putU64(bytes, at, places[next] ?? 0);
+      putU64(bytes, at, commitLogOffsets[next] ?? 0);
       putU64(bytes, at + 8, times[next] ?? 0);
       putU32(bytes, at + 16, tags[next] ?? 0);
       putU32(bytes, at + 20, orders[next] ?? 0);

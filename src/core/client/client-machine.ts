@@ -75,7 +75,7 @@ export class ClientMachine {
         this.appender.append(event.call, event.bodies, event.deadline);
         return;
       case "ask":
-        this.reader.ask(event);
+        this.reader.pendingCall(event);
         return;
       case "tail":
         this.tailer.open(event.call, event.plan);

@@ -73,16 +73,16 @@ export class Reader {
 
   /** Whether there is something to send at `now`. */
   waiting(now: Micros): boolean {
-    for (const ask of this.queued) if (maySend(ask, now)) return true;
+    for (const pendingCall of this.queued) if (maySend(pendingCall, now)) return true;
     return false;
   }
 
-  ask(request: NewCall): void {
+  pendingCall(request: NewCall): void {
     const attempts = { isOpen: false, isUncertain: false };
-    const ask = { ...request, pace: this.paceOf(request), attempts };
-    this.calls.set(ask.call, ask);
-    this.queued.add(ask);
-    this.earliest = Math.min(this.earliest, ask.deadline);
+    const pendingCall = { ...request, pace: this.paceOf(request), attempts };
+    this.calls.set(pendingCall.call, pendingCall);
+    this.queued.add(pendingCall);
+    this.earliest = Math.min(this.earliest, pendingCall.deadline);
   }
 
   private paceOf({ request, target }: NewCall): RetryState {
@@ -99,16 +99,16 @@ export class Reader {
     // A long-lived Set keeps its deleted elements alive (see `NumberMap`), so it is replaced when it becomes
     // empty.
     if (this.queued.size === 0) return;
-    for (const ask of this.queued) {
-      if (!maySend(ask, turn.now)) continue;
-      const link = this.router.readLink(ask.target, ask.pace.attempt, turn);
-      if (link === undefined) this.failFast(ask, turn);
+    for (const pendingCall of this.queued) {
+      if (!maySend(pendingCall, turn.now)) continue;
+      const link = this.router.readLink(pendingCall.target, pendingCall.pace.attempt, turn);
+      if (link === undefined) this.failFast(pendingCall, turn);
       else {
-        ask.pace.probing = ask.pace.attempt > 0;
-        ask.attempts.isOpen = true;
+        pendingCall.pace.probing = pendingCall.pace.attempt > 0;
+        pendingCall.attempts.isOpen = true;
         // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
-        const extra = ask.request.kind === "trim" ? Math.max(ask.deadline - turn.now, 0) : 0;
-        link.request(wireRequestOf(ask.request), this.waiterOf(this.take(ask)), turn, extra);
+        const extra = pendingCall.request.kind === "trim" ? Math.max(pendingCall.deadline - turn.now, 0) : 0;
+        link.request(wireRequestOf(pendingCall.request), this.waiterOf(this.take(pendingCall)), turn, extra);
       }
     }
     if (this.queued.size === 0) this.queued = new Set();
@@ -123,10 +123,10 @@ export class Reader {
     this.queued.delete(first);
     const calls = [first];
     if (first.request.kind !== "read-index") return calls;
-    for (const ask of this.queued) {
-      if (ask.request.kind !== "read-index" || ask.pace !== first.pace) continue;
-      this.queued.delete(ask);
-      calls.push(ask);
+    for (const pendingCall of this.queued) {
+      if (pendingCall.request.kind !== "read-index" || pendingCall.pace !== first.pace) continue;
+      this.queued.delete(pendingCall);
+      calls.push(pendingCall);
     }
     return calls;
   }
@@ -135,14 +135,22 @@ export class Reader {
    * Fails a status call to an unreachable node immediately, because no other node can answer for it. Also
    * fails calls to an unknown node.
    */
-  private failFast(ask: PendingCall, turn: Turn): void {
-    if (typeof ask.target !== "object") return;
-    const link = this.router.linkOf(ask.target.node);
+  private failFast(pendingCall: PendingCall, turn: Turn): void {
+    if (typeof pendingCall.target !== "object") return;
+    const link = this.router.linkOf(pendingCall.target.node);
     if (link === undefined) {
       if (this.router.mayDiscover) return;
-      this.fail(ask, new LogError("unknown-node", `no node ${ask.target.node} among the peers`), turn);
-    } else if (ask.request.kind === "status" && link.state === "down" && link.lastError !== undefined) {
-      this.fail(ask, link.lastError, turn);
+      this.fail(
+        pendingCall,
+        new LogError("unknown-node", `no node ${pendingCall.target.node} among the peers`),
+        turn,
+      );
+    } else if (
+      pendingCall.request.kind === "status" &&
+      link.state === "down" &&
+      link.lastError !== undefined
+    ) {
+      this.fail(pendingCall, link.lastError, turn);
     }
   }
 
@@ -153,7 +161,7 @@ export class Reader {
         attempts.isOpen = false;
         attempts.isUncertain ||= isUncertain;
       }
-      return sent.filter((ask) => this.calls.has(ask.call));
+      return sent.filter((pendingCall) => this.calls.has(pendingCall.call));
     };
     return {
       onResponse: (response, link, turn) =>
@@ -186,9 +194,9 @@ export class Reader {
       return;
     }
     this.onSuccess(first.pace);
-    for (const ask of calls) {
-      this.remove(ask);
-      turn.out.push({ type: "answered", call: ask.call, response: answer });
+    for (const pendingCall of calls) {
+      this.remove(pendingCall);
+      turn.out.push({ type: "answered", call: pendingCall.call, response: answer });
     }
   }
 
@@ -202,7 +210,7 @@ export class Reader {
     const error = errorOf(fault);
     if (fault.retry === "never" || isFinal(first.request, fault)) {
       this.onSuccess(first.pace);
-      for (const ask of calls) this.fail(ask, error, turn);
+      for (const pendingCall of calls) this.fail(pendingCall, error, turn);
       return;
     }
     this.router.noteRefusal(error);
@@ -227,42 +235,42 @@ export class Reader {
     if (first === undefined) return;
     first.pace.attempt += 1;
     first.pace.notBefore = notBefore;
-    for (const ask of calls) this.queued.add(ask);
+    for (const pendingCall of calls) this.queued.add(pendingCall);
   }
 
-  private remove(ask: PendingCall): void {
-    this.calls.delete(ask.call);
-    this.queued.delete(ask);
-    if (!isRead(ask.request)) return;
-    const shared = this.paces.get(keyOf(ask.target));
+  private remove(pendingCall: PendingCall): void {
+    this.calls.delete(pendingCall.call);
+    this.queued.delete(pendingCall);
+    if (!isRead(pendingCall.request)) return;
+    const shared = this.paces.get(keyOf(pendingCall.target));
     if (shared === undefined) return;
     shared.calls -= 1;
-    if (shared.calls === 0) this.paces.delete(keyOf(ask.target));
+    if (shared.calls === 0) this.paces.delete(keyOf(pendingCall.target));
   }
 
-  private fail(ask: PendingCall, error: LogError, turn: Turn): void {
-    this.remove(ask);
-    turn.out.push({ type: "failed", call: ask.call, error: finalError(ask, error) });
+  private fail(pendingCall: PendingCall, error: LogError, turn: Turn): void {
+    this.remove(pendingCall);
+    turn.out.push({ type: "failed", call: pendingCall.call, error: finalError(pendingCall, error) });
   }
 
   /** @returns whether the call was pending here. */
   cancel(call: number, error: LogError, turn: Turn): boolean {
-    const ask = this.calls.get(call);
-    if (ask === undefined) return false;
-    this.fail(ask, error, turn);
+    const pendingCall = this.calls.get(call);
+    if (pendingCall === undefined) return false;
+    this.fail(pendingCall, error, turn);
     return true;
   }
 
   failAll(error: LogError, turn: Turn): void {
-    for (const ask of this.calls.values()) this.fail(ask, error, turn);
+    for (const pendingCall of this.calls.values()) this.fail(pendingCall, error, turn);
   }
 
   expire(turn: Turn): void {
     if (turn.now < this.earliest) return;
     this.earliest = Number.POSITIVE_INFINITY;
-    for (const ask of this.calls.values()) {
-      if (turn.now >= ask.deadline) this.fail(ask, timedOut(this.router.lastError), turn);
-      else this.earliest = Math.min(this.earliest, ask.deadline);
+    for (const pendingCall of this.calls.values()) {
+      if (turn.now >= pendingCall.deadline) this.fail(pendingCall, timedOut(this.router.lastError), turn);
+      else this.earliest = Math.min(this.earliest, pendingCall.deadline);
     }
   }
 

@@ -25,7 +25,7 @@ interface TailState extends Waiter {
   /** Whether a request is in flight. */
   inFlight: boolean;
   /** The tail has had a response. From then on, deleted entries are an error and are not skipped. */
-  begun: boolean;
+  hasResponse: boolean;
   paused: boolean;
   /**
    * A response that arrived while the tail was paused. There is at most one, because a paused tail sends no
@@ -75,7 +75,7 @@ export class Tailer {
       notBefore: 0,
       link: undefined,
       inFlight: false,
-      begun: false,
+      hasResponse: false,
       paused: false,
       buffered: undefined,
       onResponse: (response, link, turn) => this.onResponse(tail, response, link, turn),
@@ -121,7 +121,7 @@ export class Tailer {
     if (response.type === "fault") {
       const error = errorOf(response);
       const { firstIndex } = error;
-      if (tail.plan.orFirst && !tail.begun && firstIndex !== undefined && firstIndex > tail.next) {
+      if (tail.plan.orFirst && !tail.hasResponse && firstIndex !== undefined && firstIndex > tail.next) {
         tail.next = firstIndex;
         tail.inFlight = false;
         return;
@@ -148,7 +148,7 @@ export class Tailer {
       return;
     }
     tail.inFlight = false;
-    tail.begun = true;
+    tail.hasResponse = true;
     tail.link = link;
     tail.backoff.reset();
     // Without a wait, the node would be polled in a tight loop.

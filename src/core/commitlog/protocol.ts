@@ -362,8 +362,11 @@ export function respondToHello(hello: ClientHello, self: ServerIdentity): Server
     faultOf(hello.requestId, new LogError(code, message), self);
   const version = Math.min(hello.versionHigh, clientVersionMax);
   if (version < Math.max(hello.versionLow, clientVersionMin)) {
-    const asked = `${hello.versionLow} to ${hello.versionHigh}`;
-    return refuse("wrong-version", `client speaks ${asked}, node ${clientVersionMin} to ${clientVersionMax}`);
+    const offeredVersions = `${hello.versionLow} to ${hello.versionHigh}`;
+    return refuse(
+      "wrong-version",
+      `client speaks ${offeredVersions}, node ${clientVersionMin} to ${clientVersionMax}`,
+    );
   }
   if (hello.group !== self.group) {
     return refuse("unknown-group", `client wants group ${hello.group}, node serves ${self.group}`);

@@ -50,7 +50,7 @@ export interface CorruptRange extends CorruptRangeEnds {
 
 /** A batch header and its file position. */
 export interface LocatedBatch {
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   readonly header: BatchHeader;
 }
 
@@ -88,16 +88,16 @@ export interface BadRecord extends LocatedBatch {
  * batch.
  */
 export function rangeOfBadRecord(files: LogFiles, badRecord: BadRecord, anchor: Anchor): CorruptRange {
-  const { segment } = badRecord.place;
+  const { segment } = badRecord.filePosition;
   const { header, payloadEnd } = badRecord;
-  const following = { segment, offset: badRecord.place.offset + batchBytes(header) };
+  const following = { segment, offset: badRecord.filePosition.offset + batchBytes(header) };
   const lastIndex = Math.min(header.previous.index + header.count, anchor.previous.index);
   const within = { segment, from: badRecord.offset, to: payloadEnd, lastIndex, open: false };
   return {
     before: badRecord.before,
     after: anchor.previous,
-    extents: [within, ...framesBetween(files, following, anchor.place)],
-    batch: { place: badRecord.place, header },
+    extents: [within, ...framesBetween(files, following, anchor.filePosition)],
+    batch: { filePosition: badRecord.filePosition, header },
   };
 }
 
@@ -106,9 +106,9 @@ export function rangeOfBadBody(
   badRecord: BadRecord,
   next: { readonly offset: number; readonly end: LogEnd },
 ): CorruptRange {
-  const { segment } = badRecord.place;
+  const { segment } = badRecord.filePosition;
   const extent = { segment, from: badRecord.offset, to: next.offset, lastIndex: next.end.index, open: false };
-  const batch = { place: badRecord.place, header: badRecord.header };
+  const batch = { filePosition: badRecord.filePosition, header: badRecord.header };
   return { before: badRecord.before, after: next.end, extents: [extent], batch };
 }
 
@@ -194,10 +194,10 @@ export class CorruptRanges {
    * The log was truncated before `from` and now ends at `place`. Drops the corruption from there on. A range
    * can span that point if records that were unreadable before could be read for the truncation.
    */
-  truncate(from: number, end: LogEnd, place: FilePosition): void {
+  truncate(from: number, end: LogEnd, filePosition: FilePosition): void {
     this.list = this.list.flatMap((range) => {
       if (range.before.index + 1 >= from) return [];
-      return range.after.index < from ? [range] : [clipRange(range, end, place)];
+      return range.after.index < from ? [range] : [clipRange(range, end, filePosition)];
     });
   }
 }
@@ -224,14 +224,15 @@ function merge(a: CorruptRange, b: CorruptRange): CorruptRange {
   return { before: early.before, after: late.after, extents: [...within, ...fresh], batch: early.batch };
 }
 
-function clipRange(range: CorruptRange, end: LogEnd, place: FilePosition): CorruptRange {
+function clipRange(range: CorruptRange, end: LogEnd, filePosition: FilePosition): CorruptRange {
   const remaining = range.extents.filter(
-    ({ segment, from }) => segment < place.segment || (segment === place.segment && from < place.offset),
+    ({ segment, from }) =>
+      segment < filePosition.segment || (segment === filePosition.segment && from < filePosition.offset),
   );
   const extents = remaining.map((extent) => {
     const lastIndex = extent.lastIndex && Math.min(extent.lastIndex, end.index);
-    if (extent.segment !== place.segment) return { ...extent, lastIndex };
-    return { ...extent, lastIndex, to: Math.min(extent.to, place.offset), open: false };
+    if (extent.segment !== filePosition.segment) return { ...extent, lastIndex };
+    return { ...extent, lastIndex, to: Math.min(extent.to, filePosition.offset), open: false };
   });
   return { ...range, after: end, extents };
 }
@@ -246,19 +247,19 @@ export function truncateRange(
   end: LogEnd,
 ): {
   readonly remaining: CorruptRange;
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   readonly batch: LocatedBatch | undefined;
 } {
   const { first, last } = endsOf(range);
   const offset = first.from + end.pos - range.before.pos;
   if (first.lastIndex !== undefined && offset <= first.to) {
     const extents = [{ ...first, to: offset, lastIndex: end.index }];
-    const place = { segment: first.segment, offset };
-    return { remaining: { ...range, after: end, extents }, place, batch: range.batch };
+    const filePosition = { segment: first.segment, offset };
+    return { remaining: { ...range, after: end, extents }, filePosition, batch: range.batch };
   }
   return {
     remaining: { ...range, after: end },
-    place: { segment: last.segment, offset: last.to },
+    filePosition: { segment: last.segment, offset: last.to },
     batch: undefined,
   };
 }

@@ -29,11 +29,14 @@ const recycledSegmentsFraction = 1 / 8;
 
 /** The position of the log's first record. */
 export interface LogStart {
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   readonly end: LogEnd;
 }
 
-const untrimmedStart: LogStart = { place: { segment: 0, offset: segmentHeaderBytes }, end: emptyLogEnd };
+const untrimmedStart: LogStart = {
+  filePosition: { segment: 0, offset: segmentHeaderBytes },
+  end: emptyLogEnd,
+};
 
 /** The segment files of one log. */
 export class LogFiles {
@@ -109,7 +112,7 @@ export class LogFiles {
 
   /** Whether the log may start a segment with this number. */
   isValidSegmentNumber(number: number): boolean {
-    return number <= (this.start.place.segment > 0 ? segmentNumberMax : untrimmedSegmentNumberMax);
+    return number <= (this.start.filePosition.segment > 0 ? segmentNumberMax : untrimmedSegmentNumberMax);
   }
 
   *open(number: number): Task<Segment> {
@@ -214,7 +217,9 @@ export class LogFiles {
    * crash, recovery removes the rest.
    */
   *removeTrimmed(): Task<void> {
-    const trimmed = [...this.segments.values()].filter(({ number }) => number < this.start.place.segment);
+    const trimmed = [...this.segments.values()].filter(
+      ({ number }) => number < this.start.filePosition.segment,
+    );
     const recycledMax = Math.max(
       recycledSegmentsMin,
       (this.segments.size - trimmed.length) * recycledSegmentsFraction,

@@ -58,13 +58,13 @@ export interface Located {
  * Finds the batch at which to start reading for `index`. If an indexed batch is corrupt, falls back to an
  * earlier one.
  */
-function* startFor(view: LogView, index: number): Task<{ place: FilePosition; end: LogEnd }> {
+function* startFor(view: LogView, index: number): Task<{ filePosition: FilePosition; end: LogEnd }> {
   const scanner = new Scanner(view.files, view.truncation, segmentHeaderBytes, view.files.lastNumber);
   for (let back = 0; ; back++) {
-    const place = view.index.find(index, back);
-    if (place === undefined) return view.files.start;
-    const header = yield* scanner.batchAt(place);
-    if (header !== undefined && header.previous.index < index) return { place, end: header.previous };
+    const filePosition = view.index.find(index, back);
+    if (filePosition === undefined) return view.files.start;
+    const header = yield* scanner.batchAt(filePosition);
+    if (header !== undefined && header.previous.index < index) return { filePosition, end: header.previous };
   }
 }
 
@@ -79,7 +79,7 @@ function* walkFrom(
   take: (
     entry: Entry,
     before: LogEnd,
-    place: { readonly batch: LocatedBatch; readonly offset: number },
+    filePosition: { readonly batch: LocatedBatch; readonly offset: number },
   ) => boolean,
 ): Task<{ readonly end: LogEnd; readonly corruption: CorruptRange | undefined }> {
   const start = yield* startFor(view, index);
@@ -139,8 +139,8 @@ export function* readEntries(view: LogView, first: number, limit: ReadLimit): Ta
  */
 export function* locate(view: LogView, index: number): Task<Located | FilePosition | undefined> {
   let located: Located | undefined;
-  const { corruption } = yield* walkFrom(view, index, (entry, before, place) => {
-    if (entry.index === index) located = { ...place, before };
+  const { corruption } = yield* walkFrom(view, index, (entry, before, filePosition) => {
+    if (entry.index === index) located = { ...filePosition, before };
     return located === undefined;
   });
   if (located !== undefined) return located;

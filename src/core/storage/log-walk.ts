@@ -51,7 +51,7 @@ export class LogWalk {
   readonly leftovers: Leftovers = { dirty: new Map<number, number>(), stale: false };
   end: LogEnd;
   /** Where the next frame is expected. */
-  place: FilePosition;
+  filePosition: FilePosition;
   clip: Clip | undefined;
   private readonly files: LogFiles;
   private readonly truncation: Truncation;
@@ -63,7 +63,7 @@ export class LogWalk {
     files: LogFiles,
     truncation: Truncation,
     readBytesMax: number,
-    start: { readonly place: FilePosition; readonly end: LogEnd },
+    start: { readonly filePosition: FilePosition; readonly end: LogEnd },
     visitor: LogVisitor,
     synced?: Synced,
   ) {
@@ -71,7 +71,7 @@ export class LogWalk {
     this.truncation = truncation;
     this.visitor = visitor;
     this.synced = synced;
-    this.place = start.place;
+    this.filePosition = start.filePosition;
     this.end = start.end;
     // Without a known end, read to the end of the files.
     this.scanner = new Scanner(files, truncation, readBytesMax, files.lastNumber, synced?.isEnd !== true);
@@ -79,15 +79,18 @@ export class LogWalk {
 
   *run(): Task<void> {
     while (!this.stopped && !this.atLimit()) {
-      const next = yield* this.scanner.next(this.place, this.end);
+      const next = yield* this.scanner.next(this.filePosition, this.end);
       if (next !== undefined) {
-        yield* this.moveTo(next.place);
+        yield* this.moveTo(next.filePosition);
         if (next.header !== undefined) yield* this.readBatch(next.header);
         continue;
       }
-      const anchor = yield* this.search(this.place, positionOf(this.place.segment, this.place.offset));
+      const anchor = yield* this.search(
+        this.filePosition,
+        positionOf(this.filePosition.segment, this.filePosition.offset),
+      );
       if (anchor === undefined) return;
-      const extents = framesBetween(this.files, this.place, anchor.place);
+      const extents = framesBetween(this.files, this.filePosition, anchor.filePosition);
       this.reportCorruption({ before: this.end, after: anchor.previous, extents, batch: undefined });
       yield* this.resume(anchor);
     }
@@ -112,10 +115,11 @@ export class LogWalk {
     return upTo.syncedPosition > here && follows(end, upTo.previous) ? upTo : undefined;
   }
 
-  private *moveTo(place: FilePosition): Task<void> {
-    const entered = place.segment !== this.place.segment;
-    this.place = place;
-    if (entered && this.visitor.segment !== undefined) yield* this.visitor.segment(place.segment, this.end);
+  private *moveTo(filePosition: FilePosition): Task<void> {
+    const entered = filePosition.segment !== this.filePosition.segment;
+    this.filePosition = filePosition;
+    if (entered && this.visitor.segment !== undefined)
+      yield* this.visitor.segment(filePosition.segment, this.end);
   }
 
   private reportCorruption(corruption: CorruptRange): void {
@@ -126,14 +130,14 @@ export class LogWalk {
   private *resume(anchor: Anchor): Task<void> {
     this.end = anchor.previous;
     this.visitor.resumed?.(anchor);
-    yield* this.moveTo(anchor.place);
+    yield* this.moveTo(anchor.filePosition);
   }
 
   /** Reads the records of the batch at `place`, then moves past it or to where reading can resume. */
   private *readBatch(header: BatchHeader): Task<void> {
-    const { place } = this;
-    const { segment, offset } = place;
-    const batch = { place, header };
+    const { filePosition } = this;
+    const { segment, offset } = filePosition;
+    const batch = { filePosition: filePosition, header };
     this.visitor.batch?.(batch);
     const stop = endAfterTruncation(this.truncation, batch);
     const clipped = stop < payloadEndOf(batch);
@@ -141,31 +145,31 @@ export class LogWalk {
     if (this.stopped) return;
     if (clipped) this.clip = { ...batch, offset: stop, torn: false };
     if (resumed) return;
-    this.place = { segment, offset: clipped ? alignUp(stop) : offset + batchBytes(header) };
+    this.filePosition = { segment, offset: clipped ? alignUp(stop) : offset + batchBytes(header) };
   }
 
   /** @returns whether reading resumed elsewhere, after corruption. */
   private *readRecords(batch: LocatedBatch, stop: number): Task<boolean> {
-    const { place, header } = batch;
-    const segment = this.files.get(place.segment);
+    const { filePosition, header } = batch;
+    const segment = this.files.get(filePosition.segment);
     const take = (entry: Entry, offset: number): boolean => {
       if (!this.visitor.entry(entry, offset, batch)) this.stopped = true;
       return !this.stopped;
     };
-    let offset = place.offset + batchHeaderBytes;
+    let offset = filePosition.offset + batchHeaderBytes;
     for (;;) {
       const walked = yield* this.scanner.walk(segment, offset, stop, this.end, take);
       this.end = walked.end;
       if (walked.error === undefined) return false;
-      const nextFrame = { segment: place.segment, offset: place.offset + batchBytes(header) };
-      const anchor = yield* this.search(nextFrame, positionOf(place.segment, walked.offset));
+      const nextFrame = { segment: filePosition.segment, offset: filePosition.offset + batchBytes(header) };
+      const anchor = yield* this.search(nextFrame, positionOf(filePosition.segment, walked.offset));
       if (anchor === undefined) {
         this.stopped = true;
-        this.clip = { place, header, offset: walked.offset, torn: true };
+        this.clip = { filePosition, header, offset: walked.offset, torn: true };
         return false;
       }
       const badRecord: BadRecord = {
-        place,
+        filePosition,
         header,
         offset: walked.offset,
         payloadEnd: stop,
@@ -187,10 +191,10 @@ export class LogWalk {
   /**
    * Where the batch of a bad record continues after the obsolete records. The chain is known at that point.
    */
-  private skipObsolete({ before, place, header, payloadEnd }: BadRecord): WalkResult["next"] {
+  private skipObsolete({ before, filePosition, header, payloadEnd }: BadRecord): WalkResult["next"] {
     const end = this.synced?.obsoleteUpTo;
     if (end === undefined || end.index <= before.index) return undefined;
-    const offset = place.offset + batchHeaderBytes + end.pos - header.previous.pos;
+    const offset = filePosition.offset + batchHeaderBytes + end.pos - header.previous.pos;
     return end.index < header.previous.index + header.count && offset < payloadEnd
       ? { offset, end }
       : undefined;

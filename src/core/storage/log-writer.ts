@@ -56,7 +56,7 @@ export class LogWriter {
   /** The end of the synced records. */
   end: LogEnd;
   /** The position of the next frame. */
-  place: FilePosition;
+  filePosition: FilePosition;
   private headerWritten: boolean;
   /** Some synced records are covered by neither the last truncation record nor the sync marker. */
   private unmarked: boolean;
@@ -81,12 +81,12 @@ export class LogWriter {
     this.corruptRanges = scan.corruptRanges;
     this.checkpoint = opened.checkpoint;
     this.end = scan.end;
-    this.place = scan.place;
-    this.files.pin(scan.place.segment);
+    this.filePosition = scan.filePosition;
+    this.files.pin(scan.filePosition.segment);
     this.headerWritten = opened.headerWritten;
-    this.syncedBefore = this.endBefore(scan.place.segment);
-    const { cut, mark } = opened.meta.record;
-    this.unmarked = !continues((mark ?? cut).previous, scan.end);
+    this.syncedBefore = this.endBefore(scan.filePosition.segment);
+    const { lastTruncation, mark } = opened.meta.record;
+    this.unmarked = !continues((mark ?? lastTruncation).previous, scan.end);
   }
 
   /**
@@ -99,11 +99,11 @@ export class LogWriter {
   }
 
   private get active(): Segment {
-    return this.files.get(this.place.segment);
+    return this.files.get(this.filePosition.segment);
   }
 
   private get position(): number {
-    return positionOf(this.place.segment, this.place.offset);
+    return positionOf(this.filePosition.segment, this.filePosition.offset);
   }
 
   /** The synced end of the log and its file position. */
@@ -113,8 +113,8 @@ export class LogWriter {
 
   /** Free bytes in the active segment; 0 while a truncation is removing it. */
   get freeBytes(): number {
-    const size = this.files.segments.get(this.place.segment)?.size ?? 0;
-    return Math.max(0, size - this.place.offset);
+    const size = this.files.segments.get(this.filePosition.segment)?.size ?? 0;
+    return Math.max(0, size - this.filePosition.offset);
   }
 
   /** A point-in-time view of the log, for one read. */
@@ -122,8 +122,12 @@ export class LogWriter {
     return {
       files: this.files,
       index: this.index,
-      truncation: this.meta.record.cut,
-      limit: { place: this.place, previous: this.end, syncedPosition: Number.POSITIVE_INFINITY },
+      truncation: this.meta.record.lastTruncation,
+      limit: {
+        filePosition: this.filePosition,
+        previous: this.end,
+        syncedPosition: Number.POSITIVE_INFINITY,
+      },
       obsoleteUpTo: this.corruptRanges.obsoleteUpTo,
       readBytesMax: this.options.readBytesMax,
       onCorruption: (range) => {
@@ -153,7 +157,7 @@ export class LogWriter {
     const batch = this.nextBatch(entries);
     const last = batch[batch.length - 1];
     assert(last !== undefined, "a batch has an entry");
-    const at = this.place;
+    const at = this.filePosition;
     yield* this.writeFrame(batch, last.pos + last.size - first.pos);
     this.index.add(first.index, positionOf(at.segment, at.offset));
     this.end = endOf(last);
@@ -163,7 +167,9 @@ export class LogWriter {
 
   /** Whether a batch fits into the segment. A segment's first batch may make it grow. */
   private fits(payloadBytes: number): boolean {
-    return this.place.offset === segmentHeaderBytes || this.frameFits(payloadBytes + trailingZeroBytes);
+    return (
+      this.filePosition.offset === segmentHeaderBytes || this.frameFits(payloadBytes + trailingZeroBytes)
+    );
   }
 
   private nextBatch(entries: readonly Entry[]): readonly Entry[] {
@@ -181,17 +187,17 @@ export class LogWriter {
 
   /** Whether a frame fits into the segment. */
   private frameFits(payloadBytes: number): boolean {
-    return this.place.offset + frameBytes(payloadBytes) <= this.active.size;
+    return this.filePosition.offset + frameBytes(payloadBytes) <= this.active.size;
   }
 
   /** Switches to the preallocated segment, waiting for it if necessary. */
   private *roll(): Task<void> {
     const segment = yield* wait<Segment>((done) => this.preallocator.take(done));
-    assert(segment.number === this.place.segment + 1, "segments follow each other");
+    assert(segment.number === this.filePosition.segment + 1, "segments follow each other");
     this.files.segments.set(segment.number, segment);
     this.files.segmentStarts.set(segment.number, this.end);
     this.syncedBefore = this.position;
-    this.place = { segment: segment.number, offset: segmentHeaderBytes };
+    this.filePosition = { segment: segment.number, offset: segmentHeaderBytes };
     this.files.pin(segment.number);
     this.headerWritten = false;
     this.preallocator.keepAheadOf(segmentHeaderBytes, segment.size);
@@ -200,9 +206,9 @@ export class LogWriter {
 
   /** One synced write: the segment header if needed, the batch header, the records, and zero padding. */
   private *writeFrame(entries: readonly Entry[], payloadBytes: number): Task<void> {
-    const { segment: number, offset } = this.place;
+    const { segment: number, offset } = this.filePosition;
     const segment = this.active;
-    const generation = this.meta.record.cut.generation;
+    const generation = this.meta.record.lastTruncation.generation;
     const fresh = offset === segmentHeaderBytes && !this.headerWritten;
     const next = offset + frameBytes(payloadBytes);
     const tailBytes = next + trailingZeroBytes > segment.size ? trailingZeroBytes : 0;
@@ -221,7 +227,7 @@ export class LogWriter {
     const needsSegmentHeader = fresh || grows;
     if (needsSegmentHeader) parts.unshift(this.files.header(segment, generation, this.end, syncedPosition));
     yield* wait<void>((done) => segment.file.writeSynced(needsSegmentHeader ? 0 : offset, parts, done));
-    this.place = { segment: number, offset: next };
+    this.filePosition = { segment: number, offset: next };
     this.preallocator.keepAheadOf(next, segment.size);
     this.headerWritten = true;
   }
@@ -271,23 +277,23 @@ export class LogWriter {
   *truncate(request: TruncateRequest): Task<void> {
     if (request.from > this.end.index) return;
     const point = yield* this.truncationPoint(request);
-    const { segment } = point.place;
+    const { segment } = point.filePosition;
     const later = [...this.files.segments.values()].filter((known) => known.number > segment);
     if (later.length > 0) {
       yield* wait<void>((done) => this.preallocator.whenIdle(done, "abandoned"));
       const unusable = this.preallocator.retarget(segment + 1);
       if (unusable !== undefined) later.push(unusable);
     }
-    this.index.truncate(positionOf(segment, point.place.offset));
-    this.corruptRanges.truncate(request.from, point.end, point.place);
-    this.place = yield* truncateLog(this.files, this.meta, point, later);
-    this.files.pin(this.place.segment);
+    this.index.truncate(positionOf(segment, point.filePosition.offset));
+    this.corruptRanges.truncate(request.from, point.end, point.filePosition);
+    this.filePosition = yield* truncateLog(this.files, this.meta, point, later);
+    this.files.pin(this.filePosition.segment);
     this.headerWritten = true;
     this.end = point.end;
     this.unmarked = false;
-    this.preallocator.keepAheadOf(this.place.offset, this.active.size);
+    this.preallocator.keepAheadOf(this.filePosition.offset, this.active.size);
     this.preallocator.release();
-    const { mending: repair } = this.meta.record;
+    const { repairWrite: repair } = this.meta.record;
     // Other records will be written over the repaired range, and recovery must not rewrite those before
     // checking them.
     const isTruncated = repair !== undefined && positionOf(repair.segment, repair.from) >= this.position;
@@ -297,7 +303,7 @@ export class LogWriter {
   private *truncationPoint({ from, before, onReadError }: TruncateRequest): Task<TruncationPoint> {
     const found = yield* readWithRetries(() => locate(this.view(), from), onReadError);
     if (found === undefined) return yield* this.truncationPointInCorruption(from, before);
-    const dirtyTo = this.dirtyTo("batch" in found ? found.batch.place : found);
+    const dirtyTo = this.dirtyTo("batch" in found ? found.batch.filePosition : found);
     // The disk now returns records that were unreadable during recovery, and they are stale: the caller
     // continues from others.
     if ("batch" in found && before !== undefined && !continues(found.before, before))
@@ -310,13 +316,13 @@ export class LogWriter {
     if (range.before.index + 1 !== from) return yield* this.truncationPointInCorruption(from, before);
     if (range.batch !== undefined) return truncationWithin(range.batch, found.offset, range.before, dirtyTo);
     // Remove the header too: if it became readable again, it would count as valid.
-    const place = startOf(range);
-    return { place, batch: undefined, end: range.before, dirtyTo: this.dirtyTo(place) };
+    const filePosition = startOf(range);
+    return { filePosition, batch: undefined, end: range.before, dirtyTo: this.dirtyTo(filePosition) };
   }
 
   /** The offset up to which the truncated segment may contain data. */
   private dirtyTo({ segment }: FilePosition): number {
-    return segment === this.place.segment ? this.place.offset : this.files.get(segment).size;
+    return segment === this.filePosition.segment ? this.filePosition.offset : this.files.get(segment).size;
   }
 
   private *truncationPointInCorruption(from: number, before: LogEnd | undefined): Task<TruncationPoint> {
@@ -324,14 +330,14 @@ export class LogWriter {
     if (range === undefined || before?.index !== from - 1) {
       throw new LogError("damaged", `the log cannot be cut at ${from}: the record before is damaged`);
     }
-    const { remaining, place, batch } = truncateRange(range, before);
+    const { remaining, filePosition, batch } = truncateRange(range, before);
     // Read errors can be transient. Zero the range, or truncated records could reappear before the truncation
     // point.
     for (const { segment, from, to } of remaining.extents)
       yield* this.files.zeroSynced(this.files.get(segment).file, from, to);
     this.corruptRanges.remove(range);
     this.corruptRanges.add(remaining);
-    return { place, batch, end: before, dirtyTo: this.dirtyTo(place) };
+    return { filePosition, batch, end: before, dirtyTo: this.dirtyTo(filePosition) };
   }
 
   /**
@@ -344,14 +350,14 @@ export class LogWriter {
     yield* this.roll();
     const range = this.undersizedRangeAtEnd();
     if (range !== undefined) this.corruptRanges.replace(range, extendToSegmentEnd(this.files, range));
-    yield* saveTruncation(this.meta, this.place, this.end);
+    yield* saveTruncation(this.meta, this.filePosition, this.end);
   }
 
   /** The corrupt range at the very end of the log, if the repaired records may not fit in it. */
   private undersizedRangeAtEnd(): CorruptRange | undefined {
     const range = this.corruptRanges.all[this.corruptRanges.all.length - 1];
     if (range === undefined || !continues(range.after, this.end) || !mayNotFit(range)) return undefined;
-    return continues(this.meta.record.cut.previous, this.end) ? range : undefined;
+    return continues(this.meta.record.lastTruncation.previous, this.end) ? range : undefined;
   }
 
   // ---- Repair
@@ -405,7 +411,7 @@ export class LogWriter {
    * nothing to rewrite.
    */
   private *clearRepairRecord(filled: number): Task<void> {
-    if (this.corruptRanges.all.length > filled || this.meta.record.mending === undefined) return;
+    if (this.corruptRanges.all.length > filled || this.meta.record.repairWrite === undefined) return;
     yield* wait<void>((done) => this.meta.saveRepair(undefined, done));
   }
 }

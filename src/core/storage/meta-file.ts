@@ -24,9 +24,9 @@ export class MetaFile {
   private newestSlot: number;
   private mirrored = true;
   private meta: Meta;
-  private cut: Truncation;
+  private lastTruncation: Truncation;
   private mark: SyncMarker | undefined;
-  private mending: RepairWrite | undefined;
+  private repairWrite: RepairWrite | undefined;
   private committed: SyncMarker | undefined;
   private start: SyncMarker | undefined;
   private waiting: Done<void>[] = [];
@@ -47,9 +47,9 @@ export class MetaFile {
     this.newest = newest;
     this.newestSlot = newestSlot;
     this.meta = newest.meta;
-    this.cut = newest.cut;
+    this.lastTruncation = newest.lastTruncation;
     this.mark = newest.mark;
-    this.mending = newest.mending;
+    this.repairWrite = newest.repairWrite;
     this.committed = newest.committed;
     this.start = newest.start;
     this.failed = failed;
@@ -70,8 +70,8 @@ export class MetaFile {
     this.next();
   }
 
-  saveTruncation(cut: Truncation, done: Done<void>): void {
-    this.cut = cut;
+  saveTruncation(lastTruncation: Truncation, done: Done<void>): void {
+    this.lastTruncation = lastTruncation;
     this.mark = undefined;
     this.waiting.push(done);
     this.next();
@@ -90,8 +90,8 @@ export class MetaFile {
   }
 
   /** Records the range that a repair is about to write, or, with undefined, that all repairs are durable. */
-  saveRepair(mending: RepairWrite | undefined, done: Done<void>): void {
-    this.mending = mending;
+  saveRepair(repairWrite: RepairWrite | undefined, done: Done<void>): void {
+    this.repairWrite = repairWrite;
     this.waiting.push(done);
     this.next();
   }
@@ -106,10 +106,14 @@ export class MetaFile {
   /** Records that the log was replaced by an empty one at `start`. Everything before that is committed. */
   saveReplacement(start: SyncMarker, generation: number, done: Done<void>): void {
     this.start = start;
-    this.cut = { place: toFilePosition(start.position), generation, previous: start.previous };
+    this.lastTruncation = {
+      filePosition: toFilePosition(start.position),
+      generation,
+      previous: start.previous,
+    };
     this.mark = undefined;
     this.committed = start;
-    this.mending = undefined;
+    this.repairWrite = undefined;
     this.waiting.push(done);
     this.next();
   }
@@ -148,14 +152,14 @@ export class MetaFile {
   }
 
   private *writeNext(): Task<void> {
-    const { meta, cut, mark, committed, mending, start } = this;
+    const { meta, lastTruncation, mark, committed, repairWrite, start } = this;
     const noted = {
       ...(mark && { mark }),
       ...(committed && { committed }),
-      ...(mending && { mending }),
+      ...(repairWrite && { repairWrite: repairWrite }),
       ...(start && { start }),
     };
-    const record: MetaRecord = { sequence: this.newest.sequence + 1, meta, cut, ...noted };
+    const record: MetaRecord = { sequence: this.newest.sequence + 1, meta, lastTruncation, ...noted };
     const slot = 1 - this.newestSlot;
     yield* this.write(slot, record);
     this.newest = record;
@@ -176,7 +180,7 @@ export class MetaFile {
 
 /** Creates the file with two identical slots. */
 export function* createMeta(disk: Disk, path: string, directorySeed: number): Task<void> {
-  const record: MetaRecord = { sequence: 1, meta: emptyMeta, cut: noTruncation };
+  const record: MetaRecord = { sequence: 1, meta: emptyMeta, lastTruncation: noTruncation };
   const bytes = new Uint8Array(2 * slotBytes);
   bytes.set(encodeSlot(record, directorySeed, 0));
   bytes.set(encodeSlot(record, directorySeed, 1), slotBytes);
@@ -211,9 +215,9 @@ export function* openMeta(
   // Write the newest slot first, on its own: it may be only in the page cache, and until it is durable a power
   // failure leaves just the other one. Rewrite the other even if it is identical, because it may not be
   // durable either.
-  for (const place of [slot, 1 - slot]) {
-    const bytes = encodeSlot(newest, directorySeed, place);
-    yield* wait<void>((done) => file.writeSynced(place * slotBytes, [bytes], done));
+  for (const slotIndex of [slot, 1 - slot]) {
+    const bytes = encodeSlot(newest, directorySeed, slotIndex);
+    yield* wait<void>((done) => file.writeSynced(slotIndex * slotBytes, [bytes], done));
   }
   return new MetaFile(file, directorySeed, newest, slot, failed);
 }

@@ -171,10 +171,10 @@ function* clipIntactBatch(
   const { files } = log;
   const segment = files.get(extent.segment);
   const point = truncationWithin(batch, extent.from, range.before, extent.to);
-  yield* recordRepair(log, segment, batch.place.offset, batchHeaderBytes);
+  yield* recordRepair(log, segment, batch.filePosition.offset, batchHeaderBytes);
   yield* clipBatch(files, segment, point);
   yield* wait<void>((done) => segment.file.sync(done));
-  const fresh = newBatchFrom(range, alignUp(point.place.offset));
+  const fresh = newBatchFrom(range, alignUp(point.filePosition.offset));
   log.onRelocated(range, fresh);
   return initialProgress(fresh);
 }
@@ -219,7 +219,7 @@ function* writeStep(log: RepairTarget, from: RepairProgress, to: RepairProgress,
   const { files, meta } = log;
   const segment = files.get(extent.segment);
   const fresh = extent.lastIndex === undefined && complete && to.end.index > from.range.before.index;
-  const header = fresh ? batchHeader(files, extent, to, meta.record.cut.generation) : undefined;
+  const header = fresh ? batchHeader(files, extent, to, meta.record.lastTruncation.generation) : undefined;
   const parts = recordParts(taken);
   // A segment that grows must end at a frame boundary.
   const end = complete && to.offset > segment.size ? alignUp(to.offset) : to.offset;

@@ -34,7 +34,7 @@ export function* releaseReservedSpace(
     yield* files.remove([next]);
     return true;
   }
-  const { segment: number, offset } = writer.place;
+  const { segment: number, offset } = writer.filePosition;
   const segment = files.get(number);
   const begin = files.segmentStarts.get(number);
   // Keep some bytes after the log's end, or the file would look as if it had been truncated externally.
@@ -44,7 +44,7 @@ export function* releaseReservedSpace(
   if (bytes <= 0 || begin === undefined) return false;
   const size = segment.size - bytes;
   // Update the length in the header first: recovery treats a shorter file as externally truncated.
-  const header = files.header({ ...segment, size }, meta.record.cut.generation, begin, 0);
+  const header = files.header({ ...segment, size }, meta.record.lastTruncation.generation, begin, 0);
   // From now on, no client entry is admitted into the released space.
   segment.size = size;
   yield* wait<void>((done) => segment.file.writeSynced(0, [header], done));

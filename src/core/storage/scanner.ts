@@ -20,7 +20,7 @@ import { Window } from "./window.ts";
 
 /** A position at which reading can resume: a batch header, or the start of a segment that has a header. */
 export interface Anchor {
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   readonly previous: LogEnd;
   readonly syncedPosition: number;
 }
@@ -110,7 +110,7 @@ export class Scanner {
   ) {
     this.files = files;
     this.truncation = truncation;
-    this.truncationPosition = positionOf(truncation.place.segment, truncation.place.offset);
+    this.truncationPosition = positionOf(truncation.filePosition.segment, truncation.filePosition.offset);
     this.window = new Window(readBytesMax, readsAhead);
     this.lastNumber = lastNumber;
   }
@@ -121,13 +121,13 @@ export class Scanner {
   }
 
   /** @returns the batch header at a place, unless there is none or it is stale. */
-  *batchAt(place: FilePosition): Task<BatchHeader | undefined> {
-    const segment = this.files.segments.get(place.segment);
+  *batchAt(filePosition: FilePosition): Task<BatchHeader | undefined> {
+    const segment = this.files.segments.get(filePosition.segment);
     if (segment === undefined) return undefined;
-    const available = yield* this.window.cover(segment, place.offset, batchHeaderBytes);
+    const available = yield* this.window.cover(segment, filePosition.offset, batchHeaderBytes);
     if (available < batchHeaderBytes) return undefined;
-    const position = positionOf(place.segment, place.offset);
-    const at = place.offset - this.window.start;
+    const position = positionOf(filePosition.segment, filePosition.offset);
+    const at = filePosition.offset - this.window.start;
     const header = decodeBatchHeader(this.window.bytes, at, this.files.seed, position);
     return header === undefined || this.stale(position, header.generation) ? undefined : header;
   }
@@ -148,11 +148,11 @@ export class Scanner {
   *nextSegment(segment: number, end: LogEnd): Task<FilePosition | undefined> {
     const number = segment + 1;
     if (number > this.lastNumber) return undefined;
-    const place = { segment: number, offset: segmentHeaderBytes };
+    const filePosition = { segment: number, offset: segmentHeaderBytes };
     const header = yield* this.segmentHeader(number);
-    if (header !== undefined && continues(end, header.previous)) return place;
-    const batch = yield* this.batchAt(place);
-    return batch !== undefined && continues(end, batch.previous) ? place : undefined;
+    if (header !== undefined && continues(end, header.previous)) return filePosition;
+    const batch = yield* this.batchAt(filePosition);
+    return batch !== undefined && continues(end, batch.previous) ? filePosition : undefined;
   }
 
   /**
@@ -160,16 +160,16 @@ export class Scanner {
    * `end`.
    */
   *next(
-    place: FilePosition,
+    filePosition: FilePosition,
     end: LogEnd,
-  ): Task<{ place: FilePosition; header: BatchHeader | undefined } | undefined> {
-    const here = yield* this.batchAt(place);
-    if (here !== undefined && continues(end, here.previous)) return { place, header: here };
-    const rolled = yield* this.nextSegment(place.segment, end);
+  ): Task<{ filePosition: FilePosition; header: BatchHeader | undefined } | undefined> {
+    const here = yield* this.batchAt(filePosition);
+    if (here !== undefined && continues(end, here.previous)) return { filePosition, header: here };
+    const rolled = yield* this.nextSegment(filePosition.segment, end);
     if (rolled === undefined) return undefined;
     const first = yield* this.batchAt(rolled);
     return {
-      place: rolled,
+      filePosition: rolled,
       header: first !== undefined && continues(end, first.previous) ? first : undefined,
     };
   }
@@ -236,7 +236,7 @@ export class Scanner {
         offset = segmentHeaderBytes;
         const header = yield* this.segmentHeader(number);
         if (header !== undefined) {
-          const anchor = { ...header, place: { segment: number, offset: segmentHeaderBytes } };
+          const anchor = { ...header, filePosition: { segment: number, offset: segmentHeaderBytes } };
           if (accept(anchor)) return anchor;
         }
         this.noteDirty(number, 0, segmentHeaderBytes, leftovers);
@@ -257,11 +257,11 @@ export class Scanner {
 
   /** The last truncation is an anchor too: everything before it was synced at that time. */
   private truncationAnchor(here: number, accept: (anchor: Anchor) => boolean): Anchor | undefined {
-    const { place, previous } = this.truncation;
+    const { filePosition, previous } = this.truncation;
     const position = this.truncationPosition;
     if (position <= here) return undefined;
-    const { segment, offset } = place;
-    const anchor = { place: { segment, offset: alignUp(offset) }, previous, syncedPosition: position };
+    const { segment, offset } = filePosition;
+    const anchor = { filePosition: { segment, offset: alignUp(offset) }, previous, syncedPosition: position };
     return accept(anchor) ? anchor : undefined;
   }
 
@@ -277,8 +277,12 @@ export class Scanner {
         const position = positionOf(number, start + at);
         const header = decodeBatchHeader(bytes, at, this.files.seed, position);
         if (header !== undefined) {
-          const place = { segment: number, offset: start + at };
-          const anchor = { place, previous: header.previous, syncedPosition: header.syncedPosition };
+          const filePosition = { segment: number, offset: start + at };
+          const anchor = {
+            filePosition: filePosition,
+            previous: header.previous,
+            syncedPosition: header.syncedPosition,
+          };
           if (this.stale(position, header.generation)) leftovers.stale = true;
           else if (accept(anchor)) return anchor;
         }

@@ -53,13 +53,13 @@ export class SegmentPreallocator {
   private idle: Done<void>[] = [];
 
   constructor(opened: OpenedLog, reserveBytes: number, events: PreallocatorEvents) {
-    const { place } = opened.scan;
+    const { filePosition } = opened.scan;
     this.files = opened.files;
     this.reserveBytes = reserveBytes;
-    this.wanted = place.segment + 1;
+    this.wanted = filePosition.segment + 1;
     if (opened.spare !== undefined) this.keep(opened.spare);
     this.events = events;
-    this.keepAheadOf(place.offset, this.files.get(place.segment).size);
+    this.keepAheadOf(filePosition.offset, this.files.get(filePosition.segment).size);
   }
 
   get bytes(): number {

@@ -20,12 +20,12 @@ export interface TrimTarget {
  */
 export function startAfterTrim(writer: LogWriter, index: number): LogStart | undefined {
   const { files, corruptRanges } = writer;
-  for (let segment = files.lastNumber; segment > files.start.place.segment; segment--) {
+  for (let segment = files.lastNumber; segment > files.start.filePosition.segment; segment--) {
     const end = files.segmentStarts.get(segment);
     if (end === undefined || end.index > index) continue;
     // A corrupt range spans the segment boundary, so we do not know which records lie on which side.
     if ((corruptRanges.at(end.index)?.after.index ?? end.index) > end.index) continue;
-    return { place: { segment, offset: segmentHeaderBytes }, end };
+    return { filePosition: { segment, offset: segmentHeaderBytes }, end };
   }
   return undefined;
 }
@@ -39,7 +39,7 @@ export function* trimLog({ writer, meta }: TrimTarget, index: number): Task<void
   if (start === undefined) return;
   yield* wait<void>((done) => meta.saveStart(syncMarkerOf(start), done));
   writer.files.start = start;
-  writer.index.dropBefore(positionOf(start.place.segment, start.place.offset));
+  writer.index.dropBefore(positionOf(start.filePosition.segment, start.filePosition.offset));
   writer.corruptRanges.forget(start.end);
   yield* writer.files.removeTrimmed();
 }
@@ -50,7 +50,7 @@ export function* trimLog({ writer, meta }: TrimTarget, index: number): Task<void
  * no disk space.
  */
 export function* replaceLog({ writer, meta }: TrimTarget, end: LogEnd): Task<void> {
-  yield* beginLog(writer.files, meta, { place: writer.place, end });
+  yield* beginLog(writer.files, meta, { filePosition: writer.filePosition, end });
   writer.restart(end);
   yield* writer.files.removeTrimmed();
 }
@@ -58,11 +58,11 @@ export function* replaceLog({ writer, meta }: TrimTarget, end: LogEnd): Task<voi
 /** Starts a new log at a position after the old one. The caller removes the obsolete segments. */
 export function* beginLog(files: LogFiles, meta: MetaFile, start: LogStart): Task<void> {
   yield* wait<void>((done) =>
-    meta.saveReplacement(syncMarkerOf(start), meta.record.cut.generation + 1, done),
+    meta.saveReplacement(syncMarkerOf(start), meta.record.lastTruncation.generation + 1, done),
   );
   files.start = start;
 }
 
-function syncMarkerOf({ place, end }: LogStart): SyncMarker {
-  return { position: positionOf(place.segment, place.offset), previous: end };
+function syncMarkerOf({ filePosition, end }: LogStart): SyncMarker {
+  return { position: positionOf(filePosition.segment, filePosition.offset), previous: end };
 }

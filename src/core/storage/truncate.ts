@@ -14,7 +14,7 @@ import type { MetaFile } from "./meta-file.ts";
 /** Where the log will end after a truncation. */
 export interface TruncationPoint {
   /** The position after the last byte that is kept. */
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   /** The batch that contains the truncation point; undefined if the point is between two batches. */
   readonly batch: LocatedBatch | undefined;
   readonly end: LogEnd;
@@ -37,8 +37,8 @@ export function* truncateLog(
   point: TruncationPoint,
   later: readonly Segment[],
 ): Task<FilePosition> {
-  const { segment: number, offset } = point.place;
-  yield* saveTruncation(meta, point.place, point.end);
+  const { segment: number, offset } = point.filePosition;
+  yield* saveTruncation(meta, point.filePosition, point.end);
   // Closing a log can leave its next segment partly created.
   if (later.length > 0) yield* files.removeUnfinished();
   yield* files.remove(later);
@@ -52,10 +52,10 @@ export function* truncateLog(
 /**
  * Records the log's new end. From now on, only batches of the new generation are valid at or after `place`.
  */
-export function* saveTruncation(meta: MetaFile, place: FilePosition, end: LogEnd): Task<void> {
+export function* saveTruncation(meta: MetaFile, filePosition: FilePosition, end: LogEnd): Task<void> {
   const truncation: Truncation = {
-    place,
-    generation: meta.record.cut.generation + 1,
+    filePosition,
+    generation: meta.record.lastTruncation.generation + 1,
     previous: end,
   };
   yield* wait<void>((done) => meta.saveTruncation(truncation, done));
@@ -64,12 +64,12 @@ export function* saveTruncation(meta: MetaFile, place: FilePosition, end: LogEnd
 /** Writes the new header of a split batch. The caller syncs. */
 export function* clipBatch(files: LogFiles, segment: Segment, point: TruncationPoint): Task<void> {
   if (point.batch === undefined) return;
-  const clipped = clippedHeader(point.batch, point.place.offset, point.end);
-  yield* writeHeader(files, segment, point.batch.place, clipped);
+  const clipped = clippedHeader(point.batch, point.filePosition.offset, point.end);
+  yield* writeHeader(files, segment, point.batch.filePosition, clipped);
 }
 
-function clippedHeader({ place, header }: LocatedBatch, offset: number, end: LogEnd): BatchHeader {
-  const payloadBytes = offset - place.offset - batchHeaderBytes;
+function clippedHeader({ filePosition, header }: LocatedBatch, offset: number, end: LogEnd): BatchHeader {
+  const payloadBytes = offset - filePosition.offset - batchHeaderBytes;
   const paddingBytes = alignUp(payloadBytes) - payloadBytes;
   return { ...header, count: end.index - header.previous.index, payloadBytes, paddingBytes };
 }
@@ -81,11 +81,11 @@ function clippedHeader({ place, header }: LocatedBatch, offset: number, end: Log
 function* writeHeader(
   files: LogFiles,
   segment: Segment,
-  place: FilePosition,
+  filePosition: FilePosition,
   header: BatchHeader,
 ): Task<void> {
-  const bytes = encodeBatchHeader(header, files.seed, positionOf(place.segment, place.offset));
-  yield* wait<void>((done) => segment.file.write(place.offset, [bytes], done));
+  const bytes = encodeBatchHeader(header, files.seed, positionOf(filePosition.segment, filePosition.offset));
+  yield* wait<void>((done) => segment.file.write(filePosition.offset, [bytes], done));
 }
 
 /**
@@ -101,24 +101,24 @@ export function* rewriteClippedHeader(
   batch: LocatedBatch,
 ): Task<void> {
   const offset = endAfterTruncation(truncation, batch);
-  const { place } = truncation;
-  const isThere = batch.place.segment === place.segment && offset === place.offset;
+  const { filePosition } = truncation;
+  const isThere = batch.filePosition.segment === filePosition.segment && offset === filePosition.offset;
   const ends = isThere && batch.header.generation < truncation.generation;
   const header = ends ? clippedHeader(batch, offset, truncation.previous) : batch.header;
-  yield* writeHeader(files, segment, batch.place, header);
+  yield* writeHeader(files, segment, batch.filePosition, header);
 }
 
 /** The file offset at which a batch's records end, taking the last truncation into account. */
 export function endAfterTruncation(truncation: Truncation, batch: LocatedBatch): number {
-  const { segment, offset } = truncation.place;
-  const { place, header } = batch;
+  const { segment, offset } = truncation.filePosition;
+  const { filePosition, header } = batch;
   const payloadEnd = payloadEndOf(batch);
-  const isInside = segment === place.segment && offset > place.offset && offset < payloadEnd;
+  const isInside = segment === filePosition.segment && offset > filePosition.offset && offset < payloadEnd;
   return isInside && header.generation < truncation.generation ? offset : payloadEnd;
 }
 
-export function payloadEndOf({ place, header }: LocatedBatch): number {
-  return place.offset + batchHeaderBytes + header.payloadBytes;
+export function payloadEndOf({ filePosition, header }: LocatedBatch): number {
+  return filePosition.offset + batchHeaderBytes + header.payloadBytes;
 }
 
 /**
@@ -131,6 +131,6 @@ export function truncationWithin(
   dirtyTo: number,
 ): TruncationPoint {
   if (end.index === batch.header.previous.index)
-    return { place: batch.place, batch: undefined, end, dirtyTo };
-  return { place: { segment: batch.place.segment, offset }, batch, end, dirtyTo };
+    return { filePosition: batch.filePosition, batch: undefined, end, dirtyTo };
+  return { filePosition: { segment: batch.filePosition.segment, offset }, batch, end, dirtyTo };
 }

@@ -49,17 +49,17 @@ export interface ProxyClientLimits {
   /** Total size of all unacknowledged records. */
   readonly pendingBytesMax: number;
   /** A record that no proxy has accepted within this time fails. It is certainly not written. */
-  readonly takeTime: Micros;
+  readonly acceptTimeout: Micros;
   /** A proxy that does not respond within this time is abandoned. */
-  readonly answerTime: Micros;
-  readonly dialTime: Micros;
+  readonly responseTimeout: Micros;
+  readonly connectTimeout: Micros;
 }
 
 export const defaultProxyClientLimits: ProxyClientLimits = {
   pendingBytesMax: 64 * mebibyte,
-  takeTime: 30 * second,
-  answerTime: 10 * second,
-  dialTime: 3 * second,
+  acceptTimeout: 30 * second,
+  responseTimeout: 10 * second,
+  connectTimeout: 3 * second,
 };
 
 const sweepEvery: Micros = 250 * millisecond;
@@ -290,15 +290,15 @@ export class ProxyClient {
 
   private sweep(): void {
     const now = this.clock.monotonic();
-    const { dialTime, answerTime, takeTime } = this.limits;
+    const { connectTimeout, responseTimeout, acceptTimeout } = this.limits;
     for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
     for (const link of [...this.links.values()])
-      if (!link.isOpen && now - link.startedAt >= dialTime) this.lost(link, "it is unreachable");
+      if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
     for (const route of this.routes.values()) {
       const [oldest] = route.sent.values();
-      if (route.link !== undefined && oldest !== undefined && now - oldest.sentAt >= answerTime)
+      if (route.link !== undefined && oldest !== undefined && now - oldest.sentAt >= responseTimeout)
         this.lost(route.link, "it does not respond");
-      const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= takeTime);
+      const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= acceptTimeout);
       const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
       for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
       this.pump(route);

@@ -285,16 +285,16 @@ export class LogClient {
    * @throws LogError; `outcome-unknown` if the transfer may have succeeded or may still succeed.
    */
   async transfer(to: string, options: CallOptions = {}): Promise<void> {
-    let begun = false;
+    let hasStarted = false;
     try {
       await this.call<void>(options, (done, started) => {
         started(this.client.transfer(checkedNode(to), { timeout: this.micros(options) }, done));
-        begun = true;
+        hasStarted = true;
       });
     } catch (error) {
       const ended = error instanceof LogError && (error.code === "timeout" || error.code === "cancelled");
       // The leader continues the transfer even though the caller has stopped waiting.
-      if (!ended || !begun || !this.reachability.anyHeard) throw error;
+      if (!ended || !hasStarted || !this.reachability.anyHeard) throw error;
       const text = `leadership may or may not have moved to ${to}: ${error.message}`;
       throw new LogError("outcome-unknown", text, { cause: error });
     }

@@ -85,8 +85,12 @@ export class Reachability {
   explain(error: LogError, since: Micros, node?: string): LogError {
     if (error.code !== "timeout") return error;
     const peers = this.peersOf();
-    const asked = peers.find((peer) => peer.node === node);
-    if (asked !== undefined && this.of(asked.address).heardAt < since && this.of(asked.address).disconnected)
+    const targetPeer = peers.find((peer) => peer.node === node);
+    if (
+      targetPeer !== undefined &&
+      this.of(targetPeer.address).heardAt < since &&
+      this.of(targetPeer.address).disconnected
+    )
       return error;
     const names = (test: (seen: NodeContact) => boolean): string[] =>
       peers.filter(({ address }) => test(this.of(address))).map(({ node, address }) => node || address);

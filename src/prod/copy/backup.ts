@@ -3,7 +3,7 @@ import { copyLog } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
 import type { ReadableLog } from "./open-to-read.ts";
 import { openToRead, readAttemptsMax } from "./open-to-read.ts";
-import { placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
+import { locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** What a backup holds. */
 export interface Backup {
@@ -44,16 +44,16 @@ async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
     const text = `entries ${corruptRange.first} to ${corruptRange.last} cannot be read: back up another node`;
     throw new LogError("damaged", text, { retry: "never" });
   }
-  const place = placeFor(to, log.place);
-  removeUnfinished(place);
+  const location = locationFor(to, log.location);
+  removeUnfinished(location);
   await copyLog(log, {
-    root: place.root,
-    name: unfinishedName(place),
+    root: location.root,
+    name: unfinishedName(location),
     identity: { cluster, node, voters, stage: "wiped" },
     last: end.index,
     committed: log.store.meta.record.committed?.previous.index ?? -1,
     small: true,
   });
-  putInPlace(place, undefined);
+  putInPlace(location, undefined);
   return { group, node, first: start.index + 1, last: end.index };
 }

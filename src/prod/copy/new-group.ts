@@ -17,7 +17,7 @@ import type { LogLocation } from "./find-log.ts";
 import { findLog } from "./find-log.ts";
 import type { ReadableLog } from "./open-to-read.ts";
 import { faultOf } from "./open-to-read.ts";
-import { findNameless, placeFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
+import { findNameless, locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** The part of a stopped node's log, or of a backup, that can seed a new group. */
 export interface RecoverableLog {
@@ -74,10 +74,10 @@ export interface NewGroup {
 
 /** The node that owns a directory's log; undefined if there is no readable identity. */
 export async function ownerOf(data: string): Promise<NodeId | undefined> {
-  const place = findLog(data);
-  if (place === undefined) return undefined;
+  const location = findLog(data);
+  if (location === undefined) return undefined;
   try {
-    return (await promisedTask(readIdentity(new OverlayDisk(place.root), place.name))).node;
+    return (await promisedTask(readIdentity(new OverlayDisk(location.root), location.name))).node;
   } catch (error) {
     if (error instanceof LogError || error instanceof DiskFault) return undefined;
     throw error;
@@ -86,18 +86,18 @@ export async function ownerOf(data: string): Promise<NodeId | undefined> {
 
 /** Completes a recovery that a crash interrupted at its last step. @returns whether there was one. */
 export async function finishInterrupted(data: string): Promise<boolean> {
-  const place = findNameless(data);
-  if (place === undefined) return false;
-  const copy = await promisedTask(readIdentity(new OverlayDisk(place.root), unfinishedName(place)));
+  const location = findNameless(data);
+  if (location === undefined) return false;
+  const copy = await promisedTask(readIdentity(new OverlayDisk(location.root), unfinishedName(location)));
   // In any earlier stage the copy is incomplete.
   if (copy.stage !== "active") return false;
-  putInPlace(place, undefined);
+  putInPlace(location, undefined);
   return true;
 }
 
 /** The name under which the previous log is set aside, next to the new one. */
-export function formerName(place: LogLocation, now: Date): string {
-  return `${place.name}.former-${now.toISOString().slice(0, 19).replaceAll(/[-:]/g, "")}`;
+export function formerName(location: LogLocation, now: Date): string {
+  return `${location.name}.former-${now.toISOString().slice(0, 19).replaceAll(/[-:]/g, "")}`;
 }
 
 /**
@@ -111,11 +111,11 @@ export async function makeNewGroup(
   log: ReadableLog,
   { data, node, last }: NewGroup,
 ): Promise<string | undefined> {
-  const place = placeFor(data, log.place);
-  const former = findLog(data) === undefined ? undefined : formerName(place, new Date());
-  const release = await lockUnless(place.root === log.place.root, place.root);
+  const location = locationFor(data, log.location);
+  const former = findLog(data) === undefined ? undefined : formerName(location, new Date());
+  const release = await lockUnless(location.root === log.location.root, location.root);
   try {
-    removeUnfinished(place);
+    removeUnfinished(location);
     const cluster = randomBytes(16).toString("hex");
     // From now on membership is stored in the log. Every build that reads this format version supports that.
     const identity = {
@@ -125,7 +125,7 @@ export async function makeNewGroup(
       voters: [],
       stage: "active" as const,
     };
-    const name = unfinishedName(place);
+    const name = unfinishedName(location);
     const { voters } = log.identity;
     const ending = ({ incarnation, members }: Copied): EntryContent[] => [
       changeContent({ kind: "format", version: trimmedFormatVersion }),
@@ -134,9 +134,9 @@ export async function makeNewGroup(
         members: membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
       }),
     ];
-    await copyLog(log, { root: place.root, name, identity, last, ending, small: false });
-    putInPlace(place, former);
-    return former === undefined ? undefined : `${place.root}/${former}`;
+    await copyLog(log, { root: location.root, name, identity, last, ending, small: false });
+    putInPlace(location, former);
+    return former === undefined ? undefined : `${location.root}/${former}`;
   } finally {
     await release();
   }

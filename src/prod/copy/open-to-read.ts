@@ -26,7 +26,7 @@ export const readAttemptsMax = 4;
 
 /** A log opened in place. Its directory is not modified: writes made by recovery are kept in memory. */
 export interface ReadableLog {
-  readonly place: LogLocation;
+  readonly location: LogLocation;
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly store: LogStore;
@@ -65,9 +65,9 @@ export async function openToRead(directory: string, use: "running" | "stopped"):
 }
 
 async function openOnce(directory: string, use: "running" | "stopped"): Promise<ReadableLog> {
-  const place = findLog(directory);
-  if (place === undefined) throw new DiskFault("missing", `no log in ${directory}`);
-  const { root, name } = place;
+  const location = findLog(directory);
+  if (location === undefined) throw new DiskFault("missing", `no log in ${directory}`);
+  const { root, name } = location;
   const disk = new OverlayDisk(root);
   const identity = await promisedTask(readIdentity(disk, name));
   const lock = await lockUnlessRunning(disk, use);
@@ -83,7 +83,7 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
       await new Promise<void>((resolve) => store.close(resolve));
       await release(lock);
     };
-    return { place, identity, recovered, store, isRunning, close };
+    return { location, identity, recovered, store, isRunning, close };
   } catch (error) {
     await release(lock);
     throw error;

@@ -28,22 +28,22 @@ export function findNameless(directory: string): LogLocation | undefined {
  * Where a copy goes in the user's directory: in place of the log that is there, or else at the same relative
  * path as the source.
  */
-export function placeFor(directory: string, source: LogLocation): LogLocation {
+export function locationFor(directory: string, source: LogLocation): LogLocation {
   const { name, below } = source;
   return findLog(directory) ?? { root: path.resolve(directory, below), name, below };
 }
 
 /** Deletes the remains of an interrupted copy. */
-export function removeUnfinished(place: LogLocation): void {
-  fs.rmSync(path.join(place.root, unfinishedName(place)), { recursive: true, force: true });
+export function removeUnfinished(location: LogLocation): void {
+  fs.rmSync(path.join(location.root, unfinishedName(location)), { recursive: true, force: true });
 }
 
 /** Renames a complete log to its final name. Any existing log is renamed to `former`. */
-export function putInPlace(place: LogLocation, former: string | undefined): void {
-  const { root, name } = place;
+export function putInPlace(location: LogLocation, former: string | undefined): void {
+  const { root, name } = location;
   try {
     if (former !== undefined) fs.renameSync(path.join(root, name), path.join(root, former));
-    fs.renameSync(path.join(root, unfinishedName(place)), path.join(root, name));
+    fs.renameSync(path.join(root, unfinishedName(location)), path.join(root, name));
     syncDirectory(root);
   } catch (error) {
     throw new LogError("disk-error", `${root}: ${(error as Error).message}`, { cause: error });

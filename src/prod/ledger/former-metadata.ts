@@ -7,16 +7,16 @@ import { withMetadata } from "./cluster-tools.ts";
 
 /** Returns the id of the cluster at a location; undefined if there is none. */
 export type ClusterAt = (
-  place: MetadataLocation,
+  location: MetadataLocation,
 ) => Promise<{ readonly id: string | undefined } | "no-answer">;
 
 const queryServers =
   (zkTimeoutMs: number): ClusterAt =>
   async ({ zkServers, ledgersRoot }) => {
     try {
-      const place = { zkServers, zkTimeoutMs };
+      const location = { zkServers, zkTimeoutMs };
       return {
-        id: await withMetadata(place, (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot))),
+        id: await withMetadata(location, (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot))),
       };
     } catch (error) {
       if (isMetadataFault(error, "no-node")) return { id: undefined };

@@ -75,10 +75,10 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   );
   const { file, flags = {} } = sources;
   const config = new ConfigReader<NodeConfigValues>(nodeRules, { file: shownPath(file ?? "") });
-  const brokerSettings = file === undefined ? [] : takeFile(config, file);
+  const brokerSettings = file === undefined ? [] : applyFile(config, file);
   const environment = variablesOf(sources.environment ?? {});
-  takeEnvironment(config, environment);
-  takeFlags(config, flags);
+  applyEnvironment(config, environment);
+  applyFlags(config, flags);
   for (const problem of brokerKeyProblems(brokerSettings, config)) config.problem(problem);
   if (environment["QUORUMLOG_PEERS"] !== undefined && !config.has("dLegerPeers"))
     config.warn("ignoring QUORUMLOG_PEERS, which is for clients: set dLegerPeers or QUORUMLOG_VOTERS");
@@ -94,7 +94,7 @@ function shownPath(file: string): string {
 }
 
 /** @returns the file's settings that are for a broker. */
-function takeFile(config: Config, file: string): readonly Setting[] {
+function applyFile(config: Config, file: string): readonly Setting[] {
   let contents: ConfigFile;
   try {
     contents = readConfigFile(file, (key) => config.hasRule(key));
@@ -112,7 +112,7 @@ function takeFile(config: Config, file: string): readonly Setting[] {
   return brokerSettings;
 }
 
-function takeEnvironment(config: Config, environment: Environment): void {
+function applyEnvironment(config: Config, environment: Environment): void {
   for (const name of Object.keys(environment).sort()) {
     const value = environment[name];
     if (value === undefined) continue;
@@ -124,7 +124,7 @@ function takeEnvironment(config: Config, environment: Environment): void {
   }
 }
 
-function takeFlags(config: Config, flags: NonNullable<ConfigSources["flags"]>): void {
+function applyFlags(config: Config, flags: NonNullable<ConfigSources["flags"]>): void {
   for (const [key, given] of Object.entries(flags)) {
     if (given === undefined) continue;
     const row = keysByName.get(key);

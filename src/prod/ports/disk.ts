@@ -40,7 +40,7 @@ export class FileDisk implements Disk {
   private readonly turns: Turns;
   private readonly meter: DiskMeter | undefined;
   private readonly onStarved: (file: string) => void;
-  private names: PathWatcher | undefined;
+  private pathWatcher: PathWatcher | undefined;
   private waitsForDescriptors = true;
   private abandoned = false;
   private waiting = 0;
@@ -118,9 +118,9 @@ export class FileDisk implements Disk {
     this.withDescriptor<string[]>(
       directory,
       (done) => fs.readdir(directory, done),
-      (error, names) => {
+      (error, pathWatcher) => {
         if (error !== null) return complete(error, []);
-        complete(undefined, names.filter((entry) => !isLockName(entry)).sort());
+        complete(undefined, pathWatcher.filter((entry) => !isLockName(entry)).sort());
       },
     );
   }
@@ -150,8 +150,8 @@ export class FileDisk implements Disk {
   rename(from: string, to: string, done: Done<void>): void {
     const complete = this.completion("rename", done);
     const [source, target] = [this.resolve(from), this.resolve(to)];
-    const replaced = this.names?.changing(target);
-    const moved = this.names?.changing(source);
+    const replaced = this.pathWatcher?.changing(target);
+    const moved = this.pathWatcher?.changing(source);
     fs.rename(source, target, (error) => {
       replaced?.(error === null ? undefined : target);
       moved?.(error === null ? target : source);
@@ -162,7 +162,7 @@ export class FileDisk implements Disk {
   remove(name: string, done: Done<void>): void {
     const complete = this.completion("remove", done);
     const file = this.resolve(name);
-    const removed = this.names?.changing(file);
+    const removed = this.pathWatcher?.changing(file);
     fs.unlink(file, (error) => {
       removed?.(error === null ? undefined : file);
       complete(error ?? undefined, undefined);
@@ -192,7 +192,7 @@ export class FileDisk implements Disk {
   }
 
   watch(lost: (fault: DiskFault) => void): void {
-    this.names = new PathWatcher((fault) => {
+    this.pathWatcher = new PathWatcher((fault) => {
       if (this.abandoned) return;
       this.turns.enter();
       lost(fault);
@@ -203,12 +203,12 @@ export class FileDisk implements Disk {
    * Records which file the path refers to. @param done receives a function to call before the file is closed.
    */
   private trackPath(fd: number, file: string, done: (closing: () => void) => void): void {
-    const { names } = this;
-    if (names === undefined) return done(noop);
+    const { pathWatcher } = this;
+    if (pathWatcher === undefined) return done(noop);
     fs.fstat(fd, (error, stat) => {
       // If fstat fails, reads and writes of the file will report the problem.
       if (error !== null) return done(noop);
-      done(names.opened({ path: file, device: stat.dev, inode: stat.ino }));
+      done(pathWatcher.opened({ path: file, device: stat.dev, inode: stat.ino }));
     });
   }
 

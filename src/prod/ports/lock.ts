@@ -9,7 +9,7 @@ import { DiskFault } from "../../core/io/disk.ts";
 /** How long a killed holder may take to release the lock, while its last writes are still in the kernel. */
 const releaseMsMax = 3_000;
 /** How long a responsive contender may take to decide. It takes longer only if its disk hangs. */
-const askingMsMax = 60_000;
+const contentionMsMax = 60_000;
 /** A probe also times out when this process stalls, so a few of them prove nothing. */
 const probesMin = 5;
 const retryMs = 50;
@@ -95,7 +95,7 @@ class Rivals {
       const last = before.get(name);
       const { since, probes } = last?.state === state ? last : { since: now, probes: 0 };
       this.seen.set(name, { state, since, probes: probes + 1 });
-      if (probes + 1 >= probesMin && now - since >= (state === "asks" ? askingMsMax : releaseMsMax))
+      if (probes + 1 >= probesMin && now - since >= (state === "asks" ? contentionMsMax : releaseMsMax))
         blocker ??= other;
     }
     if (blocker !== undefined) throw new DiskFault("locked", `${this.directory} is in use by ${blocker.who}`);

@@ -306,13 +306,13 @@ export class DiskCorruption implements DiskCorrupter {
     const random = new RandomStream(site.value(n, probability, 0xffff_ffff) | 0, 0x61, 0x62, 0x63);
     const count = 1 + (random.draw(1) % 4);
     const from = random.draw(2) % sectors.length;
-    const harms = sectors
+    const corruptions = sectors
       .slice(from, from + count)
       .flatMap((s) => corruptRange(map, segment, s * sectorBytes, contentOf(s) as Uint8Array, what) ?? []);
-    if (harms.length === 0 || !this.options.budget.mayCorrupt(node)) return;
-    for (const { edits } of harms) for (const harmed of edits) overlay(bytes, offset, harmed);
+    if (corruptions.length === 0 || !this.options.budget.mayCorrupt(node)) return;
+    for (const { edits } of corruptions) for (const edit of edits) overlay(bytes, offset, edit);
     this.staleAt.set(node, this.world.scheduler.now);
-    for (const harm of harms) this.traceCorruption(node, map.group, harm);
+    for (const harm of corruptions) this.traceCorruption(node, map.group, harm);
   }
 
   private locateFile(

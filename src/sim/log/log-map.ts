@@ -117,12 +117,12 @@ export class LogMap {
     );
     const [first, second] = this.slots;
     const newest = (second?.sequence ?? -1) > (first?.sequence ?? -1) ? second : first;
-    const { place, generation } = newest?.cut ?? noTruncation;
-    this.cut = { position: positionOf(place.segment, place.offset), generation };
+    const { filePosition, generation } = newest?.lastTruncation ?? noTruncation;
+    this.cut = { position: positionOf(filePosition.segment, filePosition.offset), generation };
     const mark = newest && latestSyncMarker(newest);
     this.marked = mark?.position ?? 0;
-    this.knownIndex = Math.max(newest?.cut.previous.index ?? -1, mark?.previous.index ?? -1);
-    this.repairSegment = newest?.mending?.segment ?? -1;
+    this.knownIndex = Math.max(newest?.lastTruncation.previous.index ?? -1, mark?.previous.index ?? -1);
+    this.repairSegment = newest?.repairWrite?.segment ?? -1;
     const start = newest?.start;
     this.startIndex = start?.previous.index ?? -1;
     this.startPosition = start?.position ?? 0;
@@ -207,7 +207,8 @@ export class LogMap {
   /** Whether the last truncation survives a crash. */
   get isTruncationDurable(): boolean {
     return (
-      this.meta === undefined || this.hasDurableSlot(({ cut }) => cut.generation === this.cut.generation)
+      this.meta === undefined ||
+      this.hasDurableSlot(({ lastTruncation }) => lastTruncation.generation === this.cut.generation)
     );
   }
 

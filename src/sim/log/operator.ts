@@ -18,11 +18,11 @@ export interface OperatorWorld {
   nodes(): readonly NodeId[];
   /** All that may run members of Raft groups. */
   machines(): readonly NodeId[];
-  lifeOf(node: NodeId): number;
+  generationOf(node: NodeId): number;
   /** Whether all corruption on the node's disk has been repaired. */
   isWhole(node: NodeId): boolean;
   /** Restarts the process, unless it has restarted in the meantime. */
-  restart(node: NodeId, life: number): void;
+  restart(node: NodeId, generation: number): void;
 }
 
 /**
@@ -36,7 +36,7 @@ export class Operator {
   private readonly cluster: OperatorWorld;
   private seen = 0;
   private healed = false;
-  private ignored: { readonly node: NodeId; readonly life: number } | undefined;
+  private ignored: { readonly node: NodeId; readonly generation: number } | undefined;
 
   constructor(world: World<FaultSettings>, cluster: OperatorWorld) {
     this.world = world;
@@ -48,7 +48,7 @@ export class Operator {
   /** The failed node that is being ignored, if any. */
   get ignoredNode(): NodeId | undefined {
     const { ignored } = this;
-    return ignored !== undefined && this.cluster.lifeOf(ignored.node) === ignored.life
+    return ignored !== undefined && this.cluster.generationOf(ignored.node) === ignored.generation
       ? ignored.node
       : undefined;
   }
@@ -58,8 +58,8 @@ export class Operator {
     const { scheduler, random } = this.world;
     const stream = random.stream("schedule(operator)");
     const wait = this.healed ? waitAfterHealing : stream.between(this.seen++, waitMin, waitMax);
-    const life = this.cluster.lifeOf(node);
-    scheduler.call(scheduler.now + wait, () => this.cluster.restart(node, life));
+    const generation = this.cluster.generationOf(node);
+    scheduler.call(scheduler.now + wait, () => this.cluster.restart(node, generation));
   }
 
   private ignores(node: NodeId): boolean {
@@ -72,7 +72,7 @@ export class Operator {
     const others = nodes.filter((other) => other !== node);
     // A group that has not been formed yet waits for all of its nodes.
     if (others.length < nodesMin - 1 || !others.some((other) => this.standings.isMember(other))) return false;
-    this.ignored = { node, life: this.cluster.lifeOf(node) };
+    this.ignored = { node, generation: this.cluster.generationOf(node) };
     return true;
   }
 
@@ -88,7 +88,7 @@ export class Operator {
     } else this.ignored = undefined;
     for (const node of this.cluster.machines()) {
       if (node === this.ignoredNode || !this.standings.any(node, "failed")) continue;
-      this.cluster.restart(node, this.cluster.lifeOf(node));
+      this.cluster.restart(node, this.cluster.generationOf(node));
     }
   }
 

@@ -10,7 +10,7 @@ import type { SimEnsemble } from "./ensemble.ts";
 export class SimConnection {
   private readonly ensemble: SimEnsemble;
   private readonly process: SimProcess;
-  private readonly life: number;
+  private readonly generation: number;
   private readonly name: string;
   private messageCount = 0;
   private lastAt: { toServer: Micros; toClient: Micros } = { toServer: 0, toClient: 0 };
@@ -23,7 +23,7 @@ export class SimConnection {
   constructor(ensemble: SimEnsemble, process: SimProcess, name: string, isPartitioned: () => boolean) {
     this.ensemble = ensemble;
     this.process = process;
-    this.life = process.life;
+    this.generation = process.life;
     this.name = name;
     this.isPartitioned = isPartitioned;
   }
@@ -63,7 +63,7 @@ export class SimConnection {
 
   /** Runs as an event of the client's process. */
   toClient(run: () => void): void {
-    if (!this.open || this.isLost() || this.process.life !== this.life) return;
+    if (!this.open || this.isLost() || this.process.life !== this.generation) return;
     const deliver = (): void => {
       if (this.open) run();
     };

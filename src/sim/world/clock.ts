@@ -37,7 +37,7 @@ export interface ClockStart {
 export class SimClock implements Clock, EventTarget {
   private readonly scheduler: Scheduler;
   private readonly host: SimProcess;
-  private readonly life: number;
+  private readonly generation: number;
   private readonly timers = new EventHeap<SimTimer>();
   private armings = 0;
   /** The deadline that is currently scheduled, and its event. */
@@ -53,7 +53,7 @@ export class SimClock implements Clock, EventTarget {
   constructor(scheduler: Scheduler, host: SimProcess, start: ClockStart) {
     this.scheduler = scheduler;
     this.host = host;
-    this.life = host.life;
+    this.generation = host.life;
     this.base = start.monotonic;
     this.anchor = scheduler.now;
     this.rate = parts + start.driftPpm;
@@ -78,7 +78,7 @@ export class SimClock implements Clock, EventTarget {
 
   soon(fire: () => void): void {
     const { scheduler, host } = this;
-    if (host.life !== this.life) return;
+    if (host.life !== this.generation) return;
     scheduler.schedule(scheduler.now, callEvent(eventKinds.soon, turnSoon, host, 0, fire));
   }
 
@@ -114,7 +114,7 @@ export class SimClock implements Clock, EventTarget {
 
   private arm(): void {
     const deadline = this.timers.nextTime();
-    if (this.host.life !== this.life || deadline === this.armedFor) return;
+    if (this.host.life !== this.generation || deadline === this.armedFor) return;
     this.scheduler.cancel(this.armed);
     this.armed = noHandle;
     this.armedFor = deadline;
@@ -124,7 +124,7 @@ export class SimClock implements Clock, EventTarget {
       kind: eventKinds.timer,
       turn: turnTimer,
       host,
-      life: this.life,
+      generation: this.generation,
       digest: deadline | 0,
       target: this,
       subject: undefined,

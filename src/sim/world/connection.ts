@@ -50,7 +50,7 @@ export class SimConnection implements Connection, EventTarget {
   /** Once set, no more callbacks are made. */
   ended = false;
   private readonly world: NetworkWorld;
-  private readonly life: number;
+  private readonly generation: number;
   private readonly datagram: boolean;
   private readonly randomness: LinkService;
   private other: SimConnection | undefined;
@@ -83,7 +83,7 @@ export class SimConnection implements Connection, EventTarget {
   constructor(world: NetworkWorld, host: SimProcess, link: Link, service: string) {
     this.world = world;
     this.host = host;
-    this.life = host.life;
+    this.generation = host.life;
     this.link = link;
     this.service = service;
     this.datagram = service === "peer-control" || service === "peer-bulk";
@@ -93,7 +93,7 @@ export class SimConnection implements Connection, EventTarget {
 
   /** Whether the process that owns this end is still running. */
   get alive(): boolean {
-    return this.host.up && this.host.life === this.life;
+    return this.host.up && this.host.life === this.generation;
   }
 
   queuedBytes(): number {
@@ -170,12 +170,12 @@ export class SimConnection implements Connection, EventTarget {
     accepted.other = this;
     accepted.isOpen = true;
     accepted.lastArrival = opensAt;
-    this.schedule(opensAt, eventKinds.opened, undefined, 0, this.life);
+    this.schedule(opensAt, eventKinds.opened, undefined, 0, this.generation);
   }
 
   /** Closes this end at `at` and notifies its process. */
   endLater(at: Micros, reason: CloseReason): void {
-    this.schedule(at, eventKinds.closed, reason, hashText(reason), this.life);
+    this.schedule(at, eventKinds.closed, reason, hashText(reason), this.generation);
   }
 
   /** Notifies the peer that this end has closed, if the network allows. */
@@ -218,14 +218,14 @@ export class SimConnection implements Connection, EventTarget {
     }
   }
 
-  private schedule(at: Micros, kind: EventKind, subject: unknown, digest: number, life: number): void {
+  private schedule(at: Micros, kind: EventKind, subject: unknown, digest: number, generation: number): void {
     const { scheduler } = this.world;
     const host = this.host;
     scheduler.schedule(Math.max(at, scheduler.now), {
       kind,
       turn: turnInput,
       host,
-      life,
+      generation,
       digest,
       target: this,
       subject,
@@ -348,21 +348,27 @@ export class SimConnection implements Connection, EventTarget {
       return;
     if (this.frames * 2 > this.world.settings["network.bufferFrames"]) return;
     this.wantsDrained = false;
-    this.schedule(this.world.scheduler.now, eventKinds.drained, undefined, 0, this.life);
+    this.schedule(this.world.scheduler.now, eventKinds.drained, undefined, 0, this.generation);
   }
 
   private markSilent(): void {
     if (this.silentSince >= 0 || this.ended) return;
     const { scheduler, settings } = this.world;
     this.silentSince = scheduler.now;
-    this.schedule(scheduler.now + settings["network.timeout"], eventKinds.silence, undefined, 0, this.life);
+    this.schedule(
+      scheduler.now + settings["network.timeout"],
+      eventKinds.silence,
+      undefined,
+      0,
+      this.generation,
+    );
   }
 
   private checkSilence(): void {
     if (this.ended || this.silentSince < 0) return;
     const { scheduler, settings } = this.world;
     const due = this.silentSince + settings["network.timeout"];
-    if (scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.life);
+    if (scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.generation);
     else {
       this.notifyPeer("reset");
       this.closed("timeout");

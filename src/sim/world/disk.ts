@@ -57,7 +57,7 @@ export class DiskWorld {
   /** Latency multiplier. */
   slowness = 1;
   /** Counts completed operations. A sync covers those that completed before it was submitted. */
-  stamp = 0;
+  completionCount = 0;
   private readonly settings: WorldSettings;
   readonly contents: Contents;
   private readonly latency: RandomStream;
@@ -135,7 +135,7 @@ export class DiskWorld {
    */
   submit<T>(
     work: DiskOperation,
-    on: { readonly path: string; readonly bytes: number; readonly sound?: boolean },
+    on: { readonly path: string; readonly bytes: number; readonly neverFails?: boolean },
     done: Done<T>,
     execute: (failed: DiskFault | undefined) => T,
   ): void {
@@ -144,12 +144,12 @@ export class DiskWorld {
     const n = this.operations++;
     const { path } = on;
     const failed =
-      on.sound !== true && this.fails(work, n, path)
+      on.neverFails !== true && this.fails(work, n, path)
         ? new DiskFault("io", `${work} of ${path} failed on ${this.host.id}`)
         : undefined;
     const stall = this.stall.value(n, this.settings["disk.stall"], this.settings["disk.stallMax"]);
     if (stall > 0) this.stalledUntil = Math.max(this.stalledUntil, this.scheduler.now + stall);
-    const at = Math.max(this.scheduler.now, this.stalledUntil) + this.time(work, n, on.bytes);
+    const at = Math.max(this.scheduler.now, this.stalledUntil) + this.latencyOf(work, n, on.bytes);
     const { host } = this;
     this.scheduler.schedule(
       at,
@@ -173,11 +173,11 @@ export class DiskWorld {
   private fails(work: DiskOperation, n: number, path: string): boolean {
     const { settings } = this;
     const named = work === "sync" && this.failSyncOf === path;
-    const ordered = this.failNext === work || named || (work === "read" && this.readsFail);
+    const forced = this.failNext === work || named || (work === "read" && this.readsFail);
     if (named) this.failSyncOf = undefined;
     else if (this.failNext === work) this.failNext = undefined;
     const any = this.errors.occurs(n, settings["disk.ioError"]);
-    return this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) || any || ordered;
+    return this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) || any || forced;
   }
 
   /** Ends any stall and cancels injected errors. */
@@ -296,7 +296,7 @@ export class DiskWorld {
     return file !== undefined;
   }
 
-  private time(work: DiskOperation, n: number, bytes: number): Micros {
+  private latencyOf(work: DiskOperation, n: number, bytes: number): Micros {
     const { settings } = this;
     const { min, max } = latencyKnobs[work];
     const ordinary =
@@ -339,7 +339,7 @@ export class SimDisk implements Disk {
         if (file === undefined) throw new DiskFault("missing", `no file ${path}`);
       } else if (failed === undefined) {
         file = world.newFile();
-        world.tree.create(path, file).stamp = ++world.stamp;
+        world.tree.create(path, file).stamp = ++world.completionCount;
       }
       const opened = new OpenFile(world, file as SimFile, path);
       world.open.set(opened, file as SimFile);
@@ -354,7 +354,7 @@ export class SimDisk implements Disk {
       if (failed !== undefined) return;
       const file = world.tree.find(from);
       if (this.known.has(from) || [...world.open.values()].some((one) => one === file)) this.known.add(to);
-      world.tree.rename(from, to).stamp = ++world.stamp;
+      world.tree.rename(from, to).stamp = ++world.completionCount;
     });
   }
 
@@ -363,14 +363,14 @@ export class SimDisk implements Disk {
     world.onRemoval?.(path);
     world.submit("write", { path, bytes: 0 }, done, (failed) => {
       if (failed !== undefined) return;
-      world.tree.remove(path).stamp = ++world.stamp;
+      world.tree.remove(path).stamp = ++world.completionCount;
       world.refused.removed(path);
     });
   }
 
   syncDirectory(path: string, done: Done<void>): void {
     const { world } = this;
-    const mark = world.stamp;
+    const mark = world.completionCount;
     world.refused.syncs();
     world.submit("sync", { path, bytes: 0 }, done, (failed) => {
       if (failed === undefined) world.tree.synced(world.tree.directory(path), mark);

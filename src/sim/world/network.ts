@@ -26,7 +26,7 @@ const logServices: readonly string[] = ["peer-control", "peer-bulk", "client"] s
 
 class SimListener implements Listener {
   readonly host: SimProcess;
-  readonly life: number;
+  readonly generation: number;
   readonly accept: AcceptAny;
   /** The wire protocol of this listener. Undefined for the log's services. */
   private readonly protocol: string | undefined;
@@ -43,7 +43,7 @@ class SimListener implements Listener {
     this.world = world;
     this.address = address;
     this.host = host;
-    this.life = host.life;
+    this.generation = host.life;
     this.accept = accept;
     this.protocol = protocol;
   }
@@ -159,7 +159,7 @@ export class NetworkWorld implements EventTarget {
   ): Listener {
     const holder = this.listeners.get(address);
     const listener = new SimListener(this, address, host, accept, protocol);
-    const busy = holder !== undefined && holder.host.life === holder.life && holder.host.up;
+    const busy = holder !== undefined && holder.host.life === holder.generation && holder.host.up;
     if (!busy) this.listeners.set(address, listener);
     const error = busy ? new LogError("unavailable", `address in use: ${address}`) : undefined;
     this.scheduler.schedule(
@@ -195,7 +195,7 @@ export class NetworkWorld implements EventTarget {
       kind: eventKinds.connect,
       turn: turnInput,
       host: machine,
-      life: -1,
+      generation: -1,
       digest: host.index,
       target: this,
       subject: { end, address },
@@ -215,7 +215,7 @@ export class NetworkWorld implements EventTarget {
       return;
     }
     const listener = this.listeners.get(address);
-    const listening = listener !== undefined && machine.up && listener.life === machine.life;
+    const listening = listener !== undefined && machine.up && listener.generation === machine.life;
     const repliedAt = Math.max(scheduler.now, back.clogUntil) + back.controlLatency(settings);
     if (!listening) {
       end.endLater(repliedAt, "refused");
@@ -254,7 +254,7 @@ export class NetworkWorld implements EventTarget {
 
   isListening(address: Address): boolean {
     const listener = this.listeners.get(address);
-    return listener?.host.up === true && listener.host.life === listener.life;
+    return listener?.host.up === true && listener.host.life === listener.generation;
   }
 
   /** The IP address from which a machine dials. */

@@ -28,7 +28,7 @@ export class OpenFile implements DiskFile {
     const { world, file } = this;
     let length = 0;
     for (const part of parts) length += part.length;
-    const n = ++world.stamp;
+    const n = ++world.completionCount;
     const grows = offset + length > file.length;
     const full = this.diskFullError(offset + length);
     // The page cache changes immediately, so any part of the write may survive a crash before completion.
@@ -40,7 +40,7 @@ export class OpenFile implements DiskFile {
     world.submit("write", this.on(length), done, (failed) => {
       if (grows) world.refused.grew(this.path, full === undefined);
       if (full !== undefined) throw full;
-      if (failed === undefined && length > 0) file.completed(offset, length, n, ++world.stamp);
+      if (failed === undefined && length > 0) file.completed(offset, length, n, ++world.completionCount);
     });
   }
 
@@ -59,8 +59,8 @@ export class OpenFile implements DiskFile {
 
   private syncRange(from: number, to: number, done: Done<void>): void {
     const { world, file } = this;
-    const mark = world.stamp;
-    file.syncBegun();
+    const mark = world.completionCount;
+    file.onSyncStarted();
     const execute = (failed: DiskFault | undefined): void => {
       file.syncDone(mark, failed === undefined, from, to);
       if (!world.filesDeletedExternally && !world.tree.names(file))
@@ -75,8 +75,8 @@ export class OpenFile implements DiskFile {
     world.submit("write", this.on(0), done, (failed) => {
       if (full !== undefined) throw full;
       if (failed !== undefined) return;
-      world.stamp += 2;
-      file.truncate(length, world.stamp - 1, world.stamp);
+      world.completionCount += 2;
+      file.truncate(length, world.completionCount - 1, world.completionCount);
     });
   }
 
@@ -87,7 +87,7 @@ export class OpenFile implements DiskFile {
   close(done: Done<void>): void {
     this.world.open.delete(this);
     // Important data was synced earlier, so a failed close would mean nothing. Closes never fail here.
-    this.world.submit("write", { ...this.on(0), sound: true }, done, () => undefined);
+    this.world.submit("write", { ...this.on(0), neverFails: true }, done, () => undefined);
   }
 
   private diskFullError(end: number): DiskFault | undefined {

@@ -36,7 +36,7 @@ export interface SimEvent {
   readonly kind: EventKind;
   readonly turn: number;
   readonly host: SimProcess | undefined;
-  readonly life: number;
+  readonly generation: number;
   readonly digest: number;
   readonly target: EventTarget;
   readonly subject: unknown;
@@ -65,7 +65,7 @@ export function callEvent(
     kind,
     turn,
     host,
-    life: host === undefined ? -1 : host.life,
+    generation: host === undefined ? -1 : host.life,
     digest,
     target: callTarget,
     subject: run,
@@ -141,7 +141,7 @@ export class Scheduler {
       }
       const { host } = event;
       if (host !== undefined) {
-        if (event.life >= 0 && event.life !== host.life) continue;
+        if (event.generation >= 0 && event.generation !== host.life) continue;
         if (host.paused) {
           host.held.push(event);
           continue;

@@ -171,7 +171,7 @@ export class SimFile {
     if (newest !== undefined && newest.stamp === pending) newest.stamp = stamp;
   }
 
-  syncBegun(): void {
+  onSyncStarted(): void {
     this.syncs += 1;
   }
 

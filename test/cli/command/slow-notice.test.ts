@@ -4,7 +4,7 @@ import { withSlowNotice } from "#cli/command/slow-notice";
 
 describe("a command that waits", () => {
   it("prints a notice on a terminal", async () => {
-    const said = await new Promise<string>((resolve) => {
+    const output = await new Promise<string>((resolve) => {
       const to = { isTTY: true, write: resolve };
       // The call ends only once the notice is printed.
       void withSlowNotice(
@@ -13,12 +13,12 @@ describe("a command that waits", () => {
         { to, afterMs: 0 },
       );
     });
-    expect(said).to.equal("waiting\n");
+    expect(output).to.equal("waiting\n");
   });
 
   it("is silent without a terminal, without a message, and once it has finished", async () => {
-    const said: string[] = [];
-    const write = (text: string): number => said.push(text);
+    const output: string[] = [];
+    const write = (text: string): number => output.push(text);
     // Timers of equal duration fire in the order in which they were set.
     const late = (): Promise<void> => pause(1);
     await withSlowNotice(() => "waiting", late, { to: { write }, afterMs: 0 });
@@ -29,6 +29,6 @@ describe("a command that waits", () => {
       { to: { isTTY: true, write }, afterMs: 0 },
     );
     await late();
-    expect([ended, said]).to.deep.equal([7, []]);
+    expect([ended, output]).to.deep.equal([7, []]);
   });
 });

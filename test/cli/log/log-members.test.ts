@@ -32,9 +32,9 @@ async function removal(node: string, seen: readonly MemberStatus[]): Promise<{ c
 
 describe("quorumlog log remove", () => {
   it("lists the members and fails when given an unknown node", async () => {
-    const { code, told } = await removal("n7", [member("n0"), member("n1")]);
+    const { code, told: reported } = await removal("n7", [member("n0"), member("n1")]);
     expect(code).to.equal(1);
-    expect(told).to.contain("n7 is not a member of the group").and.contain("Available: n0, n1.");
+    expect(reported).to.contain("n7 is not a member of the group").and.contain("Available: n0, n1.");
   });
 
   it("suggests an alternative when a node cannot be removed", async () => {
@@ -44,9 +44,9 @@ describe("quorumlog log remove", () => {
     expect(joining.told).to.contain("Wait until another member is a voter");
     const down = await removal("n0", [member("n0"), member("n1"), member("n2")]);
     expect(down.told).to.contain("Start the nodes that do not respond");
-    for (const { code, told } of [alone, joining, down]) {
+    for (const { code, told: reported } of [alone, joining, down]) {
       expect(code).to.equal(1);
-      expect(told).to.contain("Nothing was changed.");
+      expect(reported).to.contain("Nothing was changed.");
     }
   });
 });

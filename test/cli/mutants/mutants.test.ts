@@ -75,8 +75,8 @@ describe("the mutants command", function () {
     expect(code, stderr).to.equal(1);
     expect(stdout.split("\n")).to.have.length(2);
     const report = JSON.parse(stdout) as MutantsReport;
-    const told = report.mutants.map(({ name, found, verdict }) => `${name} ${found} ${verdict}`);
-    expect(told.slice(1)).to.deep.equal([
+    const reported = report.mutants.map(({ name, found, verdict }) => `${name} ${found} ${verdict}`);
+    expect(reported.slice(1)).to.deep.equal([
       "b-harmless false survived",
       "c-matches-nothing false invalid",
       "d-does-not-compile false invalid",
@@ -111,11 +111,11 @@ describe("the mutants command", function () {
       [["--dir", folder, "--only", "a-bag"], "Did you mean a-bug?"],
       [["--dir", folder, "--scenario", "failovr"], "Did you mean failover?"],
     ];
-    for (const [args, said] of wrong) {
+    for (const [args, output] of wrong) {
       const { code, stdout, stderr } = await mutants(...args);
       expect(code, args.join(" ")).to.equal(2);
       expect(stdout).to.equal("");
-      expect(stderr, args.join(" ")).to.contain(said);
+      expect(stderr, args.join(" ")).to.contain(output);
     }
   });
 });

@@ -43,10 +43,10 @@ describe("quorumlog certs", () => {
       [["--peers", "n0-[::zz]:1"], /::zz is neither/],
     ];
     await Promise.all(
-      wrong.map(async ([args, told]) => {
+      wrong.map(async ([args, reported]) => {
         const ran = await certs(...args);
         expect(ran.code, args.join(" ")).to.equal(64);
-        expect(ran.stderr).to.match(told);
+        expect(ran.stderr).to.match(reported);
       }),
     );
   });

@@ -3,14 +3,14 @@ import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/codes";
 import { decodeMessages, propertyOf } from "#core/broker/message";
-import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const texts = (messages: Parameters<typeof textOf>[0][] | readonly Parameters<typeof textOf>[0][]) =>
   messages.map(textOf);
 
 describe("a leading broker", () => {
   it("creates a topic on its first message, and filters messages by tag", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     for (const tag of ["a", "b", "c"]) broker.send("t", tag, { TAGS: tag });
     expect(broker.state.topics.get("t")?.writeQueues).to.equal(4);
     expect(texts(broker.pull("t"))).to.deep.equal(["a", "b", "c"]);
@@ -27,7 +27,7 @@ describe("a leading broker", () => {
   });
 
   it("serves from its election until the next one, and rarely wakes up in between", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "first");
     const code = (): number => {
       const { fired } = broker.clock;
@@ -46,7 +46,7 @@ describe("a leading broker", () => {
   });
 
   it("reports messages received and delivered per second, over ten seconds, one minute and ten minutes", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     expect(broker.rates).to.deep.equal({ taken: "0.00 0.00 0.00", deliveryRate: "0.00 0.00 0.00" });
     for (let n = 0; n < 30; n++) broker.send("t", `${n}`, {}, { e: "0" });
     expect(broker.pull("t")).to.have.length(30);
@@ -59,7 +59,7 @@ describe("a leading broker", () => {
   });
 
   it("delivers a delayed message when it is due, whichever node leads then", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "by level", { DELAY: "2" });
     broker.send("t", "by time", { TIMER_DELAY_MS: "2000" });
     broker.send("t", "at once");
@@ -74,7 +74,7 @@ describe("a leading broker", () => {
   });
 
   it("removes a consumer whose process has exited, so that others get its queues", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const heartbeat = JSON.stringify({ clientID: "c1", consumerDataSet: [{ groupName: "g" }] });
     broker.ask(requests.heartBeat, {}, new TextEncoder().encode(heartbeat));
     const members = (): string =>
@@ -85,7 +85,7 @@ describe("a leading broker", () => {
   });
 
   it("returns a consumer's offset once it would survive a leader change", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "one");
     const place = { consumerGroup: "g", topic: "t", queueId: "0" };
     const position = (): string | undefined =>
@@ -100,7 +100,7 @@ describe("a leading broker", () => {
   });
 
   it("redelivers a message that is sent back, and then makes it a dead letter", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const { fields } = broker.send("t", "hard", { KEYS: "k" });
     const place = (id = ""): string => String(Number.parseInt(id.slice(16), 16));
     const back = { group: "g", delayLevel: "1", maxReconsumeTimes: "1" };
@@ -116,7 +116,7 @@ describe("a leading broker", () => {
   });
 
   it("gives up on an unacknowledged message after 17 attempts", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "poison");
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "100", pollTime: "0" };
     for (let attempt = 1; attempt <= 17; attempt++) {
@@ -128,7 +128,7 @@ describe("a leading broker", () => {
   });
 
   it("rejects transactions with an explicit error", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     for (const refused of [
       broker.send("t", "half", { TRAN_MSG: "true" }),
       broker.send("t", "half", {}, { f: "4" }),
@@ -140,7 +140,7 @@ describe("a leading broker", () => {
   });
 
   it("resumes from a snapshot, without the messages that the log has deleted", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     for (let n = 0; n < 40; n++) broker.send("t", `message ${n}`, { KEYS: `key ${n}` });
     const take = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "60000", pollTime: "0" };
     const { fields } = broker.ask(requests.popMessage, take);
@@ -179,7 +179,7 @@ describe("a leading broker", () => {
   });
 
   it("forgets a deleted topic", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "old");
     expect(broker.ask(requests.deleteTopicInBroker, { topic: "t" }).code).to.equal(responseCodes.success);
     expect(broker.ask(requests.pullMessage, { topic: "t", queueId: "0", queueOffset: "0" }).code).to.equal(

@@ -11,7 +11,7 @@ import {
   joinProperties,
   propertiesOf,
 } from "#core/broker/message";
-import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const host = { ip: "127.0.0.1", port: 1 };
 const sendFields = { b: "t", c: "TBW102", e: "0" };
@@ -54,7 +54,7 @@ function batchOf(count: number, body: Uint8Array, properties: Uint8Array = new U
 
 describe("a broker and long properties", () => {
   it("counts them in bytes, in a batch too", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     expect(broker.send("t", "wide", { note: "订".repeat(12_000) }).code).to.equal(
       responseCodes.illegalMessage,
     );
@@ -72,7 +72,7 @@ describe("a broker and long properties", () => {
 
   for (const characters of [12_000, 30_000])
     it(`delivers a stored message with ${3 * characters} bytes of properties, and its neighbours`, () => {
-      const broker = new OwnBroker();
+      const broker = new InProcessBroker();
       const note = "订".repeat(characters);
       broker.send("t", "before");
       const place = broker.store(stored(Buffer.from("long"), { note, KEYS: "k", small: "kept" }));
@@ -92,7 +92,7 @@ describe("a broker and long properties", () => {
     });
 
   it("delivers a dead letter whose added properties exceed the limit", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const offset = `${commitLogOffsetOf(broker.send("t", "full", { note: "x".repeat(32_762) }).fields["msgId"] ?? "")}`;
     expect(broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" }).code).to.equal(
       responseCodes.success,
@@ -104,7 +104,7 @@ describe("a broker and long properties", () => {
 
 describe("a broker and delayed messages", () => {
   it("releases more bytes than one append holds, in order", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const texts = Array.from({ length: 50 }, (_, n) => `${n}`);
     for (const text of texts) broker.send("t", text.padEnd(100_000), { TIMER_DELAY_MS: "1000" });
     broker.send("other", "small", { TIMER_DELAY_MS: "1000" });
@@ -119,7 +119,7 @@ describe("a broker and delayed messages", () => {
   });
 
   it("releases the others while some are unreadable or too large, and keeps those", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.store(stored(new Uint8Array(5 * mebibyte), {}, { due: 1 }));
     for (let n = 0; n < 70; n++)
       broker.unreadable.add(broker.store(stored(Buffer.from("late"), {}, { due: 1 })));
@@ -133,7 +133,7 @@ describe("a broker and delayed messages", () => {
   });
 
   it("does not let a producer redirect one through RocketMQ's schedule topic", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.store(topicEntry({ ...topicWithDefaults("closed", 1), permission: 4 }));
     broker.send("SCHEDULE_TOPIC_XXXX", "smuggled", { DELAY: "1", REAL_TOPIC: "closed", REAL_QID: "0" });
     broker.clock.pass(2 * second);
@@ -142,15 +142,15 @@ describe("a broker and delayed messages", () => {
 });
 
 describe("a broker and large messages", () => {
-  const large = (count: number, bytes: number): OwnBroker => {
-    const broker = new OwnBroker();
+  const large = (count: number, bytes: number): InProcessBroker => {
+    const broker = new InProcessBroker();
     const entry = stored(new Uint8Array(bytes), { KEYS: "k" });
     for (let n = 0; n < count; n++) broker.store(entry);
     return broker;
   };
 
   it("accepts only messages that it can also retry and dead-letter", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const [topic, group] = ["t".repeat(127), "g".repeat(120)];
     const send = (bytes: number) =>
       broker.ask(requests.sendMessageV2, { ...sendFields, b: topic }, new Uint8Array(bytes));
@@ -234,7 +234,7 @@ describe("a broker and large messages", () => {
   });
 
   it("stores a batch that takes more than one append, and nothing of one that is too large", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     expect(broker.ask(requests.sendBatch, sendFields, batchOf(16_001, Uint8Array.of(1))).code).to.equal(
       responseCodes.illegalMessage,
     );
@@ -246,7 +246,7 @@ describe("a broker and large messages", () => {
   });
 
   it("stores more offset commits than one entry holds", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const [topic, consumerGroup] = ["t".repeat(127), "g".repeat(120)];
     broker.send(topic, "first");
     for (let queueId = 0; queueId < 15_000; queueId++)
@@ -256,7 +256,7 @@ describe("a broker and large messages", () => {
   });
 
   it("creates no more topics than a registration holds, by any request", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const named = (n: number): string => `${n}`.padEnd(127, "x");
     let count = 0;
     while (broker.state.admitsTopic("new")) broker.store(topicEntry(topicWithDefaults(named(count++), 1)));

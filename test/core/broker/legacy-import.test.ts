@@ -3,7 +3,7 @@ import { second } from "#core/base/units";
 import { requests } from "#core/broker/codes";
 import { decodeMessages } from "#core/broker/message";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
-import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 /** The start time of the broker in these tests, in milliseconds. */
 const now = 1_700_000_000_000;
@@ -16,7 +16,7 @@ describe("a broker group that takes over from an old master", () => {
     );
     const offsets = { offsetTable: { "t@readers": { 0: 2 }, "t@late": { 0: 99 }, "gone@readers": { 0: 1 } } };
     const inherited = master.leave({ topics: topicsOf(2_000, "t"), consumerOffset: offsets });
-    const broker = new OwnBroker(master.log, inherited);
+    const broker = new InProcessBroker(master.log, inherited);
     expect(broker.send("t", "four").fields["queueOffset"]).to.equal("3");
     expect(broker.pull("t").map(textOf)).to.deep.equal(["one", "two", "three", "four"]);
     const position = (consumerGroup: string): string | undefined =>
@@ -49,7 +49,7 @@ describe("a broker group that takes over from an old master", () => {
     const timed = { ...waits("timed"), TIMER_OUT_MS: String(now + 3_000) };
     master.store("rmq_sys_wheel_timer", "timed", { properties: timed, storedAt: now });
     master.store("t", "had come", { properties: waits("had come"), storedAt: now + 1_000 });
-    const broker = new OwnBroker(master.log, master.leave());
+    const broker = new InProcessBroker(master.log, master.leave());
     expect(broker.pull("t").map(textOf)).to.deep.equal(["had come"]);
     broker.clock.pass(3.2 * second);
     expect(broker.pull("t").map(textOf)).to.deep.equal(["had come", "timed"]);
@@ -70,7 +70,7 @@ describe("a broker group that takes over from an old master", () => {
     note("ck", { so: 2, n: 1, bm: 0, pt: now + 1, it: 5_000 });
     note("bAck", { so: 0, aol: [2], pt: now });
     const offsets = { offsetTable: { "t@g": { 0: 4 } } };
-    const broker = new OwnBroker(master.log, master.leave({ consumerOffset: offsets }));
+    const broker = new InProcessBroker(master.log, master.leave({ consumerOffset: offsets }));
     const pop = (): readonly string[] => {
       const wanted = { consumerGroup: "g", topic: "t", maxMsgNums: "9", invisibleTime: "600000" };
       return decodeMessages(broker.ask(requests.popMessage, wanted).body).map(textOf);
@@ -126,7 +126,7 @@ describe("a broker group that takes over from an old master", () => {
     master.store("t", "first", { offset: 0 });
     master.store("t", "behind a gap", { offset: 2 });
     master.store("u", "kept", { offset: 7 });
-    const broker = new OwnBroker(master.log, master.leave());
+    const broker = new InProcessBroker(master.log, master.leave());
     expect(broker.pull("t").map(textOf)).to.deep.equal(["first", "behind a gap", "behind a gap"]);
     expect(broker.pull("u", 7).map(textOf)).to.deep.equal(["kept"]);
     expect(broker.send("u", "next").fields["queueOffset"]).to.equal("8");
@@ -136,7 +136,7 @@ describe("a broker group that takes over from an old master", () => {
     const master = new OldMaster();
     master.store("t", "old");
     const later = master.store("t", "less old");
-    const broker = new OwnBroker(master.log, master.leave());
+    const broker = new InProcessBroker(master.log, master.leave());
     broker.send("t", "new");
     const first = (): number => broker.state.queue("t", 0).first;
     broker.clock.pass(3 * second);

@@ -9,7 +9,7 @@ import { decodeMessages, propertiesBytesOf } from "#core/broker/message";
 import { NameService } from "#core/broker/name-service";
 import { brokerRules, nameServerRules } from "#core/broker/request-rules";
 import { mutated, mutatedSequences, mutationsOf } from "./support/mutations.ts";
-import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
 
 interface Request {
@@ -118,7 +118,7 @@ describe("a broker that gets mutated requests", () => {
 
   /** `ask` throws if there is no response, or if the broker had to contain an exception. */
   function survives(samples: readonly Sample[], before: readonly Sample[] = brokerSamples.slice(0, 7)): void {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     for (const [code, request] of [...before, ...samples, ...brokerSamples]) {
       const answer = broker.ask(code, request.fields, bodyOf(request));
       if (code === requests.pullMessage && decodeMessages(answer.body).length === 1)
@@ -139,7 +139,7 @@ describe("a broker that gets mutated requests", () => {
 
   it("starts from a valid request for every code", () => {
     expect([...new Set(brokerSamples.map(([code]) => code))]).to.have.members([...brokerRules.keys()]);
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     for (const [code, request] of brokerSamples)
       expect(broker.ask(code, request.fields, bodyOf(request)).code, nameOf(code)).to.equal(
         code === requests.endTransaction ? 16 : 0,
@@ -172,7 +172,7 @@ describe("a broker that gets mutated requests", () => {
   });
 
   it("treats a null list of queues, as Go writes it, as empty", () => {
-    const { code, body } = new OwnBroker().ask(
+    const { code, body } = new InProcessBroker().ask(
       requests.lockQueues,
       {},
       bytesOfJson({ ...locks, mqSet: null }),

@@ -26,10 +26,10 @@ describe("RocketMQ's remoting protocol", () => {
   it("keeps one leader per group, and unregisters brokers when their connections close", () => {
     const service = new NameService();
     const open = () => {
-      let said: Uint8Array = noBody;
+      let output: Uint8Array = noBody;
       const connection = {
         send: (frame: Uint8Array) => {
-          said = frame;
+          output = frame;
           return true;
         },
         close: () => undefined,
@@ -39,7 +39,7 @@ describe("RocketMQ's remoting protocol", () => {
       const events = service.accept(connection);
       const ask = (code: number, fields = {}, body = noBody) => {
         events.frame(encodeCommand({ code, opaque: 1, isResponse: false, isOneWay: false, fields, body }));
-        return new TextDecoder().decode(decodeCommand(said).body);
+        return new TextDecoder().decode(decodeCommand(output).body);
       };
       return { ask, events };
     };

@@ -168,8 +168,8 @@ describe("client appends over any history of leaders, connections and sessions",
       fc.property(history, fc.boolean(), fc.nat(1_000), (steps, sessions, seed) => {
         const run = play(steps, sessions, seed);
         const places = indexesByText(run);
-        for (const { told, value, error, texts } of run.calls) {
-          expect(told, texts[0]).to.equal(1);
+        for (const { told: reported, value, error, texts } of run.calls) {
+          expect(reported, texts[0]).to.equal(1);
           if (value !== undefined) {
             expect(texts.map((text) => places.get(text))).to.deep.equal(
               value.indexes.map((index) => [index]),

@@ -75,14 +75,14 @@ describe("a client that is given only an address", () => {
 });
 
 describe("a client of a group whose members change", () => {
-  const told = (harness: Harness): unknown =>
+  const reported = (harness: Harness): unknown =>
     harness.client.peers.map(({ node, address }) => [node, address]);
 
   it("uses the members that the leader reported, whatever its configuration lists", () => {
     const harness = world(nodes.slice(1));
     harness.append("x");
     harness.run(second);
-    expect(told(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
+    expect(reported(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
   });
 
   it("finds a node that has moved once its old address is unreachable", () => {
@@ -91,6 +91,6 @@ describe("a client of a group whose members change", () => {
     const append = harness.append("x");
     harness.run(3 * second);
     expect(codeOf(append)).to.equal("ok");
-    expect(told(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
+    expect(reported(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
   });
 });

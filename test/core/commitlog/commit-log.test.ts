@@ -165,10 +165,10 @@ describe("commit log", () => {
   });
 
   it("reports opened and evicted sessions", () => {
-    const told: string[] = [];
-    const machine = new CommitLog(limits, { session: (id, change) => told.push(`${id} ${change}`) });
+    const reported: string[] = [];
+    const machine = new CommitLog(limits, { session: (id, change) => reported.push(`${id} ${change}`) });
     const log = new LogBuilder();
     machine.apply(log.append(1, [noOp, opening, opening, opening, opening]));
-    expect(told).to.deep.equal(["1 opened", "2 opened", "3 opened", "4 opened", "1 evicted"]);
+    expect(reported).to.deep.equal(["1 opened", "2 opened", "3 opened", "4 opened", "1 evicted"]);
   });
 });

@@ -190,31 +190,31 @@ describe("client protocol codec", () => {
 
   it("reports the log's first index for a deleted entry, and out of range to older clients", () => {
     const fault = faultOf(1, new LogError("index-below-start", "gone", { firstIndex: 7 }));
-    const told = (version: number): unknown => {
+    const reported = (version: number): unknown => {
       const w = new ByteWriter();
       encodeResponse(w, fault, version);
       const decoded = decodeResponse(w.finish());
       return decoded.type === "fault" && [decoded.code, errorOf(decoded).firstIndex, decoded.retry];
     };
-    expect(told(3)).to.deep.equal(["index-below-start", 7, "never"]);
+    expect(reported(3)).to.deep.equal(["index-below-start", 7, "never"]);
     for (const version of [1, 2])
-      expect(told(version)).to.deep.equal(["index-out-of-range", undefined, "never"]);
+      expect(reported(version)).to.deep.equal(["index-out-of-range", undefined, "never"]);
   });
 
   it("returns an application's outcomes for an append, and a plain log's response to older clients", () => {
     const runs = [{ first: 7, count: 3, term: 2 }];
     const outcomes = [bytes("done"), undefined, bytes("")];
-    const told = (version: number): unknown => {
+    const reported = (version: number): unknown => {
       const w = new ByteWriter();
       encodeResponse(w, { type: "appended", requestId: 1, runs, outcomes }, version);
       return decodeResponse(w.finish());
     };
-    expect(told(4)).to.deep.equal({ type: "appended", requestId: 1, runs, outcomes });
-    expect(told(3)).to.deep.equal({ type: "appended", requestId: 1, runs });
+    expect(reported(4)).to.deep.equal({ type: "appended", requestId: 1, runs, outcomes });
+    expect(reported(3)).to.deep.equal({ type: "appended", requestId: 1, runs });
   });
 
   it("reports a node's write mode to newer clients, and a flag to clients of version 1", () => {
-    const told = (status: Partial<NodeStatus>, version: number): unknown => {
+    const reported = (status: Partial<NodeStatus>, version: number): unknown => {
       const w = new ByteWriter();
       encodeResponse(
         w,
@@ -225,8 +225,10 @@ describe("client protocol codec", () => {
       return decoded.type === "status-report" && [decoded.status.intake, decoded.status.readOnly];
     };
     for (const intake of ["open", "read-only", "full"] as const) {
-      expect(told({ intake }, 2)).to.deep.equal([intake, intake === "read-only"]);
-      expect(told({ intake }, 1)).to.deep.equal(intake === "open" ? ["open", false] : ["read-only", true]);
+      expect(reported({ intake }, 2)).to.deep.equal([intake, intake === "read-only"]);
+      expect(reported({ intake }, 1)).to.deep.equal(
+        intake === "open" ? ["open", false] : ["read-only", true],
+      );
     }
   });
 
@@ -249,11 +251,11 @@ describe("client handshake", () => {
     const answer = respondToHello(hello, self);
     expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 5, ...self });
     const nodes = [{ node: nodeId("n1"), address: "a:1" }];
-    const told = (version: number) => {
+    const reported = (version: number) => {
       const greeting = respondToHello({ ...hello, versionHigh: version }, { ...self, nodes });
       return (decodeResponse(responseFrame(greeting)) as { readonly nodes?: unknown }).nodes;
     };
-    expect([told(4), told(5)]).to.deep.equal([undefined, nodes]);
+    expect([reported(4), reported(5)]).to.deep.equal([undefined, nodes]);
     expect(respondToHello({ ...hello, versionHigh: 1 }, self)).to.include({
       type: "server-hello",
       version: 1,

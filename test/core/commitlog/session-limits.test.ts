@@ -72,16 +72,16 @@ describe("the session limit", () => {
   });
 
   it("evicts several sessions together when it is lowered, and reports each", () => {
-    const told: string[] = [];
+    const reported: string[] = [];
     const machine = new CommitLog(
       { sessionsMax: 9, inFlightMax },
-      { session: (id, change) => told.push(`${id} ${change}`) },
+      { session: (id, change) => reported.push(`${id} ${change}`) },
     );
     const log = new LogBuilder();
     machine.apply(log.append(1, [noOp, openingOf(4), openingOf(4), openingOf(4), data("a", 1, 1)]));
-    told.length = 0;
+    reported.length = 0;
     machine.apply(log.append(2, [noOp, openingOf(2)]));
-    expect(told).to.deep.equal(["6 opened", "2 evicted", "3 evicted"]);
+    expect(reported).to.deep.equal(["6 opened", "2 evicted", "3 evicted"]);
   });
 
   it("is the leader's, whatever the limits of earlier leaders and of followers", () => {

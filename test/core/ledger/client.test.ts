@@ -270,11 +270,11 @@ describe("ledgers with caller-assigned ids, and deferred sync", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();
     const writer = cluster.create(client, { ledgerId: 77n, ownEntryIds: true });
-    const told: number[] = [];
-    for (const id of [2, 0, 1]) writer.append(utf8(`e${id}`), (_, entryId) => told.push(entryId), id);
+    const reported: number[] = [];
+    for (const id of [2, 0, 1]) writer.append(utf8(`e${id}`), (_, entryId) => reported.push(entryId), id);
     expect(faultOf(() => writer.append(utf8("x"), () => undefined, 1))).include({ code: "duplicate-entry" });
-    cluster.until(() => told.length === 3);
-    expect(told).deep.equal([0, 1, 2]);
+    cluster.until(() => reported.length === 3);
+    expect(reported).deep.equal([0, 1, 2]);
     writer.append(utf8("behind a gap"), () => undefined, 9);
     expect(cluster.call((done) => writer.close(done))).equal(2);
     expect(cluster.texts(client, cluster.open(client, 77n))).deep.equal(texts(3));

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { second } from "#core/base/units";
 import type { MetadataState } from "#core/metadata/state";
 import { FakeClock } from "./support/fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { recordedFrames } from "./support/recordings.ts";
 import { TestClient } from "./support/test-client.ts";
 
@@ -43,7 +43,7 @@ describe("requests with flipped and missing bytes", () => {
     fc.assert(
       fc.property(fc.array(broken, { minLength: 10, maxLength: 60 }), (all) => {
         const clock = new FakeClock(1_700_000_000_000);
-        const log = new OwnLog(clock);
+        const log = new InProcessLog(clock);
         const { server, state } = serverOn(log, clock);
         const other = log.state();
         let line = new RawClient(server, clock);

@@ -5,7 +5,7 @@ import { runFourLetterWord } from "#core/metadata/four-letter-words";
 import { GroupLog } from "#core/metadata/group-log";
 import { calmSettings } from "#sim/settings";
 import { World } from "#sim/world/world";
-import { OwnLog, serverOn } from "./support/own-log.ts";
+import { InProcessLog, serverOn } from "./support/own-log.ts";
 
 describe("the four-letter words of a metadata server that knows its leader", () => {
   it("show it as serving only while it counts towards the quorum", () => {
@@ -26,7 +26,7 @@ describe("the four-letter words of a metadata server that knows its leader", () 
       ports: { clock, network: world.networkPort(machine), random: world.randomPort(machine) },
       timeout: 1,
     });
-    const log = new OwnLog(clock);
+    const log = new InProcessLog(clock);
     log.of = () => groupLog;
     const { server } = serverOn(log, clock);
     expect(runFourLetterWord(server, "srvr")).to.contain("Mode:");

@@ -15,13 +15,13 @@ import {
   pathWatch,
 } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
 /** A server with low limits. */
 class Small {
   readonly clock = new FakeClock(1_700_000_000_000);
-  readonly log = new OwnLog(this.clock);
+  readonly log = new InProcessLog(this.clock);
   readonly server;
 
   constructor(limits: Partial<MetadataLimits>) {

@@ -8,7 +8,7 @@ import * as records from "#core/metadata/records";
 import { MetadataState } from "#core/metadata/state";
 import { fieldsOf, mutations } from "../../support/field-mutations.ts";
 import { FakeClock } from "./support/fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
 type Put = (w: ByteWriter) => void;
@@ -90,7 +90,7 @@ const { arbitrary, examples } = mutations({
 /** Its connections rethrow every exception, so one that had to be contained fails the test. */
 class Server {
   readonly clock = new FakeClock(1_700_000_000_000);
-  readonly running = serverOn(new OwnLog(this.clock), this.clock);
+  readonly running = serverOn(new InProcessLog(this.clock), this.clock);
 
   line(): RawClient {
     return new RawClient(this.running.server, this.clock);

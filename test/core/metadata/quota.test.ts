@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { errors, operations } from "#core/metadata/codes";
 import { multiEnd, multiHeader, setDataRequest } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
 describe("quotas", () => {
@@ -12,7 +12,7 @@ describe("quotas", () => {
 
   it("are rejected when they are hard, in order with the session's other requests, and accepted when soft", () => {
     const clock = new FakeClock(1_700_000_000_000);
-    const { server, state } = serverOn(new OwnLog(clock), clock);
+    const { server, state } = serverOn(new InProcessLog(clock), clock);
     const client = new TestClient(new RawClient(server, clock));
     client.greet(10_000);
     clock.settle();

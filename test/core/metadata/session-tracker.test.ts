@@ -6,7 +6,7 @@ import type { ConnectEntry } from "#core/metadata/log-entry";
 import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
 import { authPacket } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./support/own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
 const tick = 500 * millisecond;
@@ -15,7 +15,7 @@ const timeoutMs = 3_000;
 /** Two servers on one log. One of them leads at a time. */
 class Pair {
   readonly clock = new FakeClock(1_700_000_000_000);
-  readonly log = new OwnLog(this.clock);
+  readonly log = new InProcessLog(this.clock);
   leader = 1;
   readonly first;
   readonly second;
@@ -62,8 +62,8 @@ describe("session lifetime", () => {
       }
       expect(pair.sessions).to.equal(clients.length);
       for (const client of clients) expect(client.waiting).to.equal(61);
-      const told = pair.kinds().filter((kind) => kind === "alive").length;
-      expect(told).to.be.at.most(where === "first" ? 0 : 60);
+      const reported = pair.kinds().filter((kind) => kind === "alive").length;
+      expect(reported).to.be.at.most(where === "first" ? 0 : 60);
     });
 
     it(`a silent client of ${place} loses its session and its ephemerals a tick after its timeout`, () => {

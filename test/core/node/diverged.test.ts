@@ -76,8 +76,8 @@ function forgetCommitted(trio: Trio, node: NodeId, of: GroupId): void {
   const seed = directorySeed(incarnationOf(trio, node));
   map?.slots.forEach((record, slot) => {
     if (record === undefined) return;
-    const { sequence, meta, cut } = record;
-    map.meta?.corrupt(slot * slotBytes, encodeSlot({ sequence, meta, cut }, seed, slot));
+    const { sequence, meta, lastTruncation } = record;
+    map.meta?.corrupt(slot * slotBytes, encodeSlot({ sequence, meta, lastTruncation }, seed, slot));
   });
 }
 
@@ -113,8 +113,8 @@ describe("a node whose log differs from its leader's", () => {
     trio.cluster.crash(wrong, "kill");
     forgetCommitted(trio, wrong, group);
     trio.cluster.start(wrong);
-    const told = trio.run(5).filter((event) => event.node === wrong && event.kind === "standing");
-    expect(told).to.deep.include.members([{ ...told[0], standing: "failed" }]);
+    const reported = trio.run(5).filter((event) => event.node === wrong && event.kind === "standing");
+    expect(reported).to.deep.include.members([{ ...reported[0], standing: "failed" }]);
 
     trio.cluster.crash(wrong, "kill");
     trio.run(1);

@@ -16,7 +16,7 @@ import type { LogStore } from "#core/storage/log-store";
 import type { Opened } from "#core/storage/recovery/open-store";
 import { openStore } from "#core/storage/recovery/open-store";
 import { appendFrom, group, node, nodes, raftConfig, TraceLog } from "../../support/raft-machine.ts";
-import { options } from "../storage/damaged-log.ts";
+import { options } from "../storage/corrupt-log.ts";
 import type { LoneLeader } from "./lone-leader.ts";
 
 export interface FollowerOptions {

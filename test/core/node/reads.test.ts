@@ -132,22 +132,22 @@ describe("reads of a replica", () => {
 
   it("are bounded, including those that are confirmed and wait to be applied", () => {
     const bench = new Bench();
-    const told: (number | string)[] = [];
+    const reported: (number | string)[] = [];
     const read = (): void =>
       bench.reads.readIndex((error, index) =>
-        told.push((error as { code?: string } | undefined)?.code ?? index),
+        reported.push((error as { code?: string } | undefined)?.code ?? index),
       );
     read();
     read();
     bench.reads.ready(1, 3);
     bench.reads.ready(2, 4);
     read();
-    expect(told).to.deep.equal(["pending-full"]);
+    expect(reported).to.deep.equal(["pending-full"]);
     expect(bench.confirming, "Raft is not asked").to.deep.equal([1, 2]);
     bench.applied = 3;
     bench.reads.applied(3);
     read();
-    expect(told).to.deep.equal(["pending-full", 3]);
+    expect(reported).to.deep.equal(["pending-full", 3]);
     expect(bench.reads.pending).to.equal(2);
   });
 
@@ -161,16 +161,16 @@ describe("reads of a replica", () => {
 
   it("cancel a waiting tail when its caller is gone", () => {
     const bench = new Bench();
-    const told: (string | undefined)[] = [];
+    const reported: (string | undefined)[] = [];
     const request = { from: 3, entriesMax: 9, bytesMax: 999, wait: 50, linearizable: false };
     const done = (error: Error | undefined): void =>
-      void told.push((error as { code?: string } | undefined)?.code);
+      void reported.push((error as { code?: string } | undefined)?.code);
     bench.reads.tail(request, done);
-    bench.reads.tail(request, () => told.push("the other"));
+    bench.reads.tail(request, () => reported.push("the other"));
     bench.reads.cancelTail(done);
     bench.reads.cancelTail(done);
-    expect([told, bench.reads.waitingTails]).to.deep.equal([["cancelled"], 1]);
+    expect([reported, bench.reads.waitingTails]).to.deep.equal([["cancelled"], 1]);
     bench.advance(50);
-    expect([told, bench.reads.waitingTails]).to.deep.equal([["cancelled", "the other"], 0]);
+    expect([reported, bench.reads.waitingTails]).to.deep.equal([["cancelled", "the other"], 0]);
   });
 });

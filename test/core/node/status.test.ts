@@ -5,7 +5,7 @@ import type { StatusParts } from "#core/node/status";
 import { groupStatus } from "#core/node/status";
 
 describe("status of a group", () => {
-  const told = (intake: Intake | undefined, standing: Standing = "member") => {
+  const reported = (intake: Intake | undefined, standing: Standing = "member") => {
     const view = intake && { role: "follower", term: 1, leader: "", commitIndex: 3, lastIndex: 3, intake };
     const status = groupStatus({
       node: nodeId("n0"),
@@ -28,11 +28,11 @@ describe("status of a group", () => {
   };
 
   it("reports a node as read-only if an operator set it, but not for a full or failed disk", () => {
-    expect(told("open")).to.include({ readOnly: false, intake: "open" });
-    expect(told("read-only")).to.include({ readOnly: true, intake: "read-only" });
-    expect(told("full")).to.include({ readOnly: false, intake: "full" });
-    expect(told("open", "failed")).to.include({ readOnly: false, intake: "open", standing: "failed" });
-    expect(told(undefined)).to.include({ readOnly: false, intake: "open" });
+    expect(reported("open")).to.include({ readOnly: false, intake: "open" });
+    expect(reported("read-only")).to.include({ readOnly: true, intake: "read-only" });
+    expect(reported("full")).to.include({ readOnly: false, intake: "full" });
+    expect(reported("open", "failed")).to.include({ readOnly: false, intake: "open", standing: "failed" });
+    expect(reported(undefined)).to.include({ readOnly: false, intake: "open" });
   });
 
   it("suggests what to do about a node that was removed, or may have been while it was down", () => {

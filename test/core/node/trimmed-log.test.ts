@@ -7,11 +7,11 @@ import { TrimmedGroup } from "./trimmed-group.ts";
 const keeping = { bytesMax: 100_000, snapshotBytes: 20_000, interval: 100_000 };
 
 function faultAt(group: Group, index: number): string {
-  let told = "";
+  let reported = "";
   group.get(index, false, (error) => {
-    told = (error as LogError | undefined)?.code ?? "an entry";
+    reported = (error as LogError | undefined)?.code ?? "an entry";
   });
-  return told;
+  return reported;
 }
 
 describe("a group that keeps only the latest part of its log", () => {
@@ -67,8 +67,8 @@ describe("a group that keeps only the latest part of its log", () => {
       let first = -1;
       const leader = cluster.nodes.find((node) => trimmed.groupOf(node).leader === node);
       if (leader === undefined) throw new Error("a leader");
-      trimmed.groupOf(leader).trim(before, (error, told) => {
-        if (error === undefined) first = told;
+      trimmed.groupOf(leader).trim(before, (error, reported) => {
+        if (error === undefined) first = reported;
       });
       trimmed.run(2);
       return first;
@@ -116,18 +116,18 @@ describe("a group that keeps only the latest part of its log", () => {
     const trimmed = new TrimmedGroup(9, 3, () => undefined);
     const { cluster } = trimmed;
     const trim = (): number | string | undefined => {
-      let told: number | string | undefined = "not-leader";
+      let reported: number | string | undefined = "not-leader";
       // A leader without disk space transfers leadership to a node that has some.
-      for (let tries = 0; tries < 3 && told === "not-leader"; tries++) {
-        told = undefined;
+      for (let tries = 0; tries < 3 && reported === "not-leader"; tries++) {
+        reported = undefined;
         const leader = cluster.nodes.find((node) => trimmed.groupOf(node).leader === node);
         if (leader === undefined) throw new Error("a leader");
         trimmed.groupOf(leader).trim(100_000, (error, first) => {
-          told = error === undefined ? first : (error as LogError).code;
+          reported = error === undefined ? first : (error as LogError).code;
         });
         trimmed.run(3);
       }
-      return told;
+      return reported;
     };
     trimmed.append(300);
     const fill = (room: number): void => {

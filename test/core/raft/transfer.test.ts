@@ -11,7 +11,7 @@ function handingOver(): Machine {
   return m;
 }
 
-function told(m: Machine): string[] {
+function reported(m: Machine): string[] {
   return m.effects("transferred").map(({ code }) => code);
 }
 
@@ -22,28 +22,28 @@ describe("a leadership transfer", () => {
     const { lastIndex, lastTerm } = { lastIndex: m.raft.view.lastIndex, lastTerm: m.raft.view.term };
     m.receive(1, { type: "request-vote", term, lastIndex, lastTerm, transfer: true });
     expect(m.raft.view.role).to.equal("follower");
-    expect(told(m)).to.deep.equal([]);
+    expect(reported(m)).to.deep.equal([]);
     m.receive(1, { type: "heartbeat", term, commitIndex: -1, round: 1 });
-    expect(told(m)).to.deep.equal(["ok"]);
+    expect(reported(m)).to.deep.equal(["ok"]);
   });
 
   it("fails when another node leads the newer term", () => {
     const m = handingOver();
     const term = m.raft.view.term + 1;
     m.receive(2, { type: "heartbeat-result", term, round: 1, matchIndex: -1 });
-    expect(told(m)).to.deep.equal([]);
+    expect(reported(m)).to.deep.equal([]);
     m.receive(2, { type: "heartbeat", term, commitIndex: -1, round: 1 });
-    expect(told(m)).to.deep.equal(["transfer-failed"]);
+    expect(reported(m)).to.deep.equal(["transfer-failed"]);
   });
 
   it("fails when no leader is known in time", () => {
     const m = handingOver();
     m.receive(2, { type: "heartbeat-result", term: m.raft.view.term + 1, round: 1, matchIndex: -1 });
-    for (let ticks = 0; ticks < 100 && told(m).length === 0; ticks++) {
+    for (let ticks = 0; ticks < 100 && reported(m).length === 0; ticks++) {
       m.now = Math.max(m.now, m.raft.deadline());
       m.tick();
     }
-    expect(told(m)).to.deep.equal(["transfer-failed"]);
+    expect(reported(m)).to.deep.equal(["transfer-failed"]);
   });
 });
 

@@ -33,16 +33,16 @@ const termsOf = (entries: readonly Entry[]): { firstIndex: number; term: number 
 
 /** Writes a checkpoint a few entries before the last one. @returns an object that receives the result. */
 function checkpoint(log: TestLog, entries: readonly Entry[], chunks = state): { done?: boolean | undefined } {
-  const told: { done?: boolean | undefined } = {};
+  const reported: { done?: boolean | undefined } = {};
   const end = endOfAll(entries.slice(0, -4), emptyLogEnd);
   const outline = manifestOf(log.store.writer, end, termsOf(entries));
   if (outline === undefined) throw new Error("the log has nothing to outline");
   const task = log.store.writer.checkpoint.write({ end, at: 7 }, outline, chunks.values());
   runTask(task, (error, done) => {
     if (error !== undefined) throw error;
-    told.done = done;
+    reported.done = done;
   });
-  return told;
+  return reported;
 }
 
 /** Opens a log whose checkpointed state is like `state`, or absent. */
@@ -63,9 +63,9 @@ describe("a checkpoint", () => {
   it("lets recovery skip the segments before it, with the same result", () => {
     const { log, entries } = written();
     const whole = found(new TestLog(log.disk.crashed(() => 0)));
-    const told = checkpoint(log, entries);
+    const reported = checkpoint(log, entries);
     log.disk.run();
-    expect(told.done).to.equal(true);
+    expect(reported.done).to.equal(true);
     const restored: (readonly Uint8Array[])[] = [];
     const next = open(
       log.disk.crashed(() => 0),
@@ -151,9 +151,9 @@ describe("a checkpoint", () => {
     if (range === undefined) throw new Error("nothing was damaged");
     expect(next.repair(entries.slice(range.first, range.last + 1))).to.equal(true);
     expect(next.readAll().map(recordOf)).to.deep.equal(entries.map(recordOf));
-    const told = checkpoint(next, entries);
+    const reported = checkpoint(next, entries);
     next.disk.run();
-    expect(told.done).to.equal(true);
+    expect(reported.done).to.equal(true);
   });
 
   it("leaves an intact log wherever the power fails while it replaces another one @slow", () => {
@@ -177,9 +177,9 @@ describe("a checkpoint", () => {
     const { log, entries } = written();
     log.disk.run();
     log.disk.capacityBytes = log.disk.usedBytes;
-    const told = checkpoint(log, entries);
+    const reported = checkpoint(log, entries);
     log.disk.run();
-    expect(told.done).to.equal(false);
+    expect(reported.done).to.equal(false);
     expect(log.failures).to.deep.equal([]);
     expect(log.disk.files().filter((name) => name.includes("checkpoint"))).to.deep.equal([]);
   });

@@ -116,12 +116,12 @@ describe("storage codecs", () => {
     const record = {
       sequence: 8,
       meta: { term: 3, votedFor: nodeId("n2"), peers: [{ node: nodeId("n1"), incarnation: "00ff" }] },
-      cut: { place: { segment: 3, offset: 5_001 }, generation: 2, previous },
+      lastTruncation: { filePosition: { segment: 3, offset: 5_001 }, generation: 2, previous },
     };
     const slot = encodeSlot(record, seed, 1);
     expect(decodeSlot(slot, seed, 1)).to.deep.equal(record);
     expect(decodeSlot(slot, seed, 0), "a slot at the other's place").to.equal(undefined);
-    const noted = { ...record, mending: { segment: 7, from: 4_160, to: 0xffff_ffff } };
+    const noted = { ...record, repairWrite: { segment: 7, from: 4_160, to: 0xffff_ffff } };
     expect(decodeSlot(encodeSlot(noted, seed, 0), seed, 0)).to.deep.equal(noted);
     const begun = { ...record, start: { position: positionOf(7, segmentHeaderBytes), previous } };
     expect(decodeSlot(encodeSlot(begun, seed, 0), seed, 0)).to.deep.equal(begun);
@@ -170,7 +170,7 @@ describe("storage codecs", () => {
         .with.property("code", "damaged");
     }
     const meta = { term: 3, votedFor: "n-2" as NodeId, peers: [] };
-    const slot = encodeSlot({ sequence: 8, meta, cut: noTruncation }, seed, 1);
+    const slot = encodeSlot({ sequence: 8, meta, lastTruncation: noTruncation }, seed, 1);
     expect(() => decodeSlot(slot, seed, 1))
       .to.throw(LogError)
       .with.property("code", "damaged");

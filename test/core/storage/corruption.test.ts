@@ -7,7 +7,7 @@ import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 
-import { makeLog, mendAll, options, recoverDamaged, segmentsOf, usedBytes } from "./damaged-log.ts";
+import { makeLog, mendAll, options, recoverDamaged, segmentsOf, usedBytes } from "./corrupt-log.ts";
 
 describe("damage", () => {
   const made = makeLog();

@@ -82,10 +82,10 @@ describe("a crash", () => {
           if (log.failed) {
             failures += 1;
             const { synced, saved } = log.log;
-            const told = [synced.length, saved];
+            const reported = [synced.length, saved];
             log.step({ do: "save" }, choose);
             log.step({ do: "disk", calls: undefined }, choose);
-            expect([synced.length, log.log.saved]).to.deep.equal(told);
+            expect([synced.length, log.log.saved]).to.deep.equal(reported);
           }
           log.step({ do: "power" }, choose);
           log.step({ do: "power" }, () => 0);

@@ -7,7 +7,7 @@ import type { Effect, RaftEvent } from "#core/raft/event";
 import type { Message } from "#core/raft/message";
 import { Raft } from "#core/raft/raft";
 import { group, node, nodes, raftConfig, TraceLog } from "../../support/raft-machine.ts";
-import { entriesOf, options, reopened } from "./damaged-log.ts";
+import { entriesOf, options, reopened } from "./corrupt-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 
 const term = 5;

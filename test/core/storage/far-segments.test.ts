@@ -15,8 +15,12 @@ function farDisk(segment: number): MemoryDisk {
   const { disk } = new TestLog(new MemoryDisk(), { ...smallOptions, segmentBytes: 8_192 }, identity);
   disk.run();
   const start = { position: positionOf(segment, segmentHeaderBytes), previous: emptyLogEnd };
-  const cut = { place: { segment, offset: segmentHeaderBytes }, generation: 1, previous: emptyLogEnd };
-  const record = { sequence: 9, meta: emptyMeta, cut, committed: start, start };
+  const lastTruncation = {
+    filePosition: { segment, offset: segmentHeaderBytes },
+    generation: 1,
+    previous: emptyLogEnd,
+  };
+  const record = { sequence: 9, meta: emptyMeta, lastTruncation, committed: start, start };
   const slots = new Uint8Array(2 * slotBytes);
   for (const slot of [0, 1])
     slots.set(encodeSlot(record, directorySeed(identity.directoryId), slot), slot * slotBytes);

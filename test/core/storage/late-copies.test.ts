@@ -3,7 +3,7 @@ import type { TestLog } from "#bench/storage/log-script";
 import { recordOf } from "#bench/storage/log-script";
 import type { Entry } from "#core/base/entry";
 import { endOf } from "#core/base/entry";
-import { reopened } from "./damaged-log.ts";
+import { reopened } from "./corrupt-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 
 interface Late {
@@ -38,12 +38,12 @@ function cutAfter(calls: number, whole: boolean): Late {
   if (!over) {
     log.store.truncate(3, endOf(leaders[2] as Entry));
     log.store.append(leaders.slice(3));
-    const told: Entry[] = [];
+    const reported: Entry[] = [];
     log.store.read(1, { bytesMax: 1_000, last: 2 }, (_error, result) =>
-      told.push(...(result?.entries ?? [])),
+      reported.push(...(result?.entries ?? [])),
     );
     log.disk.run();
-    expect(told, "what is to be the leader's is not read meanwhile").to.deep.equal([]);
+    expect(reported, "what is to be the leader's is not read meanwhile").to.deep.equal([]);
   }
   log.disk.run();
   return { log, over, placed: late.placed };

@@ -30,12 +30,12 @@ describe("a log's directory", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
     const saved = { ...log.store.identity, cluster: "c1", stage: "active" as const };
-    let told = false;
+    let reported = false;
     log.store.saveIdentity(saved, (error) => {
-      told = error === undefined;
+      reported = error === undefined;
     });
     disk.run();
-    expect(told).to.equal(true);
+    expect(reported).to.equal(true);
     log.close();
     const asked = [
       { options: { ...smallOptions, group: "g9" as never }, names: /group g0, not to group g9/ },
@@ -112,14 +112,14 @@ describe("a log's directory", () => {
       runs += everyChoice((choose) => {
         const log = new TestLog(new MemoryDisk());
         log.disk.run();
-        let told = false;
+        let reported = false;
         log.store.saveIdentity({ ...identity, cluster: "c1", stage: "adopted" }, () => {
-          told = true;
+          reported = true;
         });
         for (let n = 0; n < calls; n++) log.disk.step();
         left = log.disk.waiting > 0;
         const found = new TestLog(log.disk.crashed(choose)).recovered.identity;
-        expect(found?.stage).to.be.oneOf(told ? ["adopted"] : ["empty", "adopted"]);
+        expect(found?.stage).to.be.oneOf(reported ? ["adopted"] : ["empty", "adopted"]);
       });
     }
     expect(runs).to.be.greaterThan(5);
@@ -130,10 +130,10 @@ describe("a log's directory", () => {
     const log = new TestLog(disk);
     disk.run();
     const adopted = { ...identity, cluster: "c1", stage: "adopted" as const };
-    const told: (string | undefined)[] = [];
+    const reported: (string | undefined)[] = [];
     const save = (): void => {
       log.store.saveIdentity(adopted, (error) =>
-        told.push(error === undefined ? undefined : String(isFull(error))),
+        reported.push(error === undefined ? undefined : String(isFull(error))),
       );
       disk.run();
     };
@@ -141,7 +141,7 @@ describe("a log's directory", () => {
     save();
     log.store.append(makeEntries(emptyLogEnd, 1, [10]));
     disk.run();
-    expect({ told, failures: log.failures, durable: log.store.durableIndex }).to.deep.equal({
+    expect({ told: reported, failures: log.failures, durable: log.store.durableIndex }).to.deep.equal({
       told: ["true"],
       failures: [],
       durable: 0,
@@ -149,7 +149,7 @@ describe("a log's directory", () => {
     expect(new TestLog(disk.crashed(() => 0)).recovered.identity?.stage).to.equal("empty");
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     save();
-    expect(told).to.deep.equal(["true", undefined]);
+    expect(reported).to.deep.equal(["true", undefined]);
     expect(new TestLog(disk.crashed(() => 0)).recovered.identity?.stage).to.equal("adopted");
   });
 

@@ -5,7 +5,7 @@ import { getU64 } from "#core/base/bytes";
 import { directorySeed } from "#core/storage/format/batch";
 import { decodeSegmentHeader } from "#core/storage/format/segment";
 
-import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./damaged-log.ts";
+import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./corrupt-log.ts";
 
 describe("misplaced data", () => {
   const made = makeLog();

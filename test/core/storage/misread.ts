@@ -2,8 +2,8 @@ import fc from "fast-check";
 import type { TestLog } from "#bench/storage/log-script";
 import { recordOf } from "#bench/storage/log-script";
 import { LogError } from "#core/base/errors";
-import type { Made, Written } from "./damaged-log.ts";
-import { logOf, segmentsOf } from "./damaged-log.ts";
+import type { Made, Written } from "./corrupt-log.ts";
+import { logOf, segmentsOf } from "./corrupt-log.ts";
 
 /** Many small batches in three segments. */
 const batches = Array.from({ length: 30 }, (_, batch): Written => {

@@ -8,7 +8,7 @@ import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault } from "#core/io/disk";
 import { openStore } from "#core/storage/recovery/open-store";
-import { options } from "./damaged-log.ts";
+import { options } from "./corrupt-log.ts";
 
 /** Options with which the next segment is preallocated in many steps. */
 const slowly = { ...options, segmentBytes: 32_768, aheadBytes: 4_096 };

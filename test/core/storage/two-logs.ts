@@ -3,7 +3,7 @@ import type { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
-import { entriesOf, logOf } from "./damaged-log.ts";
+import { entriesOf, logOf } from "./corrupt-log.ts";
 
 const first = "g0/segment-0000000000";
 

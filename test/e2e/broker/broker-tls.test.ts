@@ -70,8 +70,8 @@ describe("e2e: brokers on a non-loopback address", function () {
     );
     const program = path.join(projectRoot, "test/e2e/broker/spread.mjs");
     const client = `HOME=$PWD GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=certs/ca.pem node ${program}`;
-    const said = await type(`${client} 3 Secret ${host}:8081 tls 2> complained.txt | tail -n 1`);
-    expect(JSON.parse(said)).to.deep.equal({ sent: ["message 0", "message 1", "message 2"], faults: [] });
+    const output = await type(`${client} 3 Secret ${host}:8081 tls 2> complained.txt | tail -n 1`);
+    expect(JSON.parse(output)).to.deep.equal({ sent: ["message 0", "message 1", "message 2"], faults: [] });
     expect(await type(`${admin} consumeMessage -t Secret ${names}`)).to.contain("BODY: message 2");
   });
 });

@@ -15,8 +15,8 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
     return output;
   };
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
-    const said = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
-    return said?.output.split("path:null\n")[1] ?? "";
+    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
+    return output?.output.split("path:null\n")[1] ?? "";
   };
   /** Edits a configuration file as the guide does. */
   const edit = (bookie: number, text: string): Promise<string> =>

@@ -61,8 +61,8 @@ describe("e2e: bookies that lose their disks", function () {
     // Older builds do not write the `born` file.
     for (const change of ["true", "rm /tmp/data/bk-2/ledgers/born"]) {
       await type(`rm -r /tmp/data/bk-2 && cp -a /tmp/data/old-2 /tmp/data/bk-2 && ${change}`);
-      const said = await type(`! ${startCommand(2)}`);
-      expect(said).to.contain("has served from another disk since").and.to.contain("bkshell bookieformat");
+      const output = await type(`! ${startCommand(2)}`);
+      expect(output).to.contain("has served from another disk since").and.to.contain("bkshell bookieformat");
     }
     await type(`BOOKIE_CONF=${conf(2)} ${service}/bin/dlog bkshell bookieformat -n -f`);
     await start(2);
@@ -73,9 +73,9 @@ describe("e2e: bookies that lose their disks", function () {
     for (const bookie of [1, 2]) await stop(bookie);
     await type("rm -r /tmp/data/bk-1 /tmp/data/bk-2");
     const [first, second] = [await start(1), await start(2)];
-    for (const said of [first, second]) {
-      expect(said).to.contain(`not serving yet: the disk is empty`);
-      expect(said).to.contain(
+    for (const output of [first, second]) {
+      expect(output).to.contain(`not serving yet: the disk is empty`);
+      expect(output).to.contain(
         `lost their disks too, delete the ledger with \`bkshell deleteledger -l ${ledger}\``,
       );
     }

@@ -20,9 +20,9 @@ describe("e2e: the stream and ledger tools", function () {
   this.timeout(120_000);
   let shell: GuideShell | undefined;
   const type = async (command: string, code = 0): Promise<string> => {
-    const said = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(said.code, `${command}\n${said.output}`).to.equal(code);
-    return said.output;
+    const output = (await shell?.type(command)) ?? { output: "", code: -1 };
+    expect(output.code, `${command}\n${output.output}`).to.equal(code);
+    return output.output;
   };
   /** Only standard output. */
   const tool = (command: string, args = "", code = 0): Promise<string> =>

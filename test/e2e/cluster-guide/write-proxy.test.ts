@@ -57,10 +57,10 @@ describe("e2e: the cluster guide, Write Proxy", function () {
 
   it("starts three proxies, which register themselves", async () => {
     for (const shard of [1, 2, 3]) await proxy(shard, "start");
-    const said = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, [
+    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, [
       `ls ${path}/.write_proxy`,
     ]);
-    expect(said?.output).to.contain("[member_0000000000, member_0000000001, member_0000000002]");
+    expect(output?.output).to.contain("[member_0000000000, member_0000000001, member_0000000002]");
     expect(await type("curl -s localhost:20001/ping")).to.equal("pong");
   });
 

@@ -31,8 +31,8 @@ describe("e2e: the cluster guide, Zookeeper", function () {
   });
 
   it("shows the root in the shell", async () => {
-    const said = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
-    expect(said?.output).to.equal(`Connecting to localhost:2181
+    const output = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
+    expect(output?.output).to.equal(`Connecting to localhost:2181
 Welcome to ZooKeeper!
 JLine support is disabled
 
@@ -84,8 +84,8 @@ Shutdown completed.
   });
 
   it("does not leave a script waiting forever for a stopped server", async () => {
-    const said = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
-    expect(said?.output).to.match(/\nno server responds at localhost:2181\n$/);
-    expect(said?.code).to.equal(69);
+    const output = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
+    expect(output?.output).to.match(/\nno server responds at localhost:2181\n$/);
+    expect(output?.code).to.equal(69);
   });
 });

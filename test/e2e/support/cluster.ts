@@ -114,8 +114,8 @@ export class Cluster {
         if (message.type === "started") resolve();
       });
       child.once("exit", (code, signal) => {
-        const said = fs.readFileSync(node.log, "utf8").slice(-2_000);
-        reject(new Error(`${node.id} ended with ${code ?? signal}:\n${said}`));
+        const output = fs.readFileSync(node.log, "utf8").slice(-2_000);
+        reject(new Error(`${node.id} ended with ${code ?? signal}:\n${output}`));
       });
     });
   }

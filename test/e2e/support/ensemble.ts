@@ -61,9 +61,9 @@ export class Ensemble {
     await eventually(
       `server ${server.id} serves`,
       async () => {
-        const said = fs.readFileSync(server.log, "utf8").slice(from);
-        if (server.child?.exitCode !== null) throw new Error(`server ${server.id} ended: ${said}`);
-        return said.includes("serving ZooKeeper clients") || undefined;
+        const output = fs.readFileSync(server.log, "utf8").slice(from);
+        if (server.child?.exitCode !== null) throw new Error(`server ${server.id} ended: ${output}`);
+        return output.includes("serving ZooKeeper clients") || undefined;
       },
       30_000,
     );

@@ -130,39 +130,39 @@ export class Terminal {
       env: { ...process.env, ...this.env },
       stdio: ["ignore", "pipe", "pipe"],
     });
-    let said = "";
-    let complained = "";
+    let output = "";
+    let errorOutput = "";
     child.stdout?.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
     child.stderr?.on("data", (bytes: Buffer) => {
-      complained += bytes.toString();
+      errorOutput += bytes.toString();
     });
-    return { child, said: () => said, complained: () => complained };
+    return { child, said: () => output, complained: () => errorOutput };
   }
 
   private async started(text: string): Promise<void> {
-    const { child, said, complained } = this.spawn(text);
+    const { child, said: output, complained: errorOutput } = this.spawn(text);
     this.running.push(child);
     await eventually(
       "the table of three nodes",
       async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${complained()}`);
-        return /What to type next/.test(said()) ? true : undefined;
+        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+        return /What to type next/.test(output()) ? true : undefined;
       },
       20_000,
     );
   }
 
   private async restarted(text: string): Promise<void> {
-    const { child, complained } = this.spawn(`exec ${text}`);
+    const { child, complained: errorOutput } = this.spawn(`exec ${text}`);
     this.running.push(child);
     const port = this.base + 1_000 + Number(/\bn(\d)\b/.exec(text)?.[1]);
     await eventually(
       "the node started and ready",
       async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${complained()}`);
-        if (!complained().includes('"msg":"started"')) return undefined;
+        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+        if (!errorOutput().includes('"msg":"started"')) return undefined;
         const answer = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
         return answer?.status === 200 ? true : undefined;
       },
@@ -172,13 +172,13 @@ export class Terminal {
 
   private async interrupted(text: string, shown: RegExp): Promise<Run> {
     const begun = performance.now();
-    const { child, said, complained } = this.spawn(text);
+    const { child, said: output, complained: errorOutput } = this.spawn(text);
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
     await eventually(
       `something shown by ${text}`,
       async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${complained()}`);
-        return shown.test(said()) ? true : undefined;
+        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+        return shown.test(output()) ? true : undefined;
       },
       20_000,
     ).catch((error: unknown) => {
@@ -187,7 +187,7 @@ export class Terminal {
     });
     process.kill(-(child.pid ?? 0), "SIGINT");
     const code = await ended;
-    return { code, stdout: Buffer.from(said()), stderr: complained(), ms: performance.now() - begun };
+    return { code, stdout: Buffer.from(output()), stderr: errorOutput(), ms: performance.now() - begun };
   }
 
   /** Sends Ctrl-C to every running command. @returns the exit codes. */

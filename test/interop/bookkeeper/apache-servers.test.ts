@@ -66,7 +66,7 @@ describe("interop: our clients and proxies on Apache's servers", function () {
 
       const copy = spawn("bash", ["-c", `exec ${shown("move-streams")}`], { cwd: projectRoot });
       const until = async (count: number): Promise<void> => {
-        for await (const said of copy.stdout) if (`${said}`.includes(`orders: ${count} records`)) return;
+        for await (const output of copy.stdout) if (`${output}`.includes(`orders: ${count} records`)) return;
         throw new Error("the copy ended");
       };
       await until(100);

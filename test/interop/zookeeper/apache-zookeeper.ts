@@ -55,9 +55,9 @@ export class ApacheServer {
     const until = performance.now() + startMsMax;
     while (!(await server.answers(port))) {
       if (performance.now() > until || child.exitCode !== null) {
-        const said = fs.readFileSync(path.join(root, "log"), "utf8").slice(-2_000);
+        const output = fs.readFileSync(path.join(root, "log"), "utf8").slice(-2_000);
         await server.stop();
-        throw new Error(`Apache ZooKeeper does not start: ${said}`);
+        throw new Error(`Apache ZooKeeper does not start: ${output}`);
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
     }

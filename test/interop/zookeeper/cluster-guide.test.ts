@@ -18,8 +18,8 @@ describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () 
     return output;
   };
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
-    const said = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
-    return said?.output.split("path:null\n")[1] ?? "";
+    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
+    return output?.output.split("path:null\n")[1] ?? "";
   };
   const bind = (ledgers: string, uri: string, more: string): Promise<string> =>
     type(
@@ -85,9 +85,9 @@ describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () 
       await proxy(shard, "start");
     }
     await type("while kill -0 $(cat writer.pid) 2>/dev/null; do sleep 0.1; done");
-    const said = await type("cat written.txt");
-    const count = Number(/^(\d+) records acknowledged\n$/.exec(said)?.[1]);
-    expect(count, said + (await type("cat notes.txt"))).to.be.above(0);
+    const output = await type("cat written.txt");
+    const count = Number(/^(\d+) records acknowledged\n$/.exec(output)?.[1]);
+    expect(count, output + (await type("cat notes.txt"))).to.be.above(0);
     const shown = await type(`${service}/bin/dlog tool dump -u ${namespace} -s stream-2 -l 10000 --json`);
     const times = [...shown.matchAll(/"record-(\d+)"/g)].map(([, time]) => Number(time));
     expect(times).to.have.length(count);

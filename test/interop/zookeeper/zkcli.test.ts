@@ -32,13 +32,13 @@ describe("interop: Apache's zkCli on three of our metadata servers", function ()
       "-server",
       ensemble.hosts,
     ]);
-    let said = "";
+    let output = "";
     for (const stream of [shell.stdout, shell.stderr])
       stream.on("data", (bytes) => {
-        said += bytes;
+        output += bytes;
       });
     const says = (text: RegExp): Promise<RegExpExecArray> =>
-      eventually(`zkCli says ${text}`, async () => text.exec(said) ?? undefined, 60_000);
+      eventually(`zkCli says ${text}`, async () => text.exec(output) ?? undefined, 60_000);
     try {
       shell.stdin.write("create -e /cli here\n");
       await says(/Created \/cli/);
@@ -48,13 +48,13 @@ describe("interop: Apache's zkCli on three of our metadata servers", function ()
       const before = await owner();
       await ensemble.kill(leader, "SIGKILL");
       // Commands fail immediately while the shell is disconnected, so repeat this one.
-      const from = said.length;
+      const from = output.length;
       const session = await eventually(
         "zkCli is back",
         async () => {
           shell.stdin.write("stat /cli\n");
           await new Promise((resolve) => setTimeout(resolve, 500));
-          return /ephemeralOwner = 0x([0-9a-f]+)/.exec(said.slice(from))?.[1];
+          return /ephemeralOwner = 0x([0-9a-f]+)/.exec(output.slice(from))?.[1];
         },
         60_000,
       );

@@ -8,15 +8,21 @@ import { requests } from "#core/broker/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { mutated, mutatedSequences, mutationsOf } from "../../core/broker/support/mutations.ts";
 import { textOf } from "../../core/broker/support/own-broker.ts";
-import { messageOf, messagingService, OwnCluster, receiveOf, validCalls } from "./support/own-cluster.ts";
+import {
+  messageOf,
+  messagingService,
+  InProcessCluster,
+  receiveOf,
+  validCalls,
+} from "./support/in-process-cluster.ts";
 
 const ok = 20_000;
 
 describe("RocketMQ's gRPC proxy", function () {
   this.timeout(120_000);
-  let cluster: OwnCluster;
+  let cluster: InProcessCluster;
   beforeEach(async () => {
-    cluster = await new OwnCluster().start();
+    cluster = await new InProcessCluster().start();
     cluster.connect();
   });
   afterEach(() => cluster.stop());

@@ -14,14 +14,14 @@ const firstFile = "commitlog/00000000000000000000";
 /** Uses the unmodified files of a RocketMQ 5.3.3 master. */
 describe("the store of an old RocketMQ master", () => {
   let home: string;
-  let said: string[];
+  let output: string[];
   const store = (name: string): string => path.join(home, name);
   const copy = (name: string): string => {
     writeOldMaster(store(name));
     return store(name);
   };
   const open = async (root: string, more: { hasGroupLog?: boolean; retentionMs?: number } = {}) => {
-    said = [];
+    output = [];
     const opened = await LegacyCommitLog.open({
       root,
       commitLog: path.join(root, "commitlog"),
@@ -29,7 +29,7 @@ describe("the store of an old RocketMQ master", () => {
       hasGroupLog: false,
       retentionMs: Number.MAX_SAFE_INTEGER,
       turns: new Turns(),
-      log: (_, text) => said.push(text),
+      log: (_, text) => output.push(text),
       ...more,
     });
     if (opened === undefined) throw new Error("there is no old store");
@@ -88,10 +88,10 @@ describe("the store of an old RocketMQ master", () => {
     const { digest } = (await open(root)).opened;
     fs.writeFileSync(path.join(copy("b"), "config/topics.json"), '{"topicConfigTable":{');
     expect((await open(store("b"))).opened.digest, "its .bak is the same").to.equal(digest);
-    expect(said.join()).to.contain("Using its .bak instead");
+    expect(output.join()).to.contain("Using its .bak instead");
     fs.rmSync(path.join(copy("c"), "config"), { recursive: true });
     const { state } = await open(store("c"));
-    expect(said.join()).to.contain("every consumer group restarts from the oldest message");
+    expect(output.join()).to.contain("every consumer group restarts from the oldest message");
     expect([...state.topics.keys()]).to.include.members(["Orders", "Gone"]);
   });
 
@@ -101,7 +101,7 @@ describe("the store of an old RocketMQ master", () => {
     bytes.fill(0, 23_300, 23_400);
     fs.writeFileSync(file, bytes);
     const { state } = await open(store("a"));
-    expect(said.join()).to.contain("ends at byte 23131: ignoring the incomplete message that follows");
+    expect(output.join()).to.contain("ends at byte 23131: ignoring the incomplete message that follows");
     expect(state.queue("Later", 1).end).to.equal(0);
     bytes.fill(0, 9_000, 9_100);
     fs.writeFileSync(path.join(copy("b"), firstFile), bytes);

@@ -28,8 +28,8 @@ describe("arguments passed to the library", () => {
       [new Uint16Array(2), "of type Uint16Array"],
       [new ArrayBuffer(2), "of type ArrayBuffer"],
     ];
-    for (const [value, told] of wrong) {
-      const fault = `bad-configuration: an entry is ${told}; allowed: a string or a Uint8Array`;
+    for (const [value, reported] of wrong) {
+      const fault = `bad-configuration: an entry is ${reported}; allowed: a string or a Uint8Array`;
       expect(await faultOf(() => client.append(anything(value)))).to.equal(fault);
       expect(await faultOf(() => client.appendBatch(["good", anything(value)]))).to.equal(fault);
     }
@@ -93,9 +93,9 @@ describe("arguments passed to the library", () => {
     // A timer with a longer delay would fire immediately.
     expect(checkedTimeoutMs(Number.POSITIVE_INFINITY)).to.equal(2 ** 31 - 1);
     for (const timeoutMs of [-1, 0, Number.NaN, anything("1s")]) {
-      const told = /^bad-configuration: timeoutMs is .*; it must be above 0/;
-      expect(await faultOf(() => client.readIndex({ timeoutMs }))).to.match(told);
-      expect(await faultOf(async () => new LogClient({ timeoutMs }))).to.match(told);
+      const reported = /^bad-configuration: timeoutMs is .*; it must be above 0/;
+      expect(await faultOf(() => client.readIndex({ timeoutMs }))).to.match(reported);
+      expect(await faultOf(async () => new LogClient({ timeoutMs }))).to.match(reported);
     }
     expect(await faultOf(async () => new LogClient({ group: "a/b" }))).to.match(/^bad-configuration: group/);
   });
@@ -113,8 +113,8 @@ describe("arguments passed to the library", () => {
       [{ tls: null }, /tls is null/],
       [{ tls: { ca: "ca.pem", cert: 5 } }, /tls\.cert is of type Number/],
     ];
-    for (const [options, told] of wrong)
-      expect(await faultOf(async () => new LogClient(anything(options)))).to.match(told);
+    for (const [options, reported] of wrong)
+      expect(await faultOf(async () => new LogClient(anything(options)))).to.match(reported);
     const calls: readonly ((options: never) => Promise<unknown>)[] = [
       (options) => client.append("x", options),
       (options) => client.appendBatch(["x"], options),

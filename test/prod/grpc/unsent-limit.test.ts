@@ -1,7 +1,7 @@
 import * as http2 from "node:http2";
 import { expect } from "chai";
 import { mebibyte } from "#core/base/units";
-import { messagingService, OwnCluster, receiveOf } from "../broker/support/own-cluster.ts";
+import { messagingService, InProcessCluster, receiveOf } from "../broker/support/in-process-cluster.ts";
 import { OneNode } from "../support/one-node.ts";
 import { appendOf, connected, framed, RawCall, tailOf } from "../support/raw-calls.ts";
 
@@ -49,7 +49,7 @@ describe("unsent responses of a gRPC connection", function () {
   });
 
   it("are limited to 64 MiB on RocketMQ's gRPC proxy, until their calls are cancelled", async () => {
-    const cluster = await new OwnCluster().start();
+    const cluster = await new InProcessCluster().start();
     ends.push(() => cluster.stop());
     const session = await connected(Number(cluster.addresses.endpoint.split(":")[1]));
     ends.push(() => session.destroy());

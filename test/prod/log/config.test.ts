@@ -64,9 +64,9 @@ describe("configuration", () => {
     const written = ["C:\\data\\n0", "D:\\quorumlog\\n0", "data\\\\n0\\tmp"];
     for (const key of ["storePathRootDir", "tlsCa"])
       for (const value of written) {
-        const told = problems({ file: file(`dLegerSelfId=n0\n${key}=${value}\n`) });
-        expect(told[0]).to.match(/:2\): a backslash begins an escape/);
-        expect(told[0]).to.contain(value);
+        const reported = problems({ file: file(`dLegerSelfId=n0\n${key}=${value}\n`) });
+        expect(reported[0]).to.match(/:2\): a backslash begins an escape/);
+        expect(reported[0]).to.contain(value);
       }
     const config = load({ file: file("dLegerSelfId=n0\nstorePathRootDir=C\\:\\\\d\\u00e4ta\\ 1\n") });
     expect(config.dataDirectory).to.equal("C:\\däta 1");
@@ -92,9 +92,9 @@ describe("configuration", () => {
   });
 
   it("refuses a comment after a path", () => {
-    const told = problems({ file: file("dLegerSelfId=n0\nstorePathRootDir=data/n0 # the first\n") });
-    expect(told).to.have.length(1);
-    expect(told[0]).to.contain("a comment must be on its own line");
+    const reported = problems({ file: file("dLegerSelfId=n0\nstorePathRootDir=data/n0 # the first\n") });
+    expect(reported).to.have.length(1);
+    expect(reported[0]).to.contain("a comment must be on its own line");
   });
 
   it("reads UTF-8 with or without a BOM, and Latin-1 line by line, but refuses UTF-16 by name", () => {
@@ -144,13 +144,13 @@ describe("configuration", () => {
 
   it("reports the key, value, origin and allowed values for every invalid value together", () => {
     const from = file("dLegerSelfId=n0\n\n# a comment\nhttpPort=abc\nsegmentBytes=12\n");
-    const told = problems({
+    const reported = problems({
       file: from,
       environment: { QUORUMLOG_LOG_LEVEL: "loud" },
       flags: { bootstrap: "maybe" },
     });
-    expect(told).to.have.length(4);
-    const all = told.join("\n");
+    expect(reported).to.have.length(4);
+    const all = reported.join("\n");
     expect(all).to.match(/httpPort is "abc" \(.*node\.conf:4\); allowed: a whole number from 1 to 65535/);
     expect(all).to.match(
       /segmentBytes is "12" \(.*node\.conf:5\); allowed: a multiple of 4096 from 65536 to/,
@@ -161,8 +161,8 @@ describe("configuration", () => {
 
   it("refuses an invalid value for every key, each with its own message", () => {
     for (const key of configKeys) {
-      const told = problems({ flags: { ...good, [key.key]: "\u0000 no" } }).join("\n");
-      expect(told, key.key).to.contain(`${key.key} is "\\u0000 no" (flag --${key.flag}); allowed: `);
+      const reported = problems({ flags: { ...good, [key.key]: "\u0000 no" } }).join("\n");
+      expect(reported, key.key).to.contain(`${key.key} is "\\u0000 no" (flag --${key.flag}); allowed: `);
     }
   });
 
@@ -178,21 +178,21 @@ describe("configuration", () => {
   });
 
   it("refuses an unknown key and suggests the closest one", () => {
-    const told = problems({
+    const reported = problems({
       file: file("dLegerSelfId=n0\ndLegerPeer=n0-127.0.0.1:1\nhttp_port=1\nzzzzzzzzzz=1\n"),
     });
-    expect(told[0]).to.match(/unknown key dLegerPeer \(.*:2\); did you mean dLegerPeers\?/);
-    expect(told[1]).to.match(/unknown key http_port \(.*:3\); did you mean httpPort\?/);
-    expect(told[2]).to.match(/unknown key zzzzzzzzzz \(.*:4\)$/);
+    expect(reported[0]).to.match(/unknown key dLegerPeer \(.*:2\); did you mean dLegerPeers\?/);
+    expect(reported[1]).to.match(/unknown key http_port \(.*:3\); did you mean httpPort\?/);
+    expect(reported[2]).to.match(/unknown key zzzzzzzzzz \(.*:4\)$/);
   });
 
   it("reports the first fifty unknown keys of another program's file, and how many more there are", () => {
     const lines = Array.from({ length: 53 }, (_, n) => `unknown${n}=1\n`).join("");
-    const told = problems({ file: file(`httpPort=no\n${lines}`) });
-    expect(told.filter((line) => line.startsWith("unknown key "))).to.have.length(50);
-    expect(told[49]).to.match(/^unknown key unknown49 \(.*node\.conf:51\)/);
-    expect(told[50]).to.match(/node\.conf: 3 more unknown keys$/);
-    expect(told.join("\n")).to.contain('httpPort is "no"');
+    const reported = problems({ file: file(`httpPort=no\n${lines}`) });
+    expect(reported.filter((line) => line.startsWith("unknown key "))).to.have.length(50);
+    expect(reported[49]).to.match(/^unknown key unknown49 \(.*node\.conf:51\)/);
+    expect(reported[50]).to.match(/node\.conf: 3 more unknown keys$/);
+    expect(reported.join("\n")).to.contain('httpPort is "no"');
   });
 
   it("does not read voters from the clients' variable, and warns if nothing else sets them", () => {
@@ -294,9 +294,9 @@ describe("configuration", () => {
   });
 
   it("lists the lines that set nothing when a required key is missing", () => {
-    const told = problems({ file: file("d\u0007LegerSelfId n0\n") });
-    expect(told[0]).to.contain("dLegerSelfId is not set");
-    expect(told[1]).to.match(/node\.conf:1 sets nothing and is ignored: d\\u0007Leger/);
+    const reported = problems({ file: file("d\u0007LegerSelfId n0\n") });
+    expect(reported[0]).to.contain("dLegerSelfId is not set");
+    expect(reported[1]).to.match(/node\.conf:1 sets nothing and is ignored: d\\u0007Leger/);
     const many = problems({ file: file("garbage\n".repeat(500)) });
     expect(many).to.have.length(12);
     expect(many.at(-1)).to.match(/node\.conf: 490 more lines set nothing/);

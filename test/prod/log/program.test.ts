@@ -184,8 +184,8 @@ describe("a program on three servers", function () {
     try {
       const server = await group.start(0);
       expect(await server.propose(Uint8Array.of(1, 2, 3))).to.deep.equal(Uint8Array.of(3));
-      const told = await outcomeByGrpc(group.peers.slice("n0-".length), "four");
-      expect([...told]).to.deep.equal([4]);
+      const reported = await outcomeByGrpc(group.peers.slice("n0-".length), "four");
+      expect([...reported]).to.deep.equal([4]);
       await server.propose(new Uint8Array(0), { timeoutMs: 1_000 }).catch(() => undefined);
       const [status] = [...server.node.groups.values()].map((one) => one.status());
       expect(status?.standing).to.equal("failed");

@@ -39,8 +39,8 @@ describe("the lock of a directory", () => {
     const [command = "", ...rest] = [...prefix, process.execPath, ...process.execArgv, script, root];
     const child = spawn(command, rest, { stdio: ["ignore", "pipe", "inherit"] });
     holders.push(child);
-    const [said] = await once(child.stdout as NodeJS.ReadableStream, "data");
-    return { child, said: String(said).trim() };
+    const [output] = await once(child.stdout as NodeJS.ReadableStream, "data");
+    return { child, said: String(output).trim() };
   };
   const refusal = async (): Promise<DiskFault> => {
     const error = await lockDirectory(root).then(
@@ -61,8 +61,8 @@ describe("the lock of a directory", () => {
   });
 
   it("is refused, by pid, while another process holds it, and free once that is killed", async () => {
-    const { child, said } = await hold();
-    expect(said).to.equal("held");
+    const { child, said: output } = await hold();
+    expect(output).to.equal("held");
     expect((await refusal()).message).to.contain(`in use by process ${child.pid}`);
     await kill(child);
     await (await lockDirectory(root)).release();
@@ -79,8 +79,8 @@ describe("the lock of a directory", () => {
     if (spawnSync(container[0] as string, [...container.slice(1), "true"]).status !== 0)
       skipLoudly(this, "this user cannot create namespaces");
     const mine = await lockDirectory(root);
-    const { said } = await hold(container);
-    expect(said).to.contain(`in use by process ${process.pid}`);
+    const { said: output } = await hold(container);
+    expect(output).to.contain(`in use by process ${process.pid}`);
     await mine.release();
     expect((await hold(container)).said).to.equal("held");
     await refusal();

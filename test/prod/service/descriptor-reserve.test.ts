@@ -25,8 +25,8 @@ describe("the file descriptors reserved for the health pages", () => {
   });
 
   it("are released and reported before descriptors run out, and reserved again when plenty are free", () => {
-    const told: boolean[] = [];
-    const reserve = new DescriptorReserve((starved) => told.push(starved));
+    const reported: boolean[] = [];
+    const reserve = new DescriptorReserve((starved) => reported.push(starved));
     const others = (count: number): void => {
       max = 100 - count;
       reserve.check();
@@ -44,7 +44,7 @@ describe("the file descriptors reserved for the health pages", () => {
     expect([open.size, reserve.isStarved]).to.deep.equal([0, true]);
     others(0);
     expect([open.size, reserve.isStarved]).to.deep.equal([held, false]);
-    expect(told).to.deep.equal([true, false]);
+    expect(reported).to.deep.equal([true, false]);
     reserve.stop();
     expect(open.size).to.equal(0);
   });

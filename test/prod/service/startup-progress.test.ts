@@ -16,23 +16,23 @@ describe("a node's startup progress", () => {
   });
 
   it("is logged while it reads, not before it has the directory and not afterwards", async () => {
-    const said: string[] = [];
-    const info = (_: unknown, text?: string): number => said.push(text ?? "");
+    const output: string[] = [];
+    const info = (_: unknown, text?: string): number => output.push(text ?? "");
     let opening: Opening | undefined = { readBytes: 0, bytes: 0 };
     const group = groupId("g");
     const groups = new Map([[group, { group, status: () => ({ opening }) as GroupStatus }]]);
     const until = async (length: number): Promise<void> => {
-      while (said.length < length) await new Promise((resolve) => setTimeout(resolve, 1));
+      while (output.length < length) await new Promise((resolve) => setTimeout(resolve, 1));
     };
     const start = async (): Promise<void> => {
       await new Promise((resolve) => setTimeout(resolve, 10));
-      expect(said).to.deep.equal([]);
+      expect(output).to.deep.equal([]);
       opening = { readBytes: 2 ** 20, bytes: 2 ** 22 };
       await until(2);
       opening = undefined;
     };
-    await withStartupProgress({ groups }, { info }, start, { slow: () => said.push("slow"), everyMs: 1 });
+    await withStartupProgress({ groups }, { info }, start, { slow: () => output.push("slow"), everyMs: 1 });
     await new Promise((resolve) => setTimeout(resolve, 10));
-    expect(said).to.deep.equal(["slow", "still starting: it has read 1.0 of 4.0 MiB of its log"]);
+    expect(output).to.deep.equal(["slow", "still starting: it has read 1.0 of 4.0 MiB of its log"]);
   });
 });

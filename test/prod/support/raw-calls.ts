@@ -49,8 +49,8 @@ export class RawCall {
       te: "trailers",
       ...headers,
     });
-    this.stream.on("response", (said) => Object.assign(this.headers, said));
-    this.stream.on("trailers", (said) => Object.assign(this.headers, said));
+    this.stream.on("response", (output) => Object.assign(this.headers, output));
+    this.stream.on("trailers", (output) => Object.assign(this.headers, output));
     this.stream.on("data", (data: Buffer) => {
       this.bytes += data.length;
     });

@@ -153,8 +153,8 @@ describe("the credentials of a cluster", () => {
         /n0\.pem is not for another.*\n.*node-ca\.pem is not for another/,
       ],
     ];
-    for (const [more, told] of cases)
-      expect(faultOf({ clients: [{ name: "new", role: "read" }], ...more })).to.match(told);
+    for (const [more, reported] of cases)
+      expect(faultOf({ clients: [{ name: "new", role: "read" }], ...more })).to.match(reported);
     expect(snapshot()).to.deep.equal(before);
     expect(make({ hosts: [] }).some(({ made }) => made)).to.equal(false);
     make({ clients: [{ name: "alice", role: "read" }], renew: true });

@@ -8,8 +8,8 @@ import { Turns } from "#prod/base/turn";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { peersOnly } from "#prod/service/peers-only";
 import { WireTcp } from "#prod/wire/wire-tcp";
-import { OwnLog, serverOn } from "../../core/metadata/support/own-log.ts";
-import { OwnCluster, validCalls } from "../broker/support/own-cluster.ts";
+import { InProcessLog, serverOn } from "../../core/metadata/support/own-log.ts";
+import { InProcessCluster, validCalls } from "../broker/support/in-process-cluster.ts";
 import type { Holder } from "../support/authority.ts";
 import { Authority } from "../support/authority.ts";
 
@@ -33,9 +33,9 @@ const administration = [
 const registration = ["registerBroker", "unregisterBroker"];
 
 describe("the roles of certificates", () => {
-  let cluster: OwnCluster;
+  let cluster: InProcessCluster;
   const start = async (clientAuth: boolean): Promise<void> => {
-    cluster = await new OwnCluster(tlsOf(node, clientAuth)).start();
+    cluster = await new InProcessCluster(tlsOf(node, clientAuth)).start();
   };
   afterEach(() => cluster.stop());
 
@@ -99,7 +99,7 @@ describe("the roles of certificates", () => {
   it("decide what a client may request from a metadata server", async () => {
     await start(true);
     const { clock } = cluster.broker;
-    const { server } = serverOn(new OwnLog(clock), clock, { tick: 3_600_000_000 });
+    const { server } = serverOn(new InProcessLog(clock), clock, { tick: 3_600_000_000 });
     const address = await cluster.listen(zookeeperProtocol, (connection) => server.accept(connection));
     const hello = new ByteWriter();
     connectRequest.put(hello, {

@@ -88,8 +88,9 @@ describe("TLS files", () => {
     const company = new Authority("company");
     const department = new Authority("department", {}, company);
     const own = files("department", department.node("n1"));
-    const told = /^tlsCa is given .*CN=department is itself signed by .*CN=company, which is missing; add/;
-    expect(problems({ ...own, tlsCa: department.certificate })).to.match(told);
+    const reported =
+      /^tlsCa is given .*CN=department is itself signed by .*CN=company, which is missing; add/;
+    expect(problems({ ...own, tlsCa: department.certificate })).to.match(reported);
     expect(problems({ ...own, tlsCa: department.certificate + company.certificate })).to.equal("");
   });
 
@@ -110,7 +111,7 @@ describe("TLS files", () => {
     expect(load({ ...given, tlsCert: chain }).tls?.clientAuth).to.equal(true);
     const long = problems({ ...given, tlsKey: key.repeat(10_000) });
     const other = problems({ ...given, tlsKey: authority.node("n1").key });
-    for (const told of [long, other]) expect(told).to.match(/^tlsKey is given \(flag --tls-key\)/);
+    for (const reported of [long, other]) expect(reported).to.match(/^tlsKey is given \(flag --tls-key\)/);
   });
 
   it("the earliest expiry in the certificate's chain is reported", () => {
@@ -213,7 +214,7 @@ describe("TLS files", () => {
         /tlsClientAuth is "maybe" \(flag --tls-client-auth\); allowed: true or false/,
       ],
     ];
-    for (const [name, flags, told] of cases) expect(problems(flags), name).to.match(told);
+    for (const [name, flags, reported] of cases) expect(problems(flags), name).to.match(reported);
   });
 
   it("a chain must lead to the CA", () => {

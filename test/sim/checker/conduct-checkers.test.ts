@@ -20,7 +20,7 @@ function led(): Trace {
 }
 
 describe("lawful-campaign", () => {
-  const told = (): Trace =>
+  const reported = (): Trace =>
     new Trace(3, true)
       .campaign(0, 1)
       .elect(0, 1, [0, 1])
@@ -28,7 +28,7 @@ describe("lawful-campaign", () => {
       .replicate([0, 1, 2], 1, first);
 
   it("passes a campaign after a pre-vote, one ordered by a transfer, and one long after the last heartbeat", () => {
-    const trace = told()
+    const trace = reported()
       .match(1, 1, 0)
       .transfer(0, 1, 1, "sent")
       .role(1, 2, "candidate", "transfer")
@@ -40,26 +40,30 @@ describe("lawful-campaign", () => {
   });
 
   it("fails on a term in which no node campaigned, even when it is recovered from disk", () => {
-    expect(told().role(2, 2, "follower").verdict).to.equal("lawful-campaign");
-    expect(told().recovered(2, emptyLogEnd, { term: 2, votedFor: "" }).verdict).to.equal("lawful-campaign");
+    expect(reported().role(2, 2, "follower").verdict).to.equal("lawful-campaign");
+    expect(reported().recovered(2, emptyLogEnd, { term: 2, votedFor: "" }).verdict).to.equal(
+      "lawful-campaign",
+    );
   });
 
   it("allows for a campaign or transfer by a duplicate process, which emits no trace events", () => {
-    const doubled = (): Trace => told().fault(2, "second-process");
+    const doubled = (): Trace => reported().fault(2, "second-process");
     expect(doubled().role(2, 2, "follower").verdict).to.equal("none");
     expect(doubled().role(1, 3, "candidate", "transfer").verdict).to.equal("none");
     expect(doubled().role(1, 2, "candidate").verdict).to.equal("lawful-campaign");
   });
 
   it("fails on a campaign without a pre-vote, and on one ordered by a transfer of another term", () => {
-    expect(told().role(1, 2, "candidate").violation?.message).to.contain("without a pre-vote");
-    const trace = told().transfer(0, 1, 1, "sent").campaign(2, 2).role(1, 2, "follower");
+    expect(reported().role(1, 2, "candidate").violation?.message).to.contain("without a pre-vote");
+    const trace = reported().transfer(0, 1, 1, "sent").campaign(2, 2).role(1, 2, "follower");
     expect(trace.role(1, 3, "candidate", "transfer").violation?.message).to.contain("never sent");
   });
 
   it("fails on an election timeout just after the leader was heard from, unless a hint reported it dead", () => {
-    expect(told().match(1, 1, 0).role(1, 1, "pre-candidate", "timeout").verdict).to.equal("lawful-campaign");
-    expect(told().match(1, 1, 0).role(1, 1, "pre-candidate", "hint").verdict).to.equal("none");
+    expect(reported().match(1, 1, 0).role(1, 1, "pre-candidate", "timeout").verdict).to.equal(
+      "lawful-campaign",
+    );
+    expect(reported().match(1, 1, 0).role(1, 1, "pre-candidate", "hint").verdict).to.equal("none");
   });
 });
 
@@ -269,12 +273,12 @@ describe("session-order", () => {
     const log = entries(lastOf(first), ...many, open(1, 2), open(0, 0, 0, 2), open(0, 0, 0, 0));
     const opened = many.length + 3;
     const trace = (evictedLast: number): Trace => {
-      const told = applied(log);
-      for (let id = 1; id < opened; id++) told.session(0, id, "opened");
-      for (let id = 1; id < opened - 2; id++) told.session(0, id, "evicted");
-      told.session(0, opened, "opened").session(0, opened - 2, "evicted");
-      for (let id = opened - 1; id <= evictedLast; id++) told.session(0, id, "evicted");
-      return told.apply(0, log);
+      const reported = applied(log);
+      for (let id = 1; id < opened; id++) reported.session(0, id, "opened");
+      for (let id = 1; id < opened - 2; id++) reported.session(0, id, "evicted");
+      reported.session(0, opened, "opened").session(0, opened - 2, "evicted");
+      for (let id = opened - 1; id <= evictedLast; id++) reported.session(0, id, "evicted");
+      return reported.apply(0, log);
     };
     expect(trace(opened - 1).violation).to.equal(undefined);
     expect(trace(opened - 2).verdict).to.equal("session-order");

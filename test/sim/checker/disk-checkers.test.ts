@@ -56,17 +56,17 @@ describe("honest-sync", () => {
   });
 
   it("checks a corrupted disk again once the node is a member and no corruption remains", () => {
-    const mended =
+    const repaired =
       (whole: boolean) =>
       (trace: Trace): void => {
         trace.emit({ kind: "fault", node: nodeOf(1), fault: "damage", detail: "g0 0..0 sector" });
         trace.disksWhole = whole;
         trace.standing(1, "damaged").damage(1, 0, 0, "mended").standing(1, "member");
       };
-    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, mended(false)).verdict).to.equal(
+    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, repaired(false)).verdict).to.equal(
       "none",
     );
-    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, mended(true)).verdict).to.equal(
+    expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, repaired(true)).verdict).to.equal(
       "honest-sync",
     );
   });

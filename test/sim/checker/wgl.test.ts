@@ -68,8 +68,8 @@ describe("the search for a linearization", () => {
     const wrong = calls.findLastIndex(({ call }) => call.op === "get" && call.got !== null);
     const { call, ...when } = calls[wrong] as TimedCall<KeyValueCall>;
     const lie: KeyValueCall = { key: call.key, op: "get", got: "never written" };
-    const told = calls.with(wrong, { ...when, call: lie });
-    expect(linearizable(keyValueModel, told)).to.deep.equal({ holds: false, part: call.key });
+    const reported = calls.with(wrong, { ...when, call: lie });
+    expect(linearizable(keyValueModel, reported)).to.deep.equal({ holds: false, part: call.key });
   });
 
   it("agrees with trying all orders when some calls never return", () => {

@@ -12,14 +12,14 @@ import { corruptAfterShutdown } from "#sim/nemesis/corrupt-after-shutdown";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
-import { calm, second, underWay } from "../support/calm.ts";
+import { calm, second, inFlight } from "../support/calm.ts";
 
 const n0 = nodeId("n0");
 const n1 = nodeId("n1");
 
 describe("injected corruption of a log on disk", () => {
   it("maps a node's log from its bytes: contiguous frames, all but the last proven synced", () => {
-    const run = underWay(1);
+    const run = inFlight(1);
     const group = run.groupNames[0];
     if (group === undefined) throw new Error("a run has a group");
     const read = (): LogMap => required(LogMap.of(run.cluster.diskOf(n0).tree, group), "the node has a log");
@@ -41,7 +41,7 @@ describe("injected corruption of a log on disk", () => {
 
   for (const kind of corruptionKinds) {
     it(`of kind ${kind} stays within the budget, and is repaired unless the data is not needed @slow`, () => {
-      const run = underWay(2);
+      const run = inFlight(2);
       const decay = required(run.cluster.decayOf(n0), "n0 votes");
       const harms = (node: typeof n0, count: number): number => {
         let done = 0;
@@ -68,7 +68,7 @@ describe("injected corruption of a log on disk", () => {
   }
 
   it("of the last batch of a cleanly closed log is repaired, because its sync marker covers it", () => {
-    const run = underWay(3);
+    const run = inFlight(3);
     const { cluster } = run;
     let stopped = false;
     cluster.shutDown(n1, () => {
@@ -84,7 +84,7 @@ describe("injected corruption of a log on disk", () => {
   });
 
   it("that a truncation erased before a crash still counts as missing, although no corrupt byte remains", () => {
-    const run = underWay(2);
+    const run = inFlight(2);
     const { cluster } = run;
     expect(cluster.decayOf(n0)?.harm(n0, "header", 6)).to.equal(true);
     cluster.crash(n0, "kill");
@@ -93,14 +93,14 @@ describe("injected corruption of a log on disk", () => {
     if (file === undefined) throw new Error("something has rotted");
     for (const at of file.corruptPositions()) file.write(at - (at % 64), [new Uint8Array(64)], 1);
     file.onProcessExit();
-    file.syncBegun();
+    file.onSyncStarted();
     file.syncDone(0, true);
     expect(file.corruptPositions()).to.deep.equal([]);
     expect(cluster.isWhole(n0)).to.equal(false);
   });
 
   it("spares copies that are waiting for their header, where it would be undetectable", () => {
-    const run = underWay(2);
+    const run = inFlight(2);
     const { cluster } = run;
     expect(cluster.decayOf(n0)?.harm(n0, "header", 6)).to.equal(true);
     cluster.crash(n0, "kill");
@@ -134,11 +134,12 @@ describe("injected corruption of a log on disk", () => {
 
   for (const knob of ["disk.staleRead", "disk.misdirectedRead"] as const) {
     it(`of a read (${knob}) affects only that read, stays within the budget, and is traced`, () => {
-      const told: string[] = [];
+      const reported: string[] = [];
       const run = new SimRun(calm, 4, {
         overrides: { "disk.staleRead": "0.0000001" },
         listener: ({ event }) => {
-          if (event.kind === "fault" && event.fault === "damage") told.push(`${event.node} ${event.detail}`);
+          if (event.kind === "fault" && event.fault === "damage")
+            reported.push(`${event.node} ${event.detail}`);
         },
       });
       while (run.now < 4 * second) run.advance(500);
@@ -157,14 +158,14 @@ describe("injected corruption of a log on disk", () => {
       expect(readBack(n1), "one of three is all that may be harmed at a time").to.equal(true);
       run.world.settings[knob] = 0;
       expect(readBack(n0), "the next one is right").to.equal(true);
-      expect(told.length).to.be.within(1, 4);
+      expect(reported.length).to.be.within(1, 4);
       const what = knob === "disk.staleRead" ? "stale read" : "misdirected read";
-      for (const line of told) expect(line).to.match(new RegExp(`^n0 g0 \\d+\\.\\.\\d+ ${what}$`));
+      for (const line of reported) expect(line).to.match(new RegExp(`^n0 g0 \\d+\\.\\.\\d+ ${what}$`));
     });
   }
 
   it("by a misdirected write never restores a header that a truncation replaced, which would look valid", () => {
-    const run = underWay(4);
+    const run = inFlight(4);
     const decay = required(run.cluster.decayOf(n0), "n0 votes");
     const disk = run.cluster.diskOf(n0);
     const map = LogMap.of(disk.tree, groupId("g0"));
@@ -189,10 +190,10 @@ describe("injected corruption of a log on disk", () => {
   });
 
   it("that is temporary affects every read until it ends, and leaves the disk's contents unchanged", () => {
-    const told: string[] = [];
+    const reported: string[] = [];
     const run = new SimRun(calm, 4, {
       listener: ({ event }) => {
-        if (event.kind === "fault" && event.fault === "damage") told.push(event.detail);
+        if (event.kind === "fault" && event.fault === "damage") reported.push(event.detail);
       },
     });
     while (run.now < 4 * second) run.advance(500);
@@ -210,8 +211,8 @@ describe("injected corruption of a log on disk", () => {
     expect(decay.hide(n0, "header", 5, 2 * second)).to.equal(true);
     expect(decay.hide(n1, "header", 5, 2 * second), "one of three is all that may be harmed").to.equal(false);
     expect([misread(), misread()]).to.deep.equal([1, 1]);
-    for (const line of told) expect(line).to.match(/misdirected read$/);
-    expect(told).to.have.length(2);
+    for (const line of reported) expect(line).to.match(/misdirected read$/);
+    expect(reported).to.have.length(2);
     while (run.now < 6.1 * second) run.advance(500);
     expect(misread()).to.equal(0);
     expect(decay.hide(n0, "body", 7, 2 * second)).to.equal(true);

@@ -1,11 +1,11 @@
 import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import { DiskOracle } from "#sim/log/disk-oracle";
-import { underWay } from "../support/calm.ts";
+import { inFlight } from "../support/calm.ts";
 
 describe("the disk oracle", () => {
   it("reads each record's term from the disk's bytes, and whether it is waiting for a sync", () => {
-    const run = underWay(1);
+    const run = inFlight(1);
     const [group] = run.groupNames;
     if (group === undefined) throw new Error("a run has a group");
     const truth = new DiskOracle(run.cluster);

@@ -127,8 +127,8 @@ describe("rare situations", () => {
     expect(seen(damaged().truncate(1, 3).damage(1, 2, 2, "mended").standing(1, "member"))).to.deep.equal([
       "damage-mended",
     ]);
-    const mended = damaged().damage(1, 2, 2, "mended").standing(1, "member").truncate(1, 3);
-    expect(seen(mended), "it is a member again").to.deep.equal(["damage-mended"]);
+    const repaired = damaged().damage(1, 2, 2, "mended").standing(1, "member").truncate(1, 3);
+    expect(seen(repaired), "it is a member again").to.deep.equal(["damage-mended"]);
     expect(seen(damaged().truncate(1, 3)), "it is damaged still").to.deep.equal([]);
     const started = new Watched().recovered(1, lastOf(first), { term: 1, votedFor: "" }, "damaged");
     expect(seen(started.truncate(1, 0).standing(1, "member"))).to.deep.equal(["damage-cut"]);

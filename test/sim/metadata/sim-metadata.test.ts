@@ -24,15 +24,15 @@ describe("the simulated ensemble", () => {
         const process = world.process("c0");
         world.begin(process);
         const client = new SimMetadata(ensemble, process, world.clock(process));
-        const told: string[] = [];
+        const reported: string[] = [];
         client.create("/n", nothing, "persistent", () => undefined);
         for (let n = 0; n < 20; n++)
           client.create("/n/s-", nothing, "persistent-sequential", (error, path) =>
-            told.push(error === undefined ? path : (error as MetadataFault).code),
+            reported.push(error === undefined ? path : (error as MetadataFault).code),
           );
         world.scheduler.run(20 * second);
-        expect(told).to.have.length(20);
-        const made = told.filter((one) => one.startsWith("/"));
+        expect(reported).to.have.length(20);
+        const made = reported.filter((one) => one.startsWith("/"));
         const there = [...ensemble.tree.childrenOf("/n")].map((name) => `/n/${name}`);
         expect(there).to.include.members(made);
         expect(there.length).to.be.at.most(20);

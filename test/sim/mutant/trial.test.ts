@@ -85,15 +85,15 @@ describe("a mutant's trial", () => {
         fc.integer({ min: 1, max: 8 }),
         (detections, picks, workers) => {
           const trial = new Trial(["a", "b"], undefined, 10);
-          const underWay: number[] = [];
+          const inFlight: number[] = [];
           for (const pick of picks) {
-            while (underWay.length < workers) {
+            while (inFlight.length < workers) {
               const taken = trial.take();
               if (taken === undefined) break;
-              underWay.push(taken.number);
+              inFlight.push(taken.number);
             }
-            if (underWay.length === 0) break;
-            const [number] = underWay.splice(pick % underWay.length, 1);
+            if (inFlight.length === 0) break;
+            const [number] = inFlight.splice(pick % inFlight.length, 1);
             trial.record(number as number, detections.includes(number as number) ? detected : unnoticed);
           }
           expect(trial.decided).to.equal(true);

@@ -21,7 +21,7 @@ const calm: Scenario = {
   faults: {},
 };
 
-function rehearse(
+function simulate(
   disturbances: NemesisPlan,
   overrides: Readonly<Record<string, string>> = {},
   nodes = 3,
@@ -43,18 +43,18 @@ describe("a nemesis plan", () => {
   });
 
   it("is printed as the mean interval of each fault", () => {
-    const { settings } = rehearse({ crashNode: { min: 1 * second, max: 3 * second } });
+    const { settings } = simulate({ crashNode: { min: 1 * second, max: 3 * second } });
     expect(settings["nemesis.crashNode"]).to.equal(2 * second);
     expect(settings["nemesis.pause"]).to.equal(0);
   });
 
   it("obeys overrides that disable a fault, make it more frequent, or add one @slow", () => {
     const plan: NemesisPlan = { crashNode: { min: 3 * second, max: 5 * second } };
-    const often = crashes(rehearse(plan, { "nemesis.crashNode": "1s" }));
-    expect(crashes(rehearse(plan))).to.be.within(6, 13);
+    const often = crashes(simulate(plan, { "nemesis.crashNode": "1s" }));
+    expect(crashes(simulate(plan))).to.be.within(6, 13);
     expect(often).to.be.within(24, 50);
-    expect(rehearse(plan, { "nemesis.crashNode": "0" }).faults).to.deep.equal({});
-    expect(rehearse({}, { "nemesis.partition": "2s" }).faults["cut"]).to.be.greaterThan(10);
+    expect(simulate(plan, { "nemesis.crashNode": "0" }).faults).to.deep.equal({});
+    expect(simulate({}, { "nemesis.partition": "2s" }).faults["cut"]).to.be.greaterThan(10);
   });
 
   it("skips a fault that does not apply to the group, and counts the injections of the others", () => {
@@ -63,7 +63,7 @@ describe("a nemesis plan", () => {
       crashNode: { min: 1 * second, max: 3 * second },
     };
     const struck = (nodes: 1 | 3): readonly string[] =>
-      Object.keys(rehearse(plan, {}, nodes).disturbances).sort();
+      Object.keys(simulate(plan, {}, nodes).disturbances).sort();
     expect(struck(3)).to.deep.equal(["crashNode", "partition"]);
     expect(struck(1)).to.deep.equal(["crashNode"]);
   });
@@ -74,7 +74,7 @@ describe("a nemesis plan", () => {
       cutTail: { min: 1 * second, max: 2 * second },
       rot: { min: 1 * second, max: 2 * second },
     };
-    expect(rehearse(plan).disturbances).to.deep.equal({});
+    expect(simulate(plan).disturbances).to.deep.equal({});
   });
 
   it("leaves transfers and client churn to the workload, whose rate is a setting too @slow", () => {

@@ -16,7 +16,7 @@ export const calm: Scenario = {
 };
 
 /** A run of core's nodes in the middle of its load. */
-export function underWay(seed: number): SimRun {
+export function inFlight(seed: number): SimRun {
   const run = new SimRun(calm, seed);
   while (run.now < 4 * second) run.advance(500);
   return run;

@@ -283,9 +283,9 @@ describe("simulated disk", () => {
   it("fails the kind of operation that a knob names, or the next one on demand, and traces it on delivery", () => {
     const bench = new Bench(1);
     const file = bench.create("a");
-    const told: string[] = [];
+    const reported: string[] = [];
     bench.world.trace.listen(({ event }) => {
-      if (event.kind === "fault" && event.fault === "io-failed") told.push(event.detail);
+      if (event.kind === "fault" && event.fault === "io-failed") reported.push(event.detail);
     });
     const write = (): void => bench.call<void>((done) => file.write(0, [filled(1, 1)], done));
     const sync = (): void => bench.call<void>((done) => file.sync(done));
@@ -302,7 +302,7 @@ describe("simulated disk", () => {
     expect(write).to.not.throw();
     expect(sync).to.throw().with.property("code", "io");
     expect(sync).to.not.throw();
-    expect(told).to.deep.equal(["read a", "write a", "sync a", "sync a"]);
+    expect(reported).to.deep.equal(["read a", "write a", "sync a", "sync a"]);
   });
 
   it("treats a failure to reopen a file as a read error, since nothing is written", () => {

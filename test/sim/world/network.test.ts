@@ -276,16 +276,16 @@ describe("simulated network", () => {
 
   it("limits the bytes and frames in flight", () => {
     const wire = new Wire({ "network.bufferBytes": 1_000, "network.bufferFrames": 5 });
-    const told: string[] = [];
+    const reported: string[] = [];
     wire.world.network.queueFull = (host, service) => {
-      told.push(`${host.id} ${service}`);
+      reported.push(`${host.id} ${service}`);
     };
     const { near } = wire.connected("peer-bulk");
     expect(near.connection.send(new Uint8Array(2_000)), "a frame above the bound passes alone").to.equal(
       true,
     );
     expect([1, 2].map((bytes) => near.connection.send(new Uint8Array(bytes)))).to.deep.equal([false, false]);
-    expect(told, "once until it has drained").to.deep.equal(["n1 peer-bulk"]);
+    expect(reported, "once until it has drained").to.deep.equal(["n1 peer-bulk"]);
     wire.run(100_000);
     expect([1, 2, 3, 4, 5, 6].map(() => near.connection.send(new Uint8Array(10)))).to.deep.equal([
       true,

@@ -72,7 +72,7 @@ function frameOf(number: number, bytes = 4): Uint8Array {
 }
 
 /** Interleaves faults and requests. @returns what the client saw. */
-function rehearse(seed: number, actions: readonly string[]) {
+function simulate(seed: number, actions: readonly string[]) {
   const faults = { "network.slow": 0.3, "network.stall": 0.1, "network.stallMax": 20_000 };
   const echo = new EchoWorld({ ...faults, "network.reset": 0.002, "network.bufferBytes": 20_000 }, seed);
   const { connection, answers, closes } = echo.dial();
@@ -111,7 +111,7 @@ describe("simulated foreign protocols", () => {
     let broken = 0;
     fc.assert(
       fc.property(fc.nat(), actions, (seed, list) => {
-        const { answers, closes, sent, held } = rehearse(seed, list);
+        const { answers, closes, sent, held } = simulate(seed, list);
         expect(answers).to.deep.equal(Array.from({ length: answers.length }, (_, i) => i));
         expect(closes.length).to.equal(1);
         if (closes[0] === "closed") expect(answers.length).to.equal(sent);
@@ -127,16 +127,16 @@ describe("simulated foreign protocols", () => {
 
   it("repeat a run from its seed, event by event", () => {
     const [list] = fc.sample(fc.array(fc.constantFrom("send", "pass"), { minLength: 60 }), 1) as [string[]];
-    expect(rehearse(7, list)).to.deep.equal(rehearse(7, list));
-    expect(rehearse(8, list).hash).to.not.equal(rehearse(7, list).hash);
+    expect(simulate(7, list)).to.deep.equal(simulate(7, list));
+    expect(simulate(8, list).hash).to.not.equal(simulate(7, list).hash);
   });
 
   it("notify the client of a killed server immediately, and of a power loss only by a timeout", () => {
     const killed = new EchoWorld();
-    const told = killed.dial();
+    const reported = killed.dial();
     killed.die("kill");
     killed.run(second);
-    expect(told.closes).to.deep.equal(["reset"]);
+    expect(reported.closes).to.deep.equal(["reset"]);
     const dark = new EchoWorld();
     const silent = dark.dial();
     dark.die("power");

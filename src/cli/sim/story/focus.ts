@@ -95,9 +95,9 @@ type FaultEvent = Extract<TraceEvent, { readonly kind: "fault" }>;
 type NodeEvent = Exclude<TraceEvent, FaultEvent>;
 
 /** A crash between two votes is relevant, but one long before them is not. */
-function faultMatters({ node, fault }: FaultEvent, { subject, nodes }: Focus, begun: boolean): boolean {
+function faultMatters({ node, fault }: FaultEvent, { subject, nodes }: Focus, hasStarted: boolean): boolean {
   if (subject === "service") return true;
-  return begun && nodes.includes(node) && fault !== "clock-jump";
+  return hasStarted && nodes.includes(node) && fault !== "clock-jump";
 }
 
 function matters(event: NodeEvent, focus: Focus, reached: Map<string, number>): boolean {

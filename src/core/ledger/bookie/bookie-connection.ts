@@ -20,8 +20,10 @@ import { ReadQueue } from "./read-queue.ts";
  */
 const overheadBytesMax: number = 16 * kibibyte;
 
-function refusalFrame(asked: V2Request, status: Status): Uint8Array {
-  return asked.type === "batch" ? asked.encode(status, []) : asked.encode(refusal(asked.request, status));
+function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
+  return v2Request.type === "batch"
+    ? v2Request.encode(status, [])
+    : v2Request.encode(refusal(v2Request.request, status));
 }
 
 /**
@@ -50,17 +52,17 @@ export class BookieConnection implements AcceptedEvents {
   }
 
   frame(frame: Uint8Array): void {
-    let asked: V2Request;
+    let v2Request: V2Request;
     try {
-      asked = this.read(frame);
+      v2Request = this.read(frame);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       // Close the connection, as BookKeeper does: a malformed frame has no transaction id to respond to.
       this.noteRefusal("frame", "EBADREQ", error.message);
       return this.end();
     }
-    const status = this.refusalOf(asked, frame.length);
-    if (status !== undefined) return this.send(refusalFrame(asked, status));
+    const status = this.refusalOf(v2Request, frame.length);
+    if (status !== undefined) return this.send(refusalFrame(v2Request, status));
     this.outstanding += 1;
     let isAnswered = false;
     const answer = (response: Uint8Array): void => {
@@ -69,7 +71,7 @@ export class BookieConnection implements AcceptedEvents {
       this.answer(response);
     };
     // EIO leaves open whether the request took effect.
-    const fail = (): void => answer(refusalFrame(asked, "EIO"));
+    const fail = (): void => answer(refusalFrame(v2Request, "EIO"));
     const respond = (encode: () => Uint8Array): void => {
       // Most responses are encoded in a later turn, outside the guard of the stream.
       contain(this.connection, () => answer(encode()), fail);
@@ -85,24 +87,32 @@ export class BookieConnection implements AcceptedEvents {
           },
         ),
       );
-    contain(this.connection, () => this.serve(asked, respond, schedule), fail);
+    contain(this.connection, () => this.serve(v2Request, respond, schedule), fail);
   }
 
-  private serve(asked: V2Request, respond: (encode: () => Uint8Array) => void, schedule: ScheduleRead): void {
+  private serve(
+    v2Request: V2Request,
+    respond: (encode: () => Uint8Array) => void,
+    schedule: ScheduleRead,
+  ): void {
     const { bookie } = this;
-    if (asked.type === "single")
-      return bookie.handle(asked.request, (response) => respond(() => asked.encode(response)), schedule);
+    if (v2Request.type === "single")
+      return bookie.handle(
+        v2Request.request,
+        (response) => respond(() => v2Request.encode(response)),
+        schedule,
+      );
     // A batch counts as one read until it is complete, because it holds its entries until then.
     schedule((finished) =>
-      readBatch(bookie.handle.bind(bookie), asked.batch, (status, entries) => {
-        respond(() => asked.encode(status, entries));
+      readBatch(bookie.handle.bind(bookie), v2Request.batch, (status, entries) => {
+        respond(() => v2Request.encode(status, entries));
         finished();
       }),
     );
   }
 
-  private refusalOf(asked: V2Request, frameBytes: number): Status | undefined {
-    const request = asked.type === "batch" ? asked.batch.first : asked.request;
+  private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
+    const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
     if (this.outstanding >= this.limits.connectionRequestsMax) {
       this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
       return "ETOOMANYREQUESTS";
@@ -133,9 +143,9 @@ export class BookieConnection implements AcceptedEvents {
         if (!(error instanceof LogError)) throw error;
       }
     }
-    const asked = decodeV2Request(frame);
+    const v2Request = decodeV2Request(frame);
     this.isV2 = true;
-    return asked;
+    return v2Request;
   }
 
   private answer(frame: Uint8Array): void {

@@ -74,7 +74,7 @@ export class RecoveryReads {
     const flag = "FENCE_LEDGER" as const;
     const request = { type: "read" as const, ledgerId, entryId, masterKey, flag, priority: highPriority };
     let left = bookies.length;
-    let refusals = 0;
+    let notFoundCount = 0;
     const end = (outcome: FoundEntry | LedgerFault | undefined): void => {
       left = 0;
       this.outcomes.set(entryId, outcome);
@@ -85,8 +85,8 @@ export class RecoveryReads {
       left -= 1;
       const found = this.foundIn(response, entryId);
       if (found !== undefined) return end(found);
-      if (response?.status === "ENOENTRY" || response?.status === "ENOLEDGER") refusals += 1;
-      if (refusals >= denialsToProveAbsence(this.metadata)) return end(undefined);
+      if (response?.status === "ENOENTRY" || response?.status === "ENOLEDGER") notFoundCount += 1;
+      if (notFoundCount >= denialsToProveAbsence(this.metadata)) return end(undefined);
       const text = `too few bookies responded to determine whether ledger ${ledgerId} has entry ${entryId}`;
       if (left === 0) end(new LedgerFault("bookies-unavailable", text));
     };

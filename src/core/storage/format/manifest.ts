@@ -33,7 +33,7 @@ export interface SegmentManifest {
 export function recoveryStart(files: LogFiles, manifest: SegmentManifest | undefined): LogStart {
   const last = manifest?.segments.at(-1);
   if (last === undefined) return files.start;
-  return { place: { segment: last.number, offset: segmentHeaderBytes }, end: last.begin };
+  return { filePosition: { segment: last.number, offset: segmentHeaderBytes }, end: last.begin };
 }
 
 /**
@@ -42,16 +42,17 @@ export function recoveryStart(files: LogFiles, manifest: SegmentManifest | undef
  * @returns undefined if there is nothing to skip, or the log has corruption.
  */
 export function manifestOf(
-  { files, index, corruptRanges, place }: LogWriter,
+  { files, index, corruptRanges, filePosition }: LogWriter,
   applied: LogEnd,
   terms: readonly TermRun[],
 ): SegmentManifest | undefined {
   if (corruptRanges.all.length > 0) return undefined;
   // The active segment has a header only once its first batch is written.
-  const last = place.offset > segmentHeaderBytes ? place.segment : place.segment - 1;
+  const last = filePosition.offset > segmentHeaderBytes ? filePosition.segment : filePosition.segment - 1;
   const segments: ManifestSegment[] = [];
-  for (let number = files.start.place.segment; number <= last; number++) {
-    const begin = number === files.start.place.segment ? files.start.end : files.segmentStarts.get(number);
+  for (let number = files.start.filePosition.segment; number <= last; number++) {
+    const begin =
+      number === files.start.filePosition.segment ? files.start.end : files.segmentStarts.get(number);
     if (begin === undefined) return undefined;
     if (begin.index > applied.index) break;
     segments.push({ number, bytes: files.get(number).size, begin });
@@ -72,12 +73,12 @@ export function manifestOf(
 export function* matchesManifest(
   files: LogFiles,
   { segments }: SegmentManifest,
-  { cut, mending }: MetaRecord,
+  { lastTruncation, repairWrite }: MetaRecord,
 ): Task<boolean> {
-  const first = files.start.place.segment;
+  const first = files.start.filePosition.segment;
   // A repair may have moved records.
-  if (mending !== undefined || (segments[0]?.number ?? first + 1) > first) return false;
-  const scanner = new Scanner(files, cut, segmentHeaderBytes, files.lastNumber);
+  if (repairWrite !== undefined || (segments[0]?.number ?? first + 1) > first) return false;
+  const scanner = new Scanner(files, lastTruncation, segmentHeaderBytes, files.lastNumber);
   for (const { number, bytes, begin } of segments) {
     if (number < first) continue;
     const header = yield* scanner.segmentHeader(number);

@@ -24,10 +24,10 @@ export interface Meta {
   readonly divergedAt?: number;
 }
 
-/** The last truncation of the log. At or after `place`, only batches of `generation` or later are valid. */
+/** The last truncation of the log. At or after `filePosition`, only batches of `generation` or later are valid. */
 export interface Truncation {
   /** May lie inside a batch, after a record that is kept. */
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   readonly generation: number;
   /** The log end at the truncation point. Everything before it was synced at that time. */
   readonly previous: LogEnd;
@@ -39,16 +39,16 @@ export interface Truncation {
  * as much.
  */
 export function latestSyncMarker({
-  cut,
+  lastTruncation,
   mark,
   committed,
-}: Pick<MetaRecord, "cut" | "mark" | "committed">): SyncMarker | undefined {
-  const known = Math.max(mark?.previous.index ?? -1, cut.previous.index);
+}: Pick<MetaRecord, "lastTruncation" | "mark" | "committed">): SyncMarker | undefined {
+  const known = Math.max(mark?.previous.index ?? -1, lastTruncation.previous.index);
   return committed !== undefined && committed.previous.index > known ? committed : mark;
 }
 
 export const noTruncation: Truncation = {
-  place: { segment: 0, offset: 0 },
+  filePosition: { segment: 0, offset: 0 },
   generation: 0,
   previous: emptyLogEnd,
 };
@@ -71,13 +71,13 @@ export interface MetaRecord {
   /** Of two valid slots, the newer has the higher sequence. */
   readonly sequence: number;
   readonly meta: Meta;
-  readonly cut: Truncation;
+  readonly lastTruncation: Truncation;
   /** Written when the log is idle or a segment is full. A truncation proves as much, and clears it. */
   readonly mark?: SyncMarker;
   /** The log was also committed up to here, so no truncation goes below it. */
   readonly committed?: SyncMarker;
   /** The last repair write, recorded beforehand. Its data may be only in the page cache. */
-  readonly mending?: RepairWrite;
+  readonly repairWrite?: RepairWrite;
   /** After a trim, the start of the first remaining segment and the log end before it. */
   readonly start?: SyncMarker;
 }
@@ -91,7 +91,7 @@ const textBytesMax = 64;
 
 /** A slot: magic, CRC32C of the rest, version, record. It is written in a single write. */
 export function encodeSlot(record: MetaRecord, directory: number, slot: number): Uint8Array {
-  const { meta, cut, mark, committed, mending, start } = record;
+  const { meta, lastTruncation, mark, committed, repairWrite, start } = record;
   assert(meta.peers.length <= peersMax, "peers fit their slot");
   const w = new ByteWriter(slotBytes);
   // A version that does not know about `start` would consider the earlier segments lost.
@@ -99,15 +99,15 @@ export function encodeSlot(record: MetaRecord, directory: number, slot: number):
     .u32(0)
     .u16(start === undefined ? formatVersion : trimmedFormatVersion);
   w.u64(record.sequence).u64(meta.term).ascii(meta.votedFor);
-  writeFilePosition(w, cut.place).u32(cut.generation);
-  writeEnd(w, cut.previous);
+  writeFilePosition(w, lastTruncation.filePosition).u32(lastTruncation.generation);
+  writeEnd(w, lastTruncation.previous);
   w.u16(meta.peers.length);
   for (const peer of meta.peers) w.ascii(peer.node).ascii(peer.incarnation);
   // The first records of version 1 had zeros here: no index.
   w.index(meta.divergedAt ?? -1);
   // Zeros mean no repair and no marker: records never start at a segment's first byte.
-  writeFilePosition(w, { segment: mending?.segment ?? 0, offset: mending?.from ?? 0 });
-  w.u64(mending === undefined ? 0 : mending.to - mending.from);
+  writeFilePosition(w, { segment: repairWrite?.segment ?? 0, offset: repairWrite?.from ?? 0 });
+  w.u64(repairWrite === undefined ? 0 : repairWrite.to - repairWrite.from);
   for (const end of [mark, committed, start]) writeEnd(w.u64(end?.position ?? 0), end?.previous ?? noEnd);
   assert(w.position <= slotBytes, "a slot holds its record");
   const bytes = new Uint8Array(slotBytes);
@@ -140,7 +140,7 @@ function readSlot(r: ByteReader): MetaRecord {
   const sequence = r.u64();
   const term = r.u64();
   const votedFor = r.ascii(textBytesMax);
-  const place = readFilePosition(r);
+  const filePosition = readFilePosition(r);
   const generation = r.u32();
   const previous = readEnd(r);
   const peers: { node: NodeId; incarnation: string }[] = [];
@@ -148,7 +148,7 @@ function readSlot(r: ByteReader): MetaRecord {
     peers.push({ node: nodeId(r.ascii(textBytesMax)), incarnation: r.ascii(textBytesMax) });
   }
   const divergedAt = r.index();
-  const mending = { ...readFilePosition(r), bytes: r.u64() };
+  const repairWrite = { ...readFilePosition(r), bytes: r.u64() };
   const mark = readSyncMarker(r);
   const committed = readSyncMarker(r);
   // Zeros in a record of version 1.
@@ -157,10 +157,10 @@ function readSlot(r: ByteReader): MetaRecord {
   return {
     sequence,
     meta: divergedAt < 0 ? meta : { ...meta, divergedAt },
-    cut: { place, generation, previous },
+    lastTruncation: { filePosition, generation, previous },
     ...(mark.position === 0 ? {} : { mark }),
     ...(committed.position === 0 ? {} : { committed }),
-    ...(mending.bytes === 0 ? {} : { mending: rangeOf(mending) }),
+    ...(repairWrite.bytes === 0 ? {} : { repairWrite: rangeOf(repairWrite) }),
     ...(start.position === 0 ? {} : { start }),
   };
 }
@@ -187,9 +187,10 @@ function writeFilePosition(w: ByteWriter, { segment, offset }: FilePosition): By
 }
 
 function readFilePosition(r: ByteReader): FilePosition {
-  const place = { segment: r.u32(), offset: r.u32() };
-  if (place.segment > segmentNumberMax) throw new RangeError(`no segment has the number ${place.segment}`);
-  return place;
+  const filePosition = { segment: r.u32(), offset: r.u32() };
+  if (filePosition.segment > segmentNumberMax)
+    throw new RangeError(`no segment has the number ${filePosition.segment}`);
+  return filePosition;
 }
 
 function rangeOf({ segment, offset, bytes }: FilePosition & { readonly bytes: number }): RepairWrite {

@@ -89,7 +89,7 @@ function* readDirectory(
   const unfinished = names.map(unfinishedNumber).filter((number) => number !== undefined);
   const { committed, meta: known, start } = meta.record;
   if (start !== undefined) {
-    files.start = { place: toFilePosition(start.position), end: start.previous };
+    files.start = { filePosition: toFilePosition(start.position), end: start.previous };
     yield* files.removeTrimmed();
   }
   const snapshots = new SnapshotFiles(disk, directory);
@@ -192,7 +192,7 @@ function corruptionError(message: string): LogError {
 
 /** Completes a directory creation that a crash interrupted. Nothing can have been acknowledged yet. */
 function* finishCreation(files: LogFiles, options: StoreOptions): Task<void> {
-  const scan = yield* scanLog(files, { cut: noTruncation }, options);
+  const scan = yield* scanLog(files, { lastTruncation: noTruncation }, options);
   if (scan.end.index >= 0 || scan.dirty.size > 0 || scan.corruptRanges.all.length > 0) {
     throw corruptionError(`${files.directory}/${metaName} is missing beside a log`);
   }

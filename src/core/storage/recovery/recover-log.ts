@@ -46,15 +46,15 @@ export function* recoverLog(
 ): Task<Recovery> {
   yield* rewriteLastRepair(files, meta, options.readBytesMax);
   const scan = yield* scanLog(files, meta.record, options, reading);
-  const { segment: active, offset } = scan.place;
+  const { segment: active, offset } = scan.filePosition;
   checkNoneMissing(files, active, unfinished);
   yield* restoreLengths(files, scan);
   // Only after the checks: these files are evidence, and a rejected directory must be rejected again on the
   // next start.
   yield* files.removeUnfinished();
   yield* restoreSizes(files, scan);
-  const { cut } = meta.record;
-  yield* rewriteUnproven(files, scan, cut, options.readBytesMax);
+  const { lastTruncation } = meta.record;
+  yield* rewriteUnproven(files, scan, lastTruncation, options.readBytesMax);
   const later = [...files.segments.values()].filter((segment) => segment.number > active);
   const spare = later.find((segment) => {
     const isFullSize = segment.number === active + 1 && segment.size === options.segmentBytes;
@@ -63,8 +63,8 @@ export function* recoverLog(
   const extra = later.filter((segment) => segment !== spare);
   if (scan.truncation !== undefined) yield* truncateLog(files, meta, scan.truncation, extra);
   else yield* files.remove(extra);
-  yield* rezeroTruncated(files, scan, cut);
-  yield* restoreSegmentHeaders(files, scan, meta.record.cut.generation);
+  yield* rezeroTruncated(files, scan, lastTruncation);
+  yield* restoreSegmentHeaders(files, scan, meta.record.lastTruncation.generation);
   if (spare !== undefined) files.segments.delete(spare.number);
   return { scan, spare, headerWritten: !scan.headerless.has(active) || offset > segmentHeaderBytes };
 }
@@ -79,7 +79,7 @@ export function* switchToSnapshot(
   { options, ...before }: Recovery & { readonly options: StoreOptions },
   end: LogEnd,
 ): Task<Recovery> {
-  yield* beginLog(files, meta, { place: before.scan.place, end });
+  yield* beginLog(files, meta, { filePosition: before.scan.filePosition, end });
   yield* files.removeTrimmed();
   return { ...before, scan: yield* scanLog(files, meta.record, options) };
 }
@@ -107,7 +107,7 @@ function* restoreSizes(files: LogFiles, scan: Scan): Task<void> {
   const need = (number: number, bytes: number): void => {
     needed.set(number, Math.max(bytes, needed.get(number) ?? 0));
   };
-  for (let number = files.start.place.segment; number < scan.place.segment; number++) {
+  for (let number = files.start.filePosition.segment; number < scan.filePosition.segment; number++) {
     if (!files.segments.has(number)) need(number, files.segmentBytes);
   }
   for (const range of scan.corruptRanges.all)

@@ -29,14 +29,14 @@ export function* rewriteUnproven(
   truncation: Truncation,
   chunkBytes: number,
 ): Task<void> {
-  const { segment: number } = scan.place;
+  const { segment: number } = scan.filePosition;
   const segment = files.get(number);
-  const stop = Math.min(scan.truncation?.place.offset ?? scan.place.offset, segment.size);
+  const stop = Math.min(scan.truncation?.filePosition.offset ?? scan.filePosition.offset, segment.size);
   const proven = toFilePosition(scan.proven);
   const from = proven.segment === number ? proven.offset : 0;
   yield* rewriteRange(segment, { from, to: stop }, chunkBytes);
   const { batchBeforeTruncation } = scan;
-  if (batchBeforeTruncation?.place.segment === number)
+  if (batchBeforeTruncation?.filePosition.segment === number)
     yield* rewriteClippedHeader(files, segment, truncation, batchBeforeTruncation);
   yield* wait<void>((done) => segment.file.sync(done));
 }
@@ -45,10 +45,14 @@ export function* rewriteUnproven(
  * Rewrites the zeros after the last truncation point, if it is in the active segment: truncated records may
  * still be on disk where reads return zeros. Their generation identifies them only until the next truncation.
  */
-export function* rezeroTruncated(files: LogFiles, { place }: Scan, truncation: Truncation): Task<void> {
-  if (truncation.generation === 0 || truncation.place.segment !== place.segment) return;
-  const segment = files.get(place.segment);
-  yield* files.zero(segment.file, place.offset, segment.size);
+export function* rezeroTruncated(
+  files: LogFiles,
+  { filePosition }: Scan,
+  truncation: Truncation,
+): Task<void> {
+  if (truncation.generation === 0 || truncation.filePosition.segment !== filePosition.segment) return;
+  const segment = files.get(filePosition.segment);
+  yield* files.zero(segment.file, filePosition.offset, segment.size);
   yield* wait<void>((done) => segment.file.sync(done));
 }
 
@@ -58,11 +62,11 @@ export function* rezeroTruncated(files: LogFiles, { place }: Scan, truncation: T
  * missing, a later truncation deleted it.
  */
 export function* rewriteLastRepair(files: LogFiles, meta: MetaFile, chunkBytes: number): Task<void> {
-  const { mending } = meta.record;
-  if (mending === undefined) return;
-  const segment = files.segments.get(mending.segment);
+  const { repairWrite } = meta.record;
+  if (repairWrite === undefined) return;
+  const segment = files.segments.get(repairWrite.segment);
   if (segment !== undefined) {
-    const { from, to } = mending;
+    const { from, to } = repairWrite;
     yield* rewriteRange(segment, { from, to: Math.min(to, segment.size) }, chunkBytes);
     yield* wait<void>((done) => segment.file.sync(done));
   }
@@ -99,8 +103,8 @@ function* rewriteRange(
 /** Rewrites lost segment headers. Their content can be derived from the log. */
 export function* restoreSegmentHeaders(files: LogFiles, scan: Scan, generation: number): Task<void> {
   for (const [number, previous] of scan.headerless) {
-    if (number > scan.place.segment) continue;
-    if (number === scan.place.segment && scan.place.offset <= segmentHeaderBytes) continue;
+    if (number > scan.filePosition.segment) continue;
+    if (number === scan.filePosition.segment && scan.filePosition.offset <= segmentHeaderBytes) continue;
     const { file } = files.get(number);
     const bytes = files.header(files.get(number), generation, previous, 0);
     yield* wait<void>((done) => file.write(0, [bytes], done));

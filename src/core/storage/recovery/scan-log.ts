@@ -30,7 +30,7 @@ import type { Replay } from "./replay.ts";
 export interface Scan {
   readonly end: LogEnd;
   /** The position of the next batch, after any truncation. */
-  readonly place: FilePosition;
+  readonly filePosition: FilePosition;
   /** The truncation needed before appending; undefined if only zeros follow the end. */
   readonly truncation: TruncationPoint | undefined;
   /** Segments that have non-zero bytes after the log's end. */
@@ -88,22 +88,22 @@ class ScanCollector implements LogVisitor {
   }
 
   /** Loads the manifest instead of reading the segments that it describes. */
-  loadManifest({ segments, terms, batches }: SegmentManifest, { place, end }: LogStart): void {
+  loadManifest({ segments, terms, batches }: SegmentManifest, { filePosition, end }: LogStart): void {
     for (const { number, begin } of segments)
-      if (number > place.segment) this.segmentStarts.set(number, begin);
+      if (number > filePosition.segment) this.segmentStarts.set(number, begin);
     const front = end.index + 1;
     for (const [i, { firstIndex, term }] of terms.entries())
       if ((terms[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > front)
         this.noteTerm(Math.max(firstIndex, front), term);
-    const first = positionOf(place.segment, 0);
+    const first = positionOf(filePosition.segment, 0);
     for (const { firstIndex, position } of batches)
       if (position > first) this.index.add(firstIndex, position);
   }
 
   batch(batch: LocatedBatch): void {
-    const { place, header } = batch;
-    this.progress?.at(place);
-    const position = positionOf(place.segment, place.offset);
+    const { filePosition, header } = batch;
+    this.progress?.at(filePosition);
+    const position = positionOf(filePosition.segment, filePosition.offset);
     this.prove(header.syncedPosition);
     if (position < this.truncation) this.batchBeforeTruncation = batch;
     if (header.count === 0) return;
@@ -113,7 +113,7 @@ class ScanCollector implements LogVisitor {
 
   *segment(number: number, end: LogEnd): Task<void> {
     const walk = this.walk as LogWalk;
-    if (walk.place.offset === segmentHeaderBytes) this.segmentStarts.set(number, end);
+    if (walk.filePosition.offset === segmentHeaderBytes) this.segmentStarts.set(number, end);
     const header = yield* walk.scanner.segmentHeader(number);
     if (header === undefined) this.headerless.set(number, end);
     else this.prove(header.syncedPosition);
@@ -167,16 +167,16 @@ export interface ScanOptions {
  */
 export function* scanLog(
   files: LogFiles,
-  known: Pick<MetaRecord, "cut" | "mark" | "committed">,
+  known: Pick<MetaRecord, "lastTruncation" | "mark" | "committed">,
   limits: { readonly readBytesMax: number; readonly indexIntervalBytes: number },
   { replay, manifest, progress: onProgress }: ScanOptions = {},
 ): Task<Scan> {
-  const { cut: truncation } = known;
+  const { lastTruncation: truncation } = known;
   const last = latestSyncMarker(known);
-  const truncationPosition = positionOf(truncation.place.segment, truncation.place.offset);
+  const truncationPosition = positionOf(truncation.filePosition.segment, truncation.filePosition.offset);
   const proven = Math.max(last?.position ?? 0, truncationPosition);
   const start = recoveryStart(files, manifest);
-  const progress = onProgress && new ReadProgress(files, start.place, onProgress);
+  const progress = onProgress && new ReadProgress(files, start.filePosition, onProgress);
   const by = { replay, progress };
   const collector = new ScanCollector(
     files.segmentStarts,
@@ -189,14 +189,14 @@ export function* scanLog(
   const synced = last && { upTo: anchorOf(last), isEnd: false };
   const walk = new LogWalk(files, truncation, limits.readBytesMax, start, collector, synced);
   collector.walk = walk;
-  yield* collector.segment(start.place.segment, start.end);
+  yield* collector.segment(start.filePosition.segment, start.end);
   yield* walk.run();
   const point = truncationPoint(files, walk);
   const { dirty, stale } = walk.leftovers;
   const { terms, index, corruptRanges, headerless, batchBeforeTruncation } = collector;
   return {
     end: walk.end,
-    place: point === undefined ? walk.place : nextFrameAfter(point),
+    filePosition: point === undefined ? walk.filePosition : nextFrameAfter(point),
     truncation: point,
     dirty,
     terms,
@@ -211,25 +211,25 @@ export function* scanLog(
 }
 
 function anchorOf({ position, previous }: SyncMarker): Anchor {
-  return { place: toFilePosition(position), previous, syncedPosition: position };
+  return { filePosition: toFilePosition(position), previous, syncedPosition: position };
 }
 
 function nextFrameAfter(point: TruncationPoint): FilePosition {
-  return { segment: point.place.segment, offset: alignUp(point.place.offset) };
+  return { segment: point.filePosition.segment, offset: alignUp(point.filePosition.offset) };
 }
 
 function truncationPoint(files: LogFiles, walk: LogWalk): TruncationPoint | undefined {
-  const { clip, place, end } = walk;
-  const dirty = walk.leftovers.dirty.get(place.segment) ?? 0;
-  if (clip !== undefined && (clip.torn || alignUp(clip.offset) === place.offset)) {
+  const { clip, filePosition, end } = walk;
+  const dirty = walk.leftovers.dirty.get(filePosition.segment) ?? 0;
+  if (clip !== undefined && (clip.torn || alignUp(clip.offset) === filePosition.offset)) {
     const batchEnd = Math.min(
-      files.get(clip.place.segment).size,
-      clip.place.offset + batchBytes(clip.header),
+      files.get(clip.filePosition.segment).size,
+      clip.filePosition.offset + batchBytes(clip.header),
     );
     return truncationWithin(clip, clip.offset, end, Math.max(dirty, batchEnd));
   }
   if (walk.leftovers.dirty.size === 0) return undefined;
-  return { place, batch: undefined, end, dirtyTo: dirty };
+  return { filePosition, batch: undefined, end, dirtyTo: dirty };
 }
 
 /**
@@ -237,13 +237,16 @@ function truncationPoint(files: LogFiles, walk: LogWalk): TruncationPoint | unde
  * known to belong to this log.
  */
 function recyclesSegments({ start }: LogFiles): boolean {
-  return start.place.segment > 0;
+  return start.filePosition.segment > 0;
 }
 
-function usedBytes(files: LogFiles, { place, clip, leftovers }: LogWalk): number {
-  const clipped = clip?.place.segment === place.segment ? clip.place.offset + batchBytes(clip.header) : 0;
-  if (recyclesSegments(files)) return Math.max(place.offset + batchHeaderBytes, clipped);
-  return Math.max(place.offset, clipped, alignUp(leftovers.dirty.get(place.segment) ?? 0));
+function usedBytes(files: LogFiles, { filePosition, clip, leftovers }: LogWalk): number {
+  const clipped =
+    clip?.filePosition.segment === filePosition.segment
+      ? clip.filePosition.offset + batchBytes(clip.header)
+      : 0;
+  if (recyclesSegments(files)) return Math.max(filePosition.offset + batchHeaderBytes, clipped);
+  return Math.max(filePosition.offset, clipped, alignUp(leftovers.dirty.get(filePosition.segment) ?? 0));
 }
 
 function tornBytes(
@@ -252,8 +255,8 @@ function tornBytes(
   { point, dirty }: { readonly point: TruncationPoint; readonly dirty: ReadonlyMap<number, number> },
 ): number {
   if (recyclesSegments(files))
-    return clip?.torn === true ? clip.place.offset + batchBytes(clip.header) - clip.offset : 0;
-  let bytes = Math.max(0, point.dirtyTo - point.place.offset);
-  for (const [segment, to] of dirty) if (segment > point.place.segment) bytes += to;
+    return clip?.torn === true ? clip.filePosition.offset + batchBytes(clip.header) - clip.offset : 0;
+  let bytes = Math.max(0, point.dirtyTo - point.filePosition.offset);
+  for (const [segment, to] of dirty) if (segment > point.filePosition.segment) bytes += to;
   return bytes;
 }

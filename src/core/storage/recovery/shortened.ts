@@ -18,7 +18,7 @@ import type { Scan } from "./scan-log.ts";
  */
 export function* restoreLengths(files: LogFiles, scan: Scan): Task<void> {
   const scanner = new Scanner(files, noTruncation, segmentHeaderBytes, files.lastNumber);
-  const last = scan.place.segment;
+  const last = scan.filePosition.segment;
   for (const segment of [...files.segments.values()]) {
     const header = yield* scanner.segmentHeader(segment.number);
     const { number, size } = segment;

@@ -15,7 +15,7 @@ export class ValidLogStart implements Checker {
   private readonly starts: LogStarts;
   private readonly written = new Map<GroupId, Set<number>>();
   /** The index of the snapshot in progress, by node and group. */
-  private readonly begun = new Map<string, number>();
+  private readonly snapshotInProgress = new Map<string, number>();
 
   constructor(report: Report, starts: LogStarts) {
     this.report = report;
@@ -34,14 +34,14 @@ export class ValidLogStart implements Checker {
 
   private onSnapshot({ node, group, change, index }: SnapshotEvent): void {
     const key = `${node}/${group}`;
-    if (change === "begun") this.begun.set(key, index);
-    else this.begun.delete(key);
+    if (change === "begun") this.snapshotInProgress.set(key, index);
+    else this.snapshotInProgress.delete(key);
     if (change === "written") this.of(group).add(index);
   }
 
   /** The snapshot may have been renamed just before the node stopped, without being reported. */
   private onRecovered({ node, group }: RecoveredEvent): void {
-    const index = this.begun.get(`${node}/${group}`);
+    const index = this.snapshotInProgress.get(`${node}/${group}`);
     if (index !== undefined) this.of(group).add(index);
   }
 

@@ -21,7 +21,7 @@ import { RemotingPeer } from "./remoting-peer.ts";
 const self = nodeId("n0");
 
 /** A broker that leads a single-node group. Its appends are applied a moment later. */
-export class OwnBroker {
+export class InProcessBroker {
   readonly clock: FakeClock = new FakeClock(1_700_000_000_000);
   state: BrokerState;
   private leader: NodeId = self;

@@ -14,7 +14,7 @@ import type { BytePipe } from "#core/wire/wire-stream";
 import { WireStream } from "#core/wire/wire-stream";
 
 /** A log that commits each entry a moment after its append, and applies it to every state. */
-export class OwnLog {
+export class InProcessLog {
   readonly bodies: Uint8Array[] = [];
   private readonly clock: Clock;
   private readonly states: MetadataState[] = [];
@@ -73,7 +73,7 @@ export interface TestServer {
 }
 
 export function serverOn(
-  log: OwnLog,
+  log: InProcessLog,
   clock: Clock,
   more: {
     readonly tick?: Micros;

@@ -1,6 +1,6 @@
 import { operations } from "#core/metadata/codes";
 import { FakeClock } from "./fake-clock.ts";
-import { OwnLog, RawClient, serverOn } from "./own-log.ts";
+import { InProcessLog, RawClient, serverOn } from "./own-log.ts";
 import { linesOf } from "./recordings.ts";
 
 /** When the recordings were made. Timestamps from that month are masked on both sides. */
@@ -69,7 +69,7 @@ class Replay {
 
   constructor(extendedTypes: boolean) {
     const more = { tick: 500_000, sweepInterval: 300_000, extendedTypes };
-    const { server, state } = serverOn(new OwnLog(this.clock), this.clock, more);
+    const { server, state } = serverOn(new InProcessLog(this.clock), this.clock, more);
     this.server = server;
     this.state = state;
   }

@@ -42,11 +42,11 @@ function rosterUnder(leader: string, votes = true): MembershipChanger {
 }
 
 function refusalOf(roster: MembershipChanger): string {
-  let told = "";
+  let reported = "";
   roster.change({ kind: "remove", node: nodes[1] as NodeId }, (error) => {
-    told = `${(error as { code?: string } | undefined)?.code}: ${error?.message}`;
+    reported = `${(error as { code?: string } | undefined)?.code}: ${error?.message}`;
   });
-  return told;
+  return reported;
 }
 
 describe("a group with a node of an older build", () => {

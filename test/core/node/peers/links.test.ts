@@ -25,7 +25,7 @@ class Accepting {
   private readonly closed: boolean[] = [];
 
   constructor() {
-    const told = {
+    const reported = {
       group,
       others: ["n1", "n2"] as NodeId[],
       hello: () => helloOf("n0"),
@@ -34,7 +34,7 @@ class Accepting {
     } as unknown as LinkGroup;
     // connectionsMax bounds only clients, so a limit of one still leaves all peers their connections.
     const limits = { ...defaultLimits, connectionsMax: 1 };
-    this.links = new PeerLinks({} as NodePorts, limits, new Map([[group, told]]), new Map());
+    this.links = new PeerLinks({} as NodePorts, limits, new Map([[group, reported]]), new Map());
   }
 
   /** @param from the node that identifies itself on the connection, if any. */

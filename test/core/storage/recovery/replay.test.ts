@@ -10,7 +10,7 @@ const none = (): void => undefined;
 /** The indexes that are replayed while the log is opened, at most `wanted` of them. */
 function replayed(disk: MemoryDisk, wanted = Number.POSITIVE_INFINITY): { seen: number[]; told: number } {
   const seen: number[] = [];
-  let told = -2;
+  let reported = -2;
   const replay = ({ index }: Entry): boolean => {
     if (seen.length >= wanted) return false;
     seen.push(index);
@@ -24,11 +24,11 @@ function replayed(disk: MemoryDisk, wanted = Number.POSITIVE_INFINITY): { seen: 
     events,
     (error, opened) => {
       if (error !== undefined) throw error;
-      told = opened.recovered.replayed;
+      reported = opened.recovered.replayed;
     },
   );
   disk.run();
-  return { seen, told };
+  return { seen, told: reported };
 }
 
 /** An idle log of single-entry batches, of which `committed` are committed. */
@@ -63,9 +63,9 @@ describe("committed entries are replayed while a log is opened", () => {
     ).to.deep.equal({ seen: upTo(5), told: 4 });
     const hurt = disk.crashed(() => 0);
     hurt.flip("g0/segment-0000000001", 4_096 + 64 + 60);
-    const { seen, told } = replayed(hurt);
-    expect(seen).to.deep.equal(upTo(told + 1));
-    expect(told).to.be.within(1, 10);
+    const { seen, told: reported } = replayed(hurt);
+    expect(seen).to.deep.equal(upTo(reported + 1));
+    expect(reported).to.be.within(1, 10);
   });
 
   it("even if the log was never idle, except for the active segment", () => {
@@ -75,8 +75,8 @@ describe("committed entries are replayed while a log is opened", () => {
       log.disk.run();
       log.store.committed(index);
     });
-    const { told } = replayed(log.disk.killed());
-    expect(told).to.be.within(4, 10);
+    const { told: reported } = replayed(log.disk.killed());
+    expect(reported).to.be.within(4, 10);
   });
 
   it("once a leader's own disk has what the others committed earlier", () => {
@@ -90,9 +90,9 @@ describe("committed entries are replayed while a log is opened", () => {
   });
 
   it("with progress reports on how much of the files has been read", () => {
-    const told: (readonly [number, number])[] = [];
+    const reported: (readonly [number, number])[] = [];
     const events = { synced: none, saved: none, failed: none };
-    const progress = (readBytes: number, bytes: number): void => void told.push([readBytes, bytes]);
+    const progress = (readBytes: number, bytes: number): void => void reported.push([readBytes, bytes]);
     const disk = written(100, 100).disk.killed();
     openStore(
       disk,
@@ -104,10 +104,10 @@ describe("committed entries are replayed while a log is opened", () => {
       },
     );
     disk.run();
-    expect(told.length).to.equal(100);
-    const read = told.map(([readBytes]) => readBytes);
+    expect(reported.length).to.equal(100);
+    const read = reported.map(([readBytes]) => readBytes);
     expect(read).to.deep.equal([...new Set(read)].sort((a, b) => a - b));
-    const totals = [...new Set(told.map(([, bytes]) => bytes))];
+    const totals = [...new Set(reported.map(([, bytes]) => bytes))];
     expect(totals.length).to.equal(1);
     // The last entry is followed by at most the rest of its segment and the next segment.
     const [total] = totals as [number];

@@ -233,7 +233,7 @@ export class Stage {
           continue;
         }
         await eventsOfOthers();
-        const before = others.map(({ told }) => told.length);
+        const before = others.map(({ told: reported }) => reported.length);
         await player.act(action);
         await eventsOfOthers();
         for (const [which, other] of others.entries()) other.sortFrom(before[which] ?? 0);
@@ -241,7 +241,7 @@ export class Stage {
       await player.settled();
     }
     await Promise.all(players.map((player) => player.takeEvents()));
-    const played = players.map(({ told }) => [...told]);
+    const played = players.map(({ told: reported }) => [...reported]);
     await Promise.all(players.map((player) => player.close()));
     return { told: played, transactions: await this.clear(made, first.zxid) };
   }

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import type { NodeAtEnd } from "#sim/checker/checker";
-import { first, lawful } from "../lawful.ts";
+import { first, lawful } from "../valid-trace.ts";
 import { dataEntries, group, lastOf, nodeOf } from "../trace-builder.ts";
 
 describe("convergence", () => {

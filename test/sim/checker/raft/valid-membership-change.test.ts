@@ -41,19 +41,19 @@ describe("lawful-members", () => {
     }
     return trace;
   }
-  const said = (lists: readonly Member[][], committed: number): string =>
+  const output = (lists: readonly Member[][], committed: number): string =>
     changed(lists, committed).violation?.message ?? "none";
 
   const [first, without, replaced] = [list("a", "b", "c"), list("a", "b", ""), list("a", "b", "d")];
 
   it("passes changes of one vote at a time, each committed before the next", () => {
-    expect(said([without, replaced], 1)).to.equal("none");
+    expect(output([without, replaced], 1)).to.equal("none");
   });
 
   it("fails on a change that is proposed too early, or is too large", () => {
-    expect(said([without, replaced], 0)).to.match(/before the previous change was committed/);
-    expect(said([without], -1)).to.match(/before it had committed an entry of its own term/);
-    expect(said([first, replaced], 1)).to.match(/by more than one vote/);
+    expect(output([without, replaced], 0)).to.match(/before the previous change was committed/);
+    expect(output([without], -1)).to.match(/before it had committed an entry of its own term/);
+    expect(output([first, replaced], 1)).to.match(/by more than one vote/);
   });
 
   it("does not rely on a directory whose vote a change removes, committed or not", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { first, second } from "./lawful.ts";
+import { first, second } from "./valid-trace.ts";
 import { Trace } from "./trace-builder.ts";
 
 describe("commits-what-was-told", () => {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { recordOf } from "#bench/storage/log-script";
 import type { Entry } from "#core/base/entry";
 import { endOf } from "#core/base/entry";
-import { reopened } from "./damaged-log.ts";
+import { reopened } from "./corrupt-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 
 describe("a chunk that was verified for a corrupt range", () => {

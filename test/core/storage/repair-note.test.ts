@@ -71,12 +71,12 @@ describe("data that a repair wrote", () => {
           beginMending(log, pieces);
           for (let n = 0; n < steps; n++) more = log.disk.step();
           const next = new TestLog(log.disk.killed(), options);
-          const told = next.store.corruptIndexes();
+          const reported = next.store.corruptIndexes();
           const dark = new TestLog(
             next.disk.crashed(() => 0),
             options,
           );
-          expect(dark.store.corruptIndexes(), `after ${steps} calls`).to.deep.equal(told);
+          expect(dark.store.corruptIndexes(), `after ${steps} calls`).to.deep.equal(reported);
         }
         expect(steps).to.be.greaterThan(4);
       });
@@ -105,13 +105,13 @@ describe("data that a repair wrote", () => {
       }
       second.fault = () => undefined;
       const third = new TestLog(second.killed(), options);
-      const told = third.store.corruptIndexes();
+      const reported = third.store.corruptIndexes();
       expect(
         new TestLog(
           third.disk.crashed(() => 0),
           options,
         ).store.corruptIndexes(),
-      ).to.deep.equal(told);
+      ).to.deep.equal(reported);
       if (opened !== undefined) break;
     }
     expect(calls).to.be.greaterThan(10);
@@ -123,12 +123,12 @@ describe("data that a repair wrote", () => {
       return next.disk.done.filter(({ kind, path }) => kind === "write" && path === segment).length;
     };
     const untouched = rewrites(whole);
-    const mended = harmed(harms["two records apart"] as (disk: MemoryDisk) => void);
-    expect(mended.repair(all.slice(0, 1))).to.equal(true);
-    expect(rewrites(mended.disk), "one hole is left").to.be.greaterThan(untouched);
-    expect(mended.repair(all.slice(2, 3))).to.equal(true);
-    expect(rewrites(mended.disk)).to.equal(untouched);
-    expect(mended.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
+    const repaired = harmed(harms["two records apart"] as (disk: MemoryDisk) => void);
+    expect(repaired.repair(all.slice(0, 1))).to.equal(true);
+    expect(rewrites(repaired.disk), "one hole is left").to.be.greaterThan(untouched);
+    expect(repaired.repair(all.slice(2, 3))).to.equal(true);
+    expect(rewrites(repaired.disk)).to.equal(untouched);
+    expect(repaired.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
     const cut = harmed(harms["two records apart"] as (disk: MemoryDisk) => void);
     expect(cut.repair(all.slice(0, 1))).to.equal(true);
     cut.store.truncate(2);

@@ -5,7 +5,7 @@ import { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
 import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
-import { logOf, options, reopened } from "./damaged-log.ts";
+import { logOf, options, reopened } from "./corrupt-log.ts";
 
 const [first, second, third] = [0, 1, 2].map((n) => `g0/segment-000000000${n}`) as [string, string, string];
 

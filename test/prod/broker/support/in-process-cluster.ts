@@ -11,7 +11,7 @@ import { RemotingClient } from "#prod/broker/remoting-client";
 import { loadService } from "#prod/grpc/service-definition";
 import type { WireTls } from "#prod/wire/wire-tcp";
 import { WireTcp } from "#prod/wire/wire-tcp";
-import { OwnBroker } from "../../../core/broker/support/own-broker.ts";
+import { InProcessBroker } from "../../../core/broker/support/own-broker.ts";
 import { bytesOfJson } from "../../../core/broker/support/remoting-peer.ts";
 
 export const messagingService = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", {
@@ -23,8 +23,8 @@ export const messagingService = loadService("rocketmq", "apache.rocketmq.v2.Mess
 /**
  * A name server, a broker with the topics `t` and `other`, and a gRPC proxy in this process, on free ports.
  */
-export class OwnCluster {
-  readonly broker: OwnBroker = new OwnBroker();
+export class InProcessCluster {
+  readonly broker: InProcessBroker = new InProcessBroker();
   readonly contained: unknown[] = [];
   readonly addresses = { names: "", broker: "", endpoint: "" };
   private readonly ends: (() => unknown)[] = [];

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { endOfAll, makeEntries, TestLog } from "#bench/storage/log-script";
 import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
-import { options } from "./damaged-log.ts";
+import { options } from "./corrupt-log.ts";
 
 const segment = "g0/segment-0000000000";
 /** An offset in the body of record n. Each record has its own batch. */
@@ -21,15 +21,15 @@ describe("a record that replaces one that was repaired and truncated", () => {
     disk.run();
     const rotten = disk.crashed(() => 0);
     for (const n of [0, 2]) rotten.flip(segment, bodyOf(n));
-    const mended = new TestLog(rotten, options);
-    expect(mended.repair(all.slice(2))).to.equal(true);
-    mended.store.truncate(2);
-    mended.disk.run();
-    mended.store.append(makeEntries(endOfAll(all.slice(0, 2), emptyLogEnd), 2, [700]));
-    mended.disk.run();
-    expect(mended.store.durableIndex).to.equal(2);
+    const repaired = new TestLog(rotten, options);
+    expect(repaired.repair(all.slice(2))).to.equal(true);
+    repaired.store.truncate(2);
+    repaired.disk.run();
+    repaired.store.append(makeEntries(endOfAll(all.slice(0, 2), emptyLogEnd), 2, [700]));
+    repaired.disk.run();
+    expect(repaired.store.durableIndex).to.equal(2);
 
-    const dark = mended.disk.crashed(() => 0);
+    const dark = repaired.disk.crashed(() => 0);
     let reads = 0;
     // Only the first read of the segment returns a wrong byte.
     dark.fault = ({ kind, path }) => {

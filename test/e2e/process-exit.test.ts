@@ -11,7 +11,7 @@ import { quorumlog, run } from "./support/run.ts";
 import { freeBase } from "./support/terminal.ts";
 
 /** Runs before the program, in its process. */
-const planted = (script: string): string[] => [
+const injected = (script: string): string[] => [
   "--import",
   `data:text/javascript,${encodeURIComponent(script)}`,
 ];
@@ -55,7 +55,7 @@ describe("e2e: process exit", function () {
       [5, ["sim", "--seeds", "1..500", "--scenario", "failover"]],
     ];
     for (const [code, args] of cases) {
-      const ended = await run(process.execPath, [...planted(fault), program, ...args]);
+      const ended = await run(process.execPath, [...injected(fault), program, ...args]);
       expect(ended.stderr).to.match(/^quorumlog: internal error: Error: planted\n +at /);
       expect(ended.code, args[0]).to.equal(code);
     }
@@ -67,18 +67,18 @@ describe("e2e: process exit", function () {
     const args = [program, "start", "--base-port", String(base), "--data", directory];
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
     const exit = once(child, "exit");
-    let said = "";
+    let output = "";
     child.stdout.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
     await eventually(
       "three nodes",
-      async () => (said.includes("What to type next") ? true : undefined),
+      async () => (output.includes("What to type next") ? true : undefined),
       20_000,
     );
     child.stdout.destroy();
     child.stderr.destroy();
-    const pids = [...said.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
+    const pids = [...output.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
     process.kill(pids[0] as number, "SIGKILL");
     const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${base + at}`).join(";");
     for (let n = 0; n < 2; n++) {
@@ -99,22 +99,22 @@ describe("e2e: process exit", function () {
     const [port, httpPort] = [await freePort(), await freePort()];
     const own = ["--self-id", "n0", "--peers", `n0-127.0.0.1:${port}`, "--data", path.join(directory, "n0")];
     const more = ["--http-port", String(httpPort), "--stop-timeout-ms", "500"];
-    const [file = "", ...rest] = [...before, process.execPath, ...planted(hangs(from, pipe)), program];
+    const [file = "", ...rest] = [...before, process.execPath, ...injected(hangs(from, pipe)), program];
     const child = spawn(file, [...rest, "start", ...own, ...more], { stdio: ["ignore", "ignore", "pipe"] });
     const exit = once(child, "exit");
-    let said = "";
+    let output = "";
     child.stderr.on("data", (bytes: Buffer) => {
-      said += bytes.toString();
+      output += bytes.toString();
     });
     try {
       const there = (): boolean =>
-        from === "stop" ? said.includes('"started"') : fs.existsSync(`${pipe}.hangs`);
+        from === "stop" ? output.includes('"started"') : fs.existsSync(`${pipe}.hangs`);
       await eventually("a node to be stopped", async () => there() || undefined);
       const { pid = 0 } = child;
       const inner = () => Number(fs.readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
       process.kill(before.length === 0 ? pid : inner(), "SIGTERM");
       const how = await Promise.race([exit, sleep(8_000)]);
-      return { how, said };
+      return { how, said: output };
     } finally {
       child.kill("SIGKILL");
       await exit;
@@ -124,8 +124,8 @@ describe("e2e: process exit", function () {
 
   for (const from of ["start", "stop"] as const)
     it(`a node whose disk hangs from its ${from} onwards exits within stopTimeoutMs`, async () => {
-      const { how, said } = await stopHanging(from);
-      expect(said).to.contain("not stopped within 500 ms");
+      const { how, said: output } = await stopHanging(from);
+      expect(output).to.contain("not stopped within 500 ms");
       expect(how).to.deep.equal([null, "SIGKILL"]);
     });
 
@@ -133,8 +133,8 @@ describe("e2e: process exit", function () {
     const container = ["--pid", "--fork", "--kill-child", "--mount-proc"];
     const can = await run("unshare", [...container, "true"]).catch(() => undefined);
     if (can?.code !== 0) return skipLoudly(this, "this user cannot create a container");
-    const { how, said } = await stopHanging("stop", ["unshare", ...container]);
-    expect(said).to.contain('"pid":1,').and.to.contain("not stopped within 500 ms");
+    const { how, said: output } = await stopHanging("stop", ["unshare", ...container]);
+    expect(output).to.contain('"pid":1,').and.to.contain("not stopped within 500 ms");
     expect(how).to.deep.equal([null, "SIGSEGV"]);
   });
 
@@ -156,7 +156,7 @@ describe("e2e: process exit", function () {
     first.child.kill("SIGTERM");
     expect(await first.exit).to.deep.equal([0, null]);
 
-    const second = start(planted(slowReads));
+    const second = start(injected(slowReads));
     await eventually("its pages", () =>
       fetch(`http://127.0.0.1:${httpPort}/ping`).then(
         () => true,

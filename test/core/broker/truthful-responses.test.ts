@@ -3,14 +3,14 @@ import { ByteWriter } from "#core/base/bytes";
 import { requests, responseCodes } from "#core/broker/codes";
 import { withOffsets } from "#core/broker/message";
 import { decodeCommand, encodeCommand } from "#core/broker/remoting";
-import { OwnBroker, textOf } from "./support/own-broker.ts";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const unknown = [1, "unknown"];
-const verdict = ({ code, fields }: ReturnType<OwnBroker["ask"]>) => [code, fields["outcome"]];
+const verdict = ({ code, fields }: ReturnType<InProcessBroker["ask"]>) => [code, fields["outcome"]];
 
 describe("a broker's responses", () => {
   it("report a send as rejected only if none of it is stored", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.faults.push("pending-full", "outcome-unknown");
     expect(verdict(broker.send("t", "refused"))).to.deep.equal([14, undefined]);
     expect(verdict(broker.send("t", "uncertain"))).to.deep.equal(unknown);
@@ -18,7 +18,7 @@ describe("a broker's responses", () => {
   });
 
   it("do not reject a batch that is partly stored", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     const w = new ByteWriter();
     for (let n = 0; n < 100; n++) w.raw(new Uint8Array(16)).text("body").u16(0);
     broker.faults.push(undefined, "pending-full");
@@ -29,7 +29,7 @@ describe("a broker's responses", () => {
   });
 
   it("reject a send to a queue that does not exist, even while the topic is being created", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.peer.post(requests.sendMessageV2, { b: "t", c: "TBW102", d: "2", e: "0" });
     expect(broker.send("t", "racing", {}, { d: "8", e: "5" }).code).to.equal(responseCodes.noTopic);
     expect(broker.send("t", "later", {}, { e: "2" })).to.include({
@@ -40,7 +40,7 @@ describe("a broker's responses", () => {
   });
 
   it("show an offset that the same connection has just committed", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "one");
     const queue = { consumerGroup: "g", topic: "t", queueId: "0" };
     broker.peer.post(requests.updateConsumerOffset, { ...queue, commitOffset: "1" });
@@ -48,7 +48,7 @@ describe("a broker's responses", () => {
   });
 
   it("fail only the request that threw, even after a read or a commit", () => {
-    const broker = new OwnBroker();
+    const broker = new InProcessBroker();
     broker.send("t", "one");
     broker.mayThrow = true;
     const { state } = broker;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { endOfAll, recordOf, TestLog } from "#bench/storage/log-script";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
-import { options } from "./damaged-log.ts";
+import { options } from "./corrupt-log.ts";
 import { made, misread, misreads, places } from "./misread.ts";
 
 /** Repairs a range with all copies together, or one by one. */

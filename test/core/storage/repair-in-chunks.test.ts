@@ -4,7 +4,7 @@ import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-scr
 import type { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry, LogEnd } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
-import { logOf, options, segmentsOf } from "./damaged-log.ts";
+import { logOf, options, segmentsOf } from "./corrupt-log.ts";
 
 /** Six segments of batches, some of which fill a whole segment. */
 const made = logOf([

@@ -3,7 +3,7 @@ import { recordOf, TestLog } from "#bench/storage/log-script";
 import { endOf } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
-import { logOf, options, reopened, segmentsOf } from "./damaged-log.ts";
+import { logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
 
 describe("corruption that a snapshot covers", () => {
   it("hides no later record, whichever batch it is in", () => {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
 import { emptyLogEnd } from "#core/base/entry";
-import { options } from "./damaged-log.ts";
+import { options } from "./corrupt-log.ts";
 import type { Misread } from "./misread.ts";
 import { made, misread, misreads, places } from "./misread.ts";
 

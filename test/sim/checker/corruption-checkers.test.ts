@@ -51,22 +51,23 @@ describe("corruption checkers", () => {
       expect(harmed().damage(1, 1, 1, "mended").damage(1, 2, 2).verdict).to.equal("none");
       // A repaired record is intact, unless the node saw an older header than the one on disk, which it finds
       // later.
-      const mended = (trace: Trace): Trace => trace.damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 2);
-      expect(mended(later()).verdict).to.equal("sound-standing");
-      expect(mended(later().fault(1, "stale-read")).verdict).to.equal("none");
-      expect(mended(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal("sound-standing");
+      const repaired = (trace: Trace): Trace =>
+        trace.damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 2);
+      expect(repaired(later()).verdict).to.equal("sound-standing");
+      expect(repaired(later().fault(1, "stale-read")).verdict).to.equal("none");
+      expect(repaired(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal("sound-standing");
       // The node may also have read it just before the corruption. After that second repair it is intact.
-      expect(mended(harmed()).verdict).to.equal("none");
-      expect(mended(mended(harmed())).verdict).to.equal("sound-standing");
+      expect(repaired(harmed()).verdict).to.equal("none");
+      expect(repaired(repaired(harmed())).verdict).to.equal("sound-standing");
       const halfMended = (): Trace => harmed().damage(1, 1, 2).damage(1, 1, 2, "mended");
       expect(halfMended().recovered(1, end, hard).damage(1, 1, 2).verdict, "all was read").to.equal(
         "sound-standing",
       );
-      expect(mended(harmed().fault(1, "restart")).verdict).to.equal("sound-standing");
+      expect(repaired(harmed().fault(1, "restart")).verdict).to.equal("sound-standing");
       const asItStarts = lawful().fault(1, "restart").fault(1, "damage", "g0 1..2 header");
-      expect(mended(asItStarts.recovered(1, end, hard, "damaged")).verdict).to.equal("sound-standing");
+      expect(repaired(asItStarts.recovered(1, end, hard, "damaged")).verdict).to.equal("sound-standing");
       const passing = lawful().fault(1, "stale-read").fault(1, "damage", "g0 1..2 stale read");
-      expect(mended(passing).verdict).to.equal("sound-standing");
+      expect(repaired(passing).verdict).to.equal("sound-standing");
       expect(harmed().fault(1, "damage", "g0 none slot 0").damage(1, 0, 0).verdict).to.equal(
         "sound-standing",
       );
@@ -125,8 +126,8 @@ describe("corruption checkers", () => {
     });
 
     it("fails on a node that is up at the end but is not a member, even if it was wiped", () => {
-      const told = lawful().recovered(1, end, hard, "wiped");
-      expect(told.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("sound-standing");
+      const reported = lawful().recovered(1, end, hard, "wiped");
+      expect(reported.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("sound-standing");
       const damaged = harmed().recovered(1, end, hard, "damaged");
       expect(damaged.end({ nodes: atEnd("damaged"), histories: [] }).verdict).to.equal("sound-standing");
       expect(lawful().end({ nodes: atEnd("wiped", false), histories: [] }).verdict).to.equal("none");

@@ -4,7 +4,7 @@ import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-scr
 import type { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd, endOf } from "#core/base/entry";
-import { logOf, options, reopened, segmentsOf } from "./damaged-log.ts";
+import { logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
 
 /** Batches of records in two segments and a bit. */
 const made = logOf(

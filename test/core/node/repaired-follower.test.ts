@@ -5,8 +5,8 @@ import type { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Entry } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
 import type { Message } from "#core/raft/message";
-import type { Written } from "../storage/damaged-log.ts";
-import { entriesOf, logOf, segmentsOf, usedBytes } from "../storage/damaged-log.ts";
+import type { Written } from "../storage/corrupt-log.ts";
+import { entriesOf, logOf, segmentsOf, usedBytes } from "../storage/corrupt-log.ts";
 import { FollowerUnderRepair } from "./follower-under-repair.ts";
 import { LoneLeader } from "./lone-leader.ts";
 

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { makeEntries, TestLog } from "#bench/storage/log-script";
 import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
-import { options } from "./damaged-log.ts";
+import { options } from "./corrupt-log.ts";
 
 describe("a repair that is queued behind an append on a full disk", () => {
   it("completes as not done, without an error, when the log is closed", () => {
@@ -15,11 +15,13 @@ describe("a repair that is queued behind an append on a full disk", () => {
     log.store.append(makeEntries(emptyLogEnd, 1, lengths));
     disk.run();
     expect(log.store.durableIndex).to.be.lessThan(lengths.length - 1);
-    const told: unknown[] = [];
-    log.store.repair(makeEntries(emptyLogEnd, 1, [10]), (error, mended) => told.push({ error, mended }));
+    const reported: unknown[] = [];
+    log.store.repair(makeEntries(emptyLogEnd, 1, [10]), (error, repaired) =>
+      reported.push({ error, mended: repaired }),
+    );
     disk.run();
     log.close();
-    expect(told).to.deep.equal([{ error: undefined, mended: false }]);
+    expect(reported).to.deep.equal([{ error: undefined, mended: false }]);
     expect(log.failures).to.deep.equal([]);
   });
 });

@@ -6,7 +6,7 @@ import type { NodeCount, RunResult, Scenario } from "#sim/scenario";
 import { standardLoad } from "#sim/workload/loads";
 
 /** Runs a healthy cluster with a single kind of fault. */
-function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
+function simulate(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
   const scenario: Scenario = {
     name: "late",
     summary: "one disturbance alone",
@@ -22,7 +22,7 @@ function rehearse(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
 
 describe("late responses and session storms", () => {
   it("pauses leaders while their heartbeat responses are in flight", () => {
-    const { verdict, violation, faults, elections } = rehearse(
+    const { verdict, violation, faults, elections } = simulate(
       { heldAnswers: { min: 2 * second, max: 4 * second } },
       3,
     );
@@ -33,7 +33,7 @@ describe("late responses and session storms", () => {
   });
 
   it("re-elects an old leader before the responses from its former term arrive @slow", () => {
-    const { verdict, violation, faults } = rehearse(
+    const { verdict, violation, faults } = simulate(
       { formerAnswers: { min: 2 * second, max: 4 * second } },
       5,
     );
@@ -43,12 +43,12 @@ describe("late responses and session storms", () => {
   });
 
   it("skips groups in which two nodes are not a minority", () => {
-    const { faults } = rehearse({ formerAnswers: { min: 2 * second, max: 4 * second } }, 3);
+    const { faults } = simulate({ formerAnswers: { min: 2 * second, max: 4 * second } }, 3);
     expect(faults).not.to.have.any.keys("cut", "clog-control", "crash");
   });
 
   it("sends a new leader more new clients than its session limit @slow", () => {
-    const { verdict, violation, faults, situations } = rehearse(
+    const { verdict, violation, faults, situations } = simulate(
       { crowd: { min: 3 * second, max: 6 * second } },
       3,
     );

@@ -4,7 +4,7 @@ import { endOfAll, makeEntries, recordOf } from "#bench/storage/log-script";
 import type { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd, endOf } from "#core/base/entry";
 import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
-import { logOf, reopened } from "./damaged-log.ts";
+import { logOf, reopened } from "./corrupt-log.ts";
 
 const [first, second] = ["g0/segment-0000000000", "g0/segment-0000000001"];
 /** The leader's records are larger than those they replace, so they need the rest of the segment. */
