@@ -24,9 +24,15 @@ describe("e2e: the cluster guide, Write Proxy", function () {
       `WP_SHARD_ID=${shard} WP_SERVICE_PORT=418${shard} WP_STATS_PORT=2000${shard} ./${service}/bin/dlog-daemon.sh ${action} writeproxy`,
     );
   const until = (condition: string): Promise<string> =>
-    type(`for _ in $(seq 500); do ${condition} && break; sleep 0.1; done; ${condition}`);
+    type(`for _ in $(seq 300); do ${condition} && break; sleep 0.1; done; ${condition}`);
+  /** Waits until the reader has printed the marker and `count` records after it. */
   const untilRead = (stream: string, count: number): Promise<string> =>
-    until(`[ $(grep -c 'from stream ${stream}$' read.txt) -ge ${count} ]`);
+    until(`[ $(grep -c 'from stream ${stream}$' read.txt) -gt ${count} ]`);
+  /** The reader starts at a stream's last record, so it misses nothing once it has printed a marker. */
+  const attachReader = async (stream: string): Promise<void> => {
+    await type(`./${service}/bin/quorumlog stream append ${stream} marker --namespace ${namespace}`);
+    await untilRead(stream, 0);
+  };
   const startWriter = (stream: string): Promise<string> =>
     type(
       `{ ${runner}.RecordGenerator ${proxies} ${stream} 100 > ${stream}.out 2> ${stream}.err & } ; echo $! > ${stream}.pid`,
@@ -70,6 +76,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
       `{ ${runner}.MultiReader ${namespace} ${streams} > read.txt 2> complaints.txt & } ; echo $! > reader.pid`,
     );
     const written = ["stream-0", "stream-1"];
+    for (const stream of written) await attachReader(stream);
     for (const stream of written) await startWriter(stream);
     for (const stream of written) {
       await untilRead(stream, 200);
@@ -81,6 +88,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
   });
 
   it("loses and reorders nothing while proxies restart", async () => {
+    await attachReader("stream-2");
     await startWriter("stream-2");
     // Records must arrive before, during and after each outage.
     const progress = async (): Promise<string> => untilRead("stream-2", (await read("stream-2")).length + 50);
