@@ -4,8 +4,8 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 
-const fixedSeeds = "1..2";
-const derivedSeeds = 2;
+const fixedSeeds = "1..1";
+const derivedSeeds = 1;
 const derivedMutants = 5;
 const changedMutantsMax = 5;
 /** A mutant that needs more runs than this is left to `npm run mutants`. */

@@ -3,9 +3,9 @@ import * as net from "node:net";
 import * as path from "node:path";
 import { expect } from "chai";
 import { Cluster, eventually, sleep } from "./support/cluster.ts";
-import { Load } from "./support/load.ts";
 import { rudeFrames, sayRudely, services } from "./support/invalid-frames.ts";
 import { callRudely, methods, rudeMessages } from "./support/invalid-grpc.ts";
+import { Load } from "./support/load.ts";
 
 /** Deterministic bytes that match no protocol. */
 function garbage(bytes: number): Buffer {

@@ -9,9 +9,9 @@ import { RemotingClient } from "#prod/broker/remoting-client";
 import { mutated, mutatedSequences, mutationsOf } from "../../core/broker/support/mutations.ts";
 import { textOf } from "../../core/broker/support/own-broker.ts";
 import {
+  InProcessCluster,
   messageOf,
   messagingService,
-  InProcessCluster,
   receiveOf,
   validCalls,
 } from "./support/in-process-cluster.ts";

@@ -1,7 +1,7 @@
 import * as http2 from "node:http2";
 import { expect } from "chai";
 import { mebibyte } from "#core/base/units";
-import { messagingService, InProcessCluster, receiveOf } from "../broker/support/in-process-cluster.ts";
+import { InProcessCluster, messagingService, receiveOf } from "../broker/support/in-process-cluster.ts";
 import { OneNode } from "../support/one-node.ts";
 import { appendOf, connected, framed, RawCall, tailOf } from "../support/raw-calls.ts";
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { first, second } from "./valid-trace.ts";
 import { Trace } from "./trace-builder.ts";
+import { first, second } from "./valid-trace.ts";
 
 describe("commits-what-was-told", () => {
   /** All three nodes have synced an entry, but n1 and n2 have only acknowledged the one before it. */

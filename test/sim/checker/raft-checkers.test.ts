@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import type { LogEnd } from "#core/base/entry";
 import { emptyLogEnd } from "#core/base/entry";
-import { first, lawful, second } from "./valid-trace.ts";
 import { dataEntries, lastOf, noOp, Trace } from "./trace-builder.ts";
+import { first, lawful, second } from "./valid-trace.ts";
 
 const end = lastOf(second);
 

@@ -12,7 +12,7 @@ import { corruptAfterShutdown } from "#sim/nemesis/corrupt-after-shutdown";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
-import { calm, second, inFlight } from "../support/calm.ts";
+import { calm, inFlight, second } from "../support/calm.ts";
 
 const n0 = nodeId("n0");
 const n1 = nodeId("n1");

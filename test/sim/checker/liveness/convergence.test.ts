@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { NodeAtEnd } from "#sim/checker/checker";
-import { first, lawful } from "../valid-trace.ts";
 import { dataEntries, group, lastOf, nodeOf } from "../trace-builder.ts";
+import { first, lawful } from "../valid-trace.ts";
 
 describe("convergence", () => {
   const atEnd = (node: number, commitIndex: number, live = true): NodeAtEnd => ({
