@@ -1,10 +1,9 @@
 import type { Retry } from "../../core/base/errors.ts";
-import { LogError } from "../../core/base/errors.ts";
+import { QuorumlogError } from "../../core/base/errors.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
-import { LedgerFault } from "../../core/ledger/fault.ts";
-import { StreamFault } from "../../core/stream/fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { errorJson } from "../command/error-json.ts";
 import { InputError } from "../log/entry-source.ts";
 
 /** A failure of a client command, with the fields that `--json` reports. */
@@ -23,8 +22,7 @@ export class CommandFault extends Error {
 /** Converts an error of any client. @throws the error itself if it is a bug. */
 export function commandFaultOf(error: unknown): CommandFault {
   if (error instanceof CommandFault) return error;
-  if (error instanceof LogError || error instanceof LedgerFault || error instanceof StreamFault)
-    return new CommandFault(error.code, error.message, error.retry);
+  if (error instanceof QuorumlogError) return new CommandFault(error.code, error.message, error.retry);
   if (error instanceof InputError) return new CommandFault("unreadable-input", error.message);
   if (!(error instanceof MetadataFault)) throw error;
   const isLost = error.code === "connection-lost" || error.code === "session-expired";
@@ -43,7 +41,7 @@ export function faultReport(command: string, { code, retry, message }: CommandFa
     ...message.split("\n").map(escapeControls),
     ...(retry === "unknown" ? [unknownAdvice] : []),
   ];
-  const last = json ? `${escapeControls(JSON.stringify({ error: { code, retry, message } }))}\n` : "";
+  const last = json ? errorJson({ code, retry, message }) : "";
   return `${lines.join("\n  ")}\n${last}`;
 }
 

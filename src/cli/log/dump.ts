@@ -6,8 +6,8 @@ import { makeBackup } from "../../prod/copy/backup.ts";
 import { readClientEntries } from "../../prod/copy/open-to-read.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { runCommander } from "../command/commander.ts";
+import { errorJson } from "../command/error-json.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
-import { errorJson } from "./log-fault.ts";
 import { indexOf } from "./log-options.ts";
 import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 

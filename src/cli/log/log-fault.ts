@@ -5,6 +5,7 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { batchEntriesMax } from "../../prod/client/append-all.ts";
+import { errorJson } from "../command/error-json.ts";
 import type { InputError } from "./entry-source.ts";
 import type { LogRequest } from "./log-options.ts";
 import { isStream } from "./log-options.ts";
@@ -18,19 +19,6 @@ export function faultText(request: LogRequest, error: LogError): string {
     "\n  ",
   );
   return `${text}\n${request.json ? errorJson(error) : ""}`;
-}
-
-interface ErrorFields {
-  /** One of LogError's, or `unreadable-input`. */
-  readonly code: LogError["code"] | "unreadable-input";
-  readonly retry: LogError["retry"];
-  readonly message: string;
-}
-
-/** The machine-readable error: one line, printed last on standard error. */
-export function errorJson({ code, retry, message }: ErrorFields): string {
-  // The escapes are also valid JSON escapes for the same characters.
-  return `${escapeControls(JSON.stringify({ error: { code, retry, message } }))}\n`;
 }
 
 /** The same for entries that cannot be read. */

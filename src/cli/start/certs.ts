@@ -9,7 +9,7 @@ import { clientNameFault, makeCredentials } from "../../prod/tls/credentials.ts"
 import type { Action } from "../../prod/tls/tls-identity.ts";
 import { actions } from "../../prod/tls/tls-identity.ts";
 import { runCommander } from "../command/commander.ts";
-import { errorJson } from "../log/log-fault.ts";
+import { errorJson } from "../command/error-json.ts";
 import { table } from "../log/log-output.ts";
 
 const daysMax = 3_650;

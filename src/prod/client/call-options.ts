@@ -51,7 +51,6 @@ export function checkedLimits(
 }
 
 function tolerate(name: string, known: readonly string[], decisive: readonly string[]): void {
-  if (warned.has(name) && decisive.length === 0) return;
   const shown = JSON.stringify(name.slice(0, 80));
   if (decisive.some((option) => resembles(name, option)))
     throw new LogError("bad-configuration", `unknown option ${shown}.${suggestion(name, known)}`);
