@@ -108,9 +108,9 @@ export class TestLog {
 
   repair(entries: readonly Entry[]): boolean {
     let result: boolean | undefined;
-    this.store.repair(entries, (error, mended) => {
+    this.store.repair(entries, (error, repaired) => {
       if (error !== undefined) throw error;
-      result = mended;
+      result = repaired;
     });
     this.disk.run();
     if (result === undefined) throw new Error("a repair did not complete");

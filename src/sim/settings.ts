@@ -1,7 +1,7 @@
 import type { Micros } from "../core/base/units.ts";
 import { mebibyte, millisecond, second } from "../core/base/units.ts";
 import type { Disturbance } from "./nemesis/catalogue.ts";
-import { disturbances, faultNames } from "./nemesis/catalogue.ts";
+import { faultDescriptions, faultNames } from "./nemesis/catalogue.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { WorldKnob } from "./world/settings.ts";
 
@@ -42,7 +42,7 @@ const time = (calm: Micros, about: string): Knob => ({ unit: "time", calm, max: 
 const probability = (about: string): Knob => ({ unit: "probability", calm: 0, max: 1, about });
 
 const nemesisKnobs = Object.fromEntries(
-  faultNames.map((name) => [`nemesis.${name}`, time(0, disturbances[name])]),
+  faultNames.map((name) => [`nemesis.${name}`, time(0, faultDescriptions[name])]),
 ) as { readonly [path in NemesisKnob]: Knob };
 
 /** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */

@@ -186,8 +186,8 @@ describe("e2e: quorumlog log", function () {
       retry: "never",
       message: "/none: there is no such file",
     });
-    const nobody = ["--peers", "n0-127.0.0.1:1", "--timeout", "1s"];
-    expect(await reported("append", "--data", "x", ...nobody)).to.include({
+    const unreachable = ["--peers", "n0-127.0.0.1:1", "--timeout", "1s"];
+    expect(await reported("append", "--data", "x", ...unreachable)).to.include({
       code: "timeout",
       retry: "later",
     });

@@ -1,7 +1,7 @@
 import type { Situation } from "../../sim/log/situations.ts";
 import { situations } from "../../sim/log/situations.ts";
 import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
-import { disturbances } from "../../sim/nemesis/catalogue.ts";
+import { faultDescriptions } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/scenario.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
@@ -39,7 +39,7 @@ export class Summary {
   );
   readonly disturbances: Counts<Disturbance> = new Counts(
     "Nemesis faults (injections, share of the runs in which they were enabled)",
-    disturbances,
+    faultDescriptions,
   );
   private readonly scenario: Scenario;
 

@@ -3,7 +3,7 @@
  * effective interval, and `plan.ts` starts it. Add new faults at the end, so that existing seeds keep their
  * random values.
  */
-export const disturbances = {
+export const faultDescriptions = {
   crashLeader: "the leader crashes",
   crashNode: "any node crashes",
   orderlyRestart: "a node is shut down gracefully and restarted",
@@ -55,7 +55,7 @@ export const disturbances = {
   secondProcess: "a second process starts with the id of a running node and a different directory",
 } as const;
 
-export type Disturbance = keyof typeof disturbances;
+export type Disturbance = keyof typeof faultDescriptions;
 
 /** Standard names that `--override` also accepts. Output uses the names above, which key the random streams. */
 export const faultAliases: Readonly<Record<string, Disturbance>> = {
@@ -123,4 +123,4 @@ export function isApplicable(name: Disturbance, nodes: number, machines: number 
   return min <= count && count <= max;
 }
 
-export const faultNames: readonly Disturbance[] = Object.keys(disturbances) as Disturbance[];
+export const faultNames: readonly Disturbance[] = Object.keys(faultDescriptions) as Disturbance[];

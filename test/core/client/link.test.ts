@@ -12,7 +12,7 @@ import type { ServerLimits } from "#core/commitlog/protocol";
 
 const peer = { node: nodeId("n0"), address: "a:1" };
 const config = clientConfig({ group: groupId("g0"), peers: [peer] });
-const nobody: Waiter = { onResponse: () => undefined, lost: () => undefined };
+const ignoringWaiter: Waiter = { onResponse: () => undefined, lost: () => undefined };
 const tail = {
   type: "tail",
   from: 0,
@@ -47,7 +47,7 @@ class Silent {
   greeted(questions: number): number[] {
     this.greet();
     const { turn } = this;
-    for (let n = 0; n < questions; n++) this.link.request({ type: "read-index" }, nobody, turn);
+    for (let n = 0; n < questions; n++) this.link.request({ type: "read-index" }, ignoringWaiter, turn);
     return turn.out.flatMap((effect) => (effect.type === "send" ? [effect.request.requestId] : []));
   }
 
@@ -101,7 +101,7 @@ class Silent {
   patience(...requests: Parameters<Link["request"]>[0][]): Micros {
     const { link } = this;
     this.greet();
-    for (const request of requests) link.request(request, nobody, this.turn);
+    for (const request of requests) link.request(request, ignoringWaiter, this.turn);
     const asked = this.now;
     for (let looks = 0; looks < 100; looks++) {
       this.now = link.deadline();

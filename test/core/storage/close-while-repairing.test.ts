@@ -17,11 +17,11 @@ describe("a repair that is queued behind an append on a full disk", () => {
     expect(log.store.durableIndex).to.be.lessThan(lengths.length - 1);
     const reported: unknown[] = [];
     log.store.repair(makeEntries(emptyLogEnd, 1, [10]), (error, repaired) =>
-      reported.push({ error, mended: repaired }),
+      reported.push({ error, repaired }),
     );
     disk.run();
     log.close();
-    expect(reported).to.deep.equal([{ error: undefined, mended: false }]);
+    expect(reported).to.deep.equal([{ error: undefined, repaired: false }]);
     expect(log.failures).to.deep.equal([]);
   });
 });
