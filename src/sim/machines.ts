@@ -110,6 +110,7 @@ export class Machines {
       wire: this.world.wirePort(process),
       process,
       random: this.world.randomPort(process),
+      events: this.world.trace.eventsOf(process.id),
     };
   }
 
@@ -133,6 +134,7 @@ export class Machines {
       process,
       random: this.world.randomPort(process),
       trace: this.world.trace,
+      events: this.world.trace.eventsOf(node),
     });
     slot.instance = instance;
     const { life: generation } = process;

@@ -382,9 +382,12 @@ export class SimRun {
     this.end(violation.kind === "liveness" ? "liveness" : "safety", violation);
   }
 
-  private end(verdict: Verdict, { checker, message, explanation }: Omit<RunViolation, "atMicros">): void {
+  private end(
+    verdict: Verdict,
+    { checker, message, explanation, about }: Omit<RunViolation, "atMicros">,
+  ): void {
     if (this.over) return;
-    this.violation = { checker, message, explanation, atMicros: this.now };
+    this.violation = { checker, message, explanation, ...(about && { about }), atMicros: this.now };
     this.close(verdict);
   }
 

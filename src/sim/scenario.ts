@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from "../core/base/brand.ts";
 import type { Done } from "../core/base/task.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { Clock } from "../core/io/clock.ts";
+import type { Events } from "../core/io/events.ts";
 import type { Address, Network } from "../core/io/network.ts";
 import type { Random } from "../core/io/random.ts";
 import type { WireNetwork } from "../core/io/wire.ts";
@@ -113,6 +114,7 @@ export interface MachinePorts extends NodePorts {
   readonly wire: WireNetwork;
   /** The process itself, for simulated ports that a service provides, such as `SimMetadata`. */
   readonly process: SimProcess;
+  readonly events: Events;
 }
 
 /** A machine and where its process listens. The same host may listen on other ports too. */
@@ -130,6 +132,7 @@ export interface ClientHost {
   readonly wire: WireNetwork;
   readonly process: SimProcess;
   readonly random: Random;
+  readonly events: Events;
 }
 
 /** What the workload may see of the world. */
@@ -224,7 +227,7 @@ export interface RunOptions {
   readonly createWorkload?: CreateWorkload;
 }
 
-export interface RunViolation extends Pick<Violation, "checker" | "message" | "explanation"> {
+export interface RunViolation extends Pick<Violation, "checker" | "message" | "explanation" | "about"> {
   readonly atMicros: Micros;
 }
 

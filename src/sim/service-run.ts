@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from "../core/base/brand.ts";
 import { nodeId } from "../core/base/brand.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { EndOfRun, Report } from "./checker/checker.ts";
+import { ActiveFaults } from "./checker/model/active-faults.ts";
 import type { Cluster } from "./cluster.ts";
 import type { DiskBudget } from "./fault-budget.ts";
 import { FaultBudget } from "./fault-budget.ts";
@@ -72,7 +73,10 @@ export class ServiceRun {
       machines[kind] = addresses(kind, at + 1, count);
     const base = workloadWorld(world, cluster, report);
     const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
-    this.service = scenario.createService?.({ ...base, draw, machines, world, clients });
+    const faults = new ActiveFaults();
+    if (scenario.createService !== undefined) world.trace.add(faults);
+    const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
+    this.service = scenario.createService?.({ ...base, draw, machines, world, clients, undisturbedSince });
     this.counts = Object.fromEntries(Object.entries(machines).map(([kind, { length }]) => [kind, length]));
     for (const [kind, peers] of Object.entries(machines)) {
       const role = this.service?.roles[kind];

@@ -74,6 +74,11 @@ export interface ServiceWorld extends WorkloadWorld {
    * `SimEnsemble`.
    */
   readonly world: World;
+  /**
+   * Since when no fault has affected these processes or the links between them, reconnection delays included.
+   * Infinity while one does. Checks of progress during faults are based on it.
+   */
+  undisturbedSince(processes: readonly string[]): Micros;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
+import type { ObjectEvent } from "./events.ts";
 
 /** The version of the event schema. Incremented when an event changes its meaning. */
 export const traceVersion = 1;
@@ -279,6 +280,11 @@ export interface FaultEvent {
   readonly detail: string;
 }
 
+/** A service's event, with the process that emitted it. `group` is empty. Only the simulator traces these. */
+export interface ServiceEvent extends ObjectEvent, At {
+  readonly kind: "service";
+}
+
 export type TraceEvent =
   | RecoveredEvent
   | RoleEvent
@@ -308,6 +314,7 @@ export type TraceEvent =
   | DiskEvent
   | PeerEvent
   | ClientEvent
+  | ServiceEvent
   | FaultEvent;
 
 export type TraceKind = TraceEvent["kind"];

@@ -11,6 +11,8 @@ export interface Violation {
   readonly kind: "safety" | "liveness";
   readonly message: string;
   readonly explanation: string;
+  /** The objects of a service that broke, named as in its events. The report shows the events of these. */
+  readonly about?: readonly string[];
 }
 
 /** Receives violations from checkers. The first one stops the run, and later ones are ignored. */

@@ -63,6 +63,7 @@ export class DuplicateProcess {
         process,
         random: world.randomPort(process),
         trace: this.trace,
+        events: { emit: () => undefined },
       },
     );
     const begin = (): void => instance.start((error) => error !== undefined && this.end());

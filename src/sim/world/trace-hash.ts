@@ -93,6 +93,8 @@ export class TraceHash {
         );
       case "refuse":
         return mix(this.text(event.code), this.text(event.peer));
+      case "service":
+        return this.text(event.action);
       default:
         return this.rarePayload(event);
     }

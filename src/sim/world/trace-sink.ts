@@ -1,8 +1,11 @@
-import type { NodeId } from "../../core/base/brand.ts";
+import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { Micros } from "../../core/base/units.ts";
+import type { Events } from "../../core/io/events.ts";
 import type { FaultEvent, Trace, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { TraceHash } from "./trace-hash.ts";
+
+const noGroup = "" as GroupId;
 
 /** An event with its time and its number in the trace. */
 export interface TimedTraceEvent {
@@ -69,6 +72,13 @@ export class TraceSink implements Trace {
     const readers = this.readers[event.kind];
     if (readers === undefined) return;
     for (const reader of readers) reader.onEvent(event, at);
+  }
+
+  /** The port through which one process emits the events of its service. */
+  eventsOf(node: string): Events {
+    return {
+      emit: (event) => this.emit({ kind: "service", node: node as NodeId, group: noGroup, ...event }),
+    };
   }
 
   fault(node: string, fault: string, detail: string): void {

@@ -2,6 +2,7 @@ import type {
   CommitEvent,
   RecoveredEvent,
   RoleEvent,
+  ServiceEvent,
   StandingEvent,
   TraceEvent,
   TransferEvent,
@@ -63,12 +64,20 @@ function rareText(event: TraceEvent): string {
       return `${event.node} responds to a retried append with entry ${event.index}`;
     case "disk":
       return `${event.node} cannot ${event.operation}: ${event.code}`;
+    case "service":
+      return serviceText(event);
     default:
       return "";
   }
 }
 
 const corruptionVerbs = { found: "finds", mended: "repairs", cut: "truncates" } as const;
+
+/** `reader0 fences ledger 7 (bookie: bookie2, last entry: 14)`. */
+function serviceText({ node, action, about, values = {} }: ServiceEvent): string {
+  const labelled = Object.entries(values).map(([name, value]) => `${name}: ${value}`);
+  return `${node} ${action} ${about[0] ?? ""}${labelled.length === 0 ? "" : ` (${labelled.join(", ")})`}`;
+}
 
 function recoveredText({ node, term, votedFor, lastIndex, lastTerm }: RecoveredEvent): string {
   const vote = votedFor === "" ? "no vote" : `a vote for ${votedFor}`;

@@ -62,6 +62,16 @@ export class ActiveFaults implements Checker {
     return Math.max(this.quietAt(one), this.quietAt(other), this.quietBetween(one, other));
   }
 
+  /** Like `quietSince`, for any number of processes and all links between them. */
+  undisturbedSince(processes: readonly string[]): Micros {
+    let since = 0;
+    for (const [at, one] of processes.entries()) {
+      since = Math.max(since, this.quietAt(one));
+      for (const other of processes.slice(at + 1)) since = Math.max(since, this.quietBetween(one, other));
+    }
+    return since;
+  }
+
   /** When the last frame between the two was lost. */
   lostAt(one: NodeId, other: NodeId): Micros {
     return this.lost.get(pairOf(one, other)) ?? Number.NEGATIVE_INFINITY;
