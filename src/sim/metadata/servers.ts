@@ -1,3 +1,4 @@
+import type { GroupId } from "../../core/base/brand.ts";
 import { groupId } from "../../core/base/brand.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { Address } from "../../core/io/network.ts";
@@ -11,7 +12,7 @@ import type { Role } from "../service.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Sessions } from "./sessions.ts";
 
-const group = groupId("metadata");
+export const metadataGroup: GroupId = groupId("metadata");
 
 /** The address that a server's clients connect to. */
 export function clientAddress(address: Address): Address {
@@ -33,45 +34,52 @@ function observed(state: MetadataState, sessions: Sessions): Application {
   };
 }
 
-const serverOf =
-  (sessions: Sessions, replicas: Replicas): CreateNode =>
-  (spec, ports) => {
-    const { clock, random, wire } = ports;
-    const network = new InProcessNetwork(spec.address, clock, ports.network);
-    let secrets = 0;
-    const service = new MetadataService({
-      self: spec.node,
-      group,
-      peers: spec.peers,
-      own: () => node.groups.get(group),
-      ports: { clock, network, random },
-      listeners: [{ wires: wire, address: clientAddress(spec.address) }],
-      secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),
-      serverId: spec.peers.findIndex(({ node }) => node === spec.node) + 1,
-      extendedTypes: false,
-      superDigest: "",
-      words: new Set(),
-      about: new Map(),
-      limits: defaultMetadataLimits,
-    });
-    replicas.started(spec.node, service.state);
-    const node = coreNode(spec, { ...ports, network }, () => observed(service.state, sessions));
-    return {
-      start: (done) =>
-        node.start((error) => {
-          if (error === undefined) service.start(done);
-          else done(error);
-        }),
-      stop: (done) => service.stop(() => node.stop(done)),
-      setReadOnly: (on) => node.setReadOnly(on),
-    };
+/** One metadata server with the node of its group. `observe` wraps its state machine. */
+export function metadataServer(
+  spec: Parameters<CreateNode>[0],
+  ports: Parameters<CreateNode>[1],
+  observe: (state: MetadataState) => Application,
+): ReturnType<CreateNode> {
+  const { clock, random, wire } = ports;
+  const network = new InProcessNetwork(spec.address, clock, ports.network);
+  let secrets = 0;
+  const service = new MetadataService({
+    self: spec.node,
+    group: metadataGroup,
+    peers: spec.peers,
+    own: () => node.groups.get(metadataGroup),
+    ports: { clock, network, random },
+    listeners: [{ wires: wire, address: clientAddress(spec.address) }],
+    secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),
+    serverId: spec.peers.findIndex(({ node }) => node === spec.node) + 1,
+    extendedTypes: false,
+    superDigest: "",
+    words: new Set(),
+    about: new Map(),
+    limits: defaultMetadataLimits,
+  });
+  const application = observe(service.state);
+  const node = coreNode(spec, { ...ports, network }, () => application);
+  return {
+    start: (done) =>
+      node.start((error) => {
+        if (error === undefined) service.start(done);
+        else done(error);
+      }),
+    stop: (done) => service.stop(() => node.stop(done)),
+    setReadOnly: (on) => node.setReadOnly(on),
   };
+}
 
 /** Metadata servers, each with the node of their group, as they run in production. */
 export function metadataServers(sessions: Sessions, replicas: Replicas): Role {
   return {
-    createNode: serverOf(sessions, replicas),
-    groups: [group],
+    createNode: (spec, ports) =>
+      metadataServer(spec, ports, (state) => {
+        replicas.started(spec.node, state);
+        return observed(state, sessions);
+      }),
+    groups: [metadataGroup],
     waitingFor: () => replicas.waitingFor(),
     checkEnd: () => replicas.checkEnd(),
   };
