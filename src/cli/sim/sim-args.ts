@@ -32,6 +32,7 @@ export interface RawSimOptions {
   readonly list?: boolean;
   readonly shrink?: boolean;
   readonly report?: string;
+  readonly coverage?: string | boolean;
 }
 
 /** The parameters of a run. Plain data, so that it can be sent to worker threads. */

@@ -49,6 +49,7 @@ export function simProgram(): Command {
     .option("--shrink", "shrink a failing run, for up to a minute (default on a terminal)")
     .option("--no-shrink", "do not shrink a failing run")
     .option("--report <file.html>", "write an HTML report of the run")
+    .option("--coverage [folder]", "report what the seeds execute of src/core")
     .option("--json", "print one JSON object")
     .option("--list", "show the scenarios")
     .helpOption("-h, --help", "show this help")
@@ -72,9 +73,13 @@ async function simulate(options: RawSimOptions): Promise<number> {
     process.stdout.write(options.json === true ? `${JSON.stringify(listed())}\n` : listTable());
     return 0;
   }
-  const args = await parseSimArguments(options);
   const interrupt = new Interrupt();
   try {
+    if (options.coverage !== undefined) {
+      const { measureCoverage } = await import("./coverage/coverage.ts");
+      return (await measureCoverage(options, interrupt)) ?? interrupt.exitCode;
+    }
+    const args = await parseSimArguments(options);
     const run = args.many
       ? (await import("./sim-batch.ts")).simulateMany
       : (await import("./sim-single.ts")).simulateOne;
