@@ -13,6 +13,8 @@ const responseTimeout: Micros = 3 * second;
 const reconnectDelay: Micros = 100 * millisecond;
 const fresh = { sessionId: 0n, passwd: new Uint8Array(16) };
 
+export type SessionHost = Pick<ClientHost, "clock" | "random" | "wire">;
+
 /** A server's response. */
 export interface SessionResponse {
   /** One of ZooKeeper's error codes; 0 for success. */
@@ -32,6 +34,8 @@ export interface SessionEvents {
    */
   heard(sentAt: Micros): void;
   event(event: WatcherEvent): void;
+  /** The connection has ended. Requests in flight will get no response. */
+  lost?(): void;
 }
 
 /**
@@ -44,7 +48,7 @@ export class SessionClient {
    * respond.
    */
   lastZxid = 0;
-  private readonly host: ClientHost;
+  private readonly host: SessionHost;
   private readonly servers: readonly Address[];
   private readonly timeoutMs: number;
   private readonly now: () => Micros;
@@ -60,7 +64,7 @@ export class SessionClient {
   private isOpen = false;
 
   constructor(options: {
-    readonly host: ClientHost;
+    readonly host: SessionHost;
     readonly servers: readonly Address[];
     readonly timeoutMs: number;
     /** True simulated time, without any machine's clock skew. */
@@ -172,6 +176,13 @@ export class SessionClient {
     this.isOpen = false;
     const { clock } = this.host;
     this.reconnectTimer = clock.at(clock.monotonic() + span, () => this.connect());
+    this.events.lost?.();
+  }
+
+  /** Disconnects for good. */
+  close(): void {
+    this.leave(0);
+    this.reconnectTimer?.cancel();
   }
 
   /** Reconnects immediately, if disconnected. */
