@@ -68,7 +68,15 @@ export class AutoRecovery {
     const limits = { ...defaultLedgerClientLimits, ...options.clientLimits };
     const bookies = new Bookies(ports, options.root, limits);
     const store = new LedgerStore(metadata, options.root, yield* readLayout(metadata, options.root));
-    return new AutoRecovery({ clock, bookies, store, limits, writers: new Set() }, options, events);
+    const context: ClientContext = {
+      clock,
+      bookies,
+      store,
+      limits,
+      writers: new Set(),
+      events: ports.events,
+    };
+    return new AutoRecovery(context, options, events);
   }
 
   /**

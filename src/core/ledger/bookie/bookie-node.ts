@@ -5,6 +5,7 @@ import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
+import type { Events } from "../../io/events.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import type { Address, Listener } from "../../io/network.ts";
 import type { Random } from "../../io/random.ts";
@@ -48,6 +49,7 @@ export interface BookiePorts {
   readonly wire: WireNetwork;
   readonly random: Random;
   readonly metadata: Metadata;
+  readonly events?: Events | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
 }
@@ -158,6 +160,7 @@ export class BookieNode {
       store,
       gate: new RequestGate(guard, store),
       limits: config.limits,
+      events: ports.events,
       capacity: () => ports.capacity(),
       refused: (operation, status, why) => events.refused?.(operation, status, why),
     });

@@ -1,7 +1,9 @@
 import { sameBytes } from "../../base/bytes.ts";
 import { millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import type { Events } from "../../io/events.ts";
 import { critical } from "../../wire/containment.ts";
+import { handOverEvent, ledgerEvent } from "../events.ts";
 import { encodeAvailability } from "../protocol/availability.ts";
 import { entryBytesMax } from "../protocol/entry.ts";
 import type {
@@ -36,6 +38,7 @@ export interface BookieOptions {
   readonly store: EntryStore;
   readonly gate?: RequestGate;
   readonly limits: BookieLimits;
+  readonly events?: Events | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
   /** A request was refused, or could not be served. */
@@ -78,6 +81,7 @@ export class Bookie {
 
   /** Drops a ledger whose metadata was deleted. */
   forget(ledgerId: bigint): void {
+    this.options.events?.emit(ledgerEvent("garbage-collects", ledgerId));
     this.fences.delete(ledgerId);
     this.store.forget(ledgerId);
     this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
@@ -266,6 +270,7 @@ export class Bookie {
         ledgerId,
         critical("journaling a fence", () => this.store.fence(ledger)),
       );
+      this.options.events?.emit(handOverEvent("fences", ledgerId, { lastEntry: ledger.lastEntryId }));
       // Wake the long polls: a fenced writer adds no more entries.
       this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
     }

@@ -7,6 +7,7 @@ import type { Disk } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import type { StoreLimits } from "../../storage/options.ts";
+import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
 import { entryHeadOf } from "../protocol/entry.ts";
 import { encodeCheckpoint, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
@@ -269,6 +270,7 @@ export class EntryStore {
       if (isFull(error) && added !== undefined) yield* this.logs.discard(added);
       throw error;
     }
+    checkMark(mark, this.mark, this.journal.durable);
     this.mark = mark;
     this.markPosition = position;
     this.journal.trim(mark);

@@ -13,6 +13,7 @@ import type { LogStore } from "../../storage/log-store.ts";
 import type { StoreLimits } from "../../storage/options.ts";
 import type { Recovered } from "../../storage/recovery/open-store.ts";
 import { openStore } from "../../storage/recovery/open-store.ts";
+import { checkSynced } from "../invariants.ts";
 import type { EntryPart } from "./entry-parts.ts";
 import { PartJoiner, partBytesMax, partsOf, recordOfParts } from "./entry-parts.ts";
 import { controlFieldBytesMax, getId, putId } from "./ledger-state.ts";
@@ -216,6 +217,7 @@ export class Journal {
   }
 
   private synced(index: number): void {
+    checkSynced(index, this.end.index);
     this.durableIndex = index;
     let done = 0;
     for (const { index: at, bytes } of this.unsynced) {

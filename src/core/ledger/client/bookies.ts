@@ -3,6 +3,7 @@ import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import type { Events } from "../../io/events.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import type { Random } from "../../io/random.ts";
 import type { WireNetwork } from "../../io/wire.ts";
@@ -21,6 +22,7 @@ export interface LedgerPorts {
   readonly random: Random;
   readonly network: WireNetwork;
   readonly metadata: Metadata;
+  readonly events?: Events | undefined;
   /**
    * Called whenever a bookie fails to respond or fails a request. It is replaced if another bookie is
    * available.

@@ -1,4 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
+import type { Events } from "../../io/events.ts";
 import type { MetadataFault } from "../../io/metadata.ts";
 import { metadataBytesMax } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
@@ -14,6 +15,7 @@ export interface ClientContext {
   readonly bookies: Bookies;
   readonly store: LedgerStore;
   readonly limits: LedgerClientLimits;
+  readonly events?: Events | undefined;
   /** Ledgers that this client writes. */
   readonly writers: Set<{ abandon(fault: LedgerFault): void }>;
 }

@@ -6,7 +6,9 @@ import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
+import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
+import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment } from "../metadata/ledger-metadata.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
@@ -44,6 +46,7 @@ export interface EnsembleWriterPorts {
   readonly clock: Clock;
   readonly bookies: Bookies;
   readonly limits: LedgerClientLimits;
+  readonly events?: Events | undefined;
 }
 
 /**
@@ -205,6 +208,13 @@ export class EnsembleWriter {
       default:
         break;
     }
+    this.ports.events?.emit(
+      handOverEvent("drops a bookie of", this.options.ledgerId, {
+        bookie: slot.bookie,
+        entry: entry.entryId,
+        status: response?.status ?? "no response",
+      }),
+    );
     this.ports.bookies.suspect(slot.bookie);
     this.dropSlot(index, slot);
     this.startChange();

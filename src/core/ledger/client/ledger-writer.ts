@@ -3,8 +3,9 @@ import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Timer } from "../../io/clock.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { handOverEvent, ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
-import { checkConfirmed, checkNewFragment } from "../invariants.ts";
+import { checkConfirmed, checkEnsemble, checkNewFragment } from "../invariants.ts";
 import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
@@ -201,6 +202,7 @@ export class LedgerWriter {
   // ---- Metadata
 
   private *publishEnsemble(fragment: Fragment): Task<void> {
+    checkEnsemble(fragment.bookies, this.metadata.ensembleSize);
     checkNewFragment(fragment.firstEntryId, this.confirmed);
     const before = lastFragment(this.metadata);
     yield* this.change((metadata) => {
@@ -215,6 +217,12 @@ export class LedgerWriter {
         throw new LedgerFault("bookies-unavailable", `ledger ${this.ledgerId} has ${kept.length} fragments`);
       return { ...metadata, fragments: [...kept, fragment] };
     });
+    this.context.events?.emit(
+      handOverEvent("changes the ensemble of", this.ledgerId, {
+        firstEntry: fragment.firstEntryId,
+        ensemble: fragment.bookies.join(" "),
+      }),
+    );
   }
 
   /** Keeps the newer version: an ensemble change may still be in flight when the ledger is closed. */
@@ -306,6 +314,7 @@ export class LedgerWriter {
       },
       (error) => writeFaultOf(this.ledgerId, error, "the ledger may have been closed: call close again"),
     );
+    this.context.events?.emit(ledgerEvent("closes", this.ledgerId, { lastEntry: this.metadata.lastEntryId }));
     this.closing = "closed";
     this.context.writers.delete(this);
   }

@@ -2,6 +2,7 @@ import { sameBytes } from "../../base/bytes.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
+import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
@@ -71,7 +72,7 @@ export class Ledgers {
   private *begin(): Task<ClientContext> {
     if (this.isClosed) throw new LedgerFault("client-closed", "the client was closed");
     if (this.context !== undefined) return this.context;
-    const { clock, metadata } = this.ports;
+    const { clock, metadata, events } = this.ports;
     let store: LedgerStore;
     try {
       store = new LedgerStore(metadata, this.root, yield* readLayout(metadata, this.root));
@@ -82,7 +83,7 @@ export class Ledgers {
       const isUnknown = code === "wrong-version";
       throw new LedgerFault(isUnknown ? "bad-metadata" : "metadata-unavailable", message, error);
     }
-    this.context ??= { clock, bookies: this.bookies, store, limits: this.limits, writers: new Set() };
+    this.context ??= { clock, bookies: this.bookies, store, limits: this.limits, writers: new Set(), events };
     return this.context;
   }
 
@@ -130,6 +131,9 @@ export class Ledgers {
       creationToken: this.token(),
     };
     const [ledgerId, created] = yield* this.register(context, options.ledgerId, metadata);
+    context.events?.emit(
+      ledgerEvent("creates", ledgerId, { ensemble: bookies.join(" "), writeQuorumSize, ackQuorumSize }),
+    );
     return new LedgerWriter(context, keysOf(ledgerId, digestType, password), created, options);
   }
 

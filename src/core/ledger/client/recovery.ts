@@ -3,7 +3,9 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
+import { checkWrittenBack } from "../invariants.ts";
 import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
@@ -55,6 +57,7 @@ export function* recoverLedger(
       }
     }
     if (isClosed(current.metadata)) return current;
+    context.events?.emit(handOverEvent("starts to recover", keys.ledgerId));
     return yield* new Recovery(context, keys, current).run();
   } catch (error) {
     throw ledgerFaultOf(keys.ledgerId, error);
@@ -124,6 +127,9 @@ class Recovery {
           onResponse(index, response),
         );
     });
+    this.context.events?.emit(
+      handOverEvent("has fenced a quorum of", ledgerId, { lastAddConfirmed: confirmed }),
+    );
     return confirmed;
   }
 
@@ -181,6 +187,10 @@ class Recovery {
     } finally {
       writer.end(new LedgerFault("ledger-closed", `ledger ${this.keys.ledgerId} is closed`));
     }
+    checkWrittenBack(lastEntryId, writer.lastStored);
+    this.context.events?.emit(
+      handOverEvent("has found the end of", this.keys.ledgerId, { lastEntry: lastEntryId }),
+    );
     return { lastEntryId, length };
   }
 

@@ -4,6 +4,7 @@ import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
 import { LedgerReader } from "../client/ledger-reader.ts";
 import { recoverLedger } from "../client/recovery.ts";
+import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
@@ -190,6 +191,14 @@ class LedgerRepair {
     if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, replacement);
     const replacementHas = yield* this.copiedBefore(ledgerId, replacement);
     this.copied += yield* copyShare(this.context, ledger, share, replacement, replacementHas);
+    this.context.events?.emit(
+      handOverEvent("has re-replicated a fragment of", ledgerId, {
+        first: share.first,
+        last: share.last,
+        lost: ensemble[share.index] ?? "",
+        replacement,
+      }),
+    );
     const fragments = metadata.fragments.map((fragment, position) =>
       position === at ? { ...fragment, bookies: ensemble.with(share.index, replacement) } : fragment,
     );

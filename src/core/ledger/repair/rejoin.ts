@@ -4,6 +4,7 @@ import type { ZnodeStat } from "../../io/metadata.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
 import { recoverLedger } from "../client/recovery.ts";
+import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
@@ -56,6 +57,7 @@ function* closeFor(
   const keys = keysOf(ledgerId, metadata);
   if (keys === undefined)
     throw new LedgerFault("bad-metadata", `the metadata of ledger ${ledgerId} contains no password`);
+  context.events?.emit(ledgerEvent("has lost its copy of", ledgerId, { state: metadata.state }));
   if (isClosed(metadata)) return keys;
   // The writer has moved to another ensemble, and may pick this bookie again.
   if (!lastFragment(metadata).bookies.includes(id)) return undefined;
