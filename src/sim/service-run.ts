@@ -76,7 +76,21 @@ export class ServiceRun {
     const faults = new ActiveFaults();
     if (scenario.createService !== undefined) world.trace.add(faults);
     const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
-    this.service = scenario.createService?.({ ...base, draw, machines, world, clients, undisturbedSince });
+    const controls: Pick<ServiceWorld, "diskOf" | "restart"> = {
+      diskOf: (node) => cluster.diskOf(node),
+      restart: (node) => {
+        if (cluster.crash(node, "kill")) cluster.start(node);
+      },
+    };
+    this.service = scenario.createService?.({
+      ...base,
+      ...controls,
+      draw,
+      machines,
+      world,
+      clients,
+      undisturbedSince,
+    });
     this.counts = Object.fromEntries(Object.entries(machines).map(([kind, { length }]) => [kind, length]));
     for (const [kind, peers] of Object.entries(machines)) {
       const role = this.service?.roles[kind];

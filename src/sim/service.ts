@@ -3,6 +3,7 @@ import type { Micros } from "../core/base/units.ts";
 import { second } from "../core/base/units.ts";
 import type { Checker } from "./checker/checker.ts";
 import type { CreateNode, MachineAddress, WorkloadWorld } from "./scenario.ts";
+import type { DiskWorld } from "./world/disk.ts";
 import type { World } from "./world/world.ts";
 
 /**
@@ -79,6 +80,10 @@ export interface ServiceWorld extends WorkloadWorld {
    * Infinity while one does. Checks of progress during faults are based on it.
    */
   undisturbedSince(processes: readonly string[]): Micros;
+  /** A machine's disk, for faults that depend on what the service's files mean. */
+  diskOf(node: NodeId): DiskWorld;
+  /** Kills a machine's process and starts it again, as its supervisor would. Call it from `at`. */
+  restart(node: NodeId): void;
 }
 
 /**

@@ -114,7 +114,7 @@ class BookieMachine implements SimNode {
 
   private create(): BookieNode {
     const { host, metadata, ports } = this;
-    const { clock, disk, random } = ports;
+    const { clock, disk, random, events } = ports;
     const id = `${host}:${port}`;
     const wire: WireNetwork = {
       listen: (options, accept, done) => {
@@ -151,7 +151,7 @@ class BookieMachine implements SimNode {
         clientLimits: shortTimeouts,
         repair,
       },
-      { clock, disk, wire, random, metadata, capacity: () => ({ total: 1, free: 1 }) },
+      { clock, disk, wire, random, metadata, events, capacity: () => ({ total: 1, free: 1 }) },
       {
         failed: (error) => {
           throw error;

@@ -26,7 +26,10 @@ export const limits: Partial<LedgerClientLimits> = { suspicionTime: 2_000 * mill
 const hangMin: Micros = 5_500 * millisecond;
 
 /** The ports that a machine or a client needs to reach the cluster. */
-export type ClusterPorts = Pick<MachinePorts | ClientHost, "clock" | "random" | "wire" | "process">;
+export type ClusterPorts = Pick<
+  MachinePorts | ClientHost,
+  "clock" | "random" | "wire" | "process" | "events"
+>;
 
 /** What the processes of a run share: a simulated metadata ensemble that contains one bookie cluster. */
 export class LedgerCluster {
@@ -189,8 +192,8 @@ export class LedgerCluster {
     return session;
   }
 
-  ledgers({ clock, random, wire }: ClusterPorts, metadata: SimMetadata): Ledgers {
-    return new Ledgers({ clock, random, network: wire, metadata }, { root, limits });
+  ledgers({ clock, random, wire, events }: ClusterPorts, metadata: SimMetadata): Ledgers {
+    return new Ledgers({ clock, random, network: wire, metadata, events }, { root, limits });
   }
 }
 
