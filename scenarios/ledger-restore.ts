@@ -10,7 +10,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 export const ledgerRestore: Scenario = ledgerScenario({
   name: "ledger-restore",
   summary: "bookies briefly see empty, foreign or restored metadata",
-  roles: { bookie: [3, 4], writer: 3, reader: 1 },
+  roles: { bookie: [3, 4], writer: 3, reader: 1, metadata: 0 },
   createService: ledgersWithWrongMetadata,
   faults: { "process.powerLoss": [0, 0.5], "process.downMax": [200 * millisecond, 2 * second] },
   disturbances: {

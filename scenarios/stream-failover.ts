@@ -2,13 +2,13 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { streams } from "#sim/stream/streams";
 import { machineFails } from "./support/machine-fails.ts";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { bookieScenario, mildFaults } from "./support/service-scenario.ts";
 
 /**
  * Write proxies crash or pause under load, and others take over their streams. Bookies, writers and readers
  * also fail and restart.
  */
-export const streamFailover: Scenario = serviceScenario({
+export const streamFailover: Scenario = bookieScenario({
   name: "stream-failover",
   summary: "write proxies crash or pause, and others take over",
   roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },

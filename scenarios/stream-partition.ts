@@ -1,13 +1,13 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { streams } from "#sim/stream/streams";
-import { serviceScenario } from "./support/service-scenario.ts";
+import { bookieScenario } from "./support/service-scenario.ts";
 
 /**
  * Write proxies, bookies, writers and readers are partitioned, sometimes in one direction, and some also
  * pause or crash.
  */
-export const streamPartition: Scenario = serviceScenario({
+export const streamPartition: Scenario = bookieScenario({
   name: "stream-partition",
   summary: "write proxies, bookies and clients are partitioned",
   roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },

@@ -60,6 +60,7 @@ export const swarm: Scenario = {
     "network.halfOpen": [0, 0.5],
     "network.bufferBytes": { oneIn: 3, low: kibibyte, high: mebibyte },
     "network.bufferFrames": { oneIn: 3, low: 2, high: 1_024 },
+    "network.bytesPerSecond": { oneIn: 6, low: 512 * kibibyte, high: 8 * mebibyte },
     "disk.slow": [0, 0.02],
     "disk.syncMax": [1 * millisecond, 15 * millisecond],
     "disk.stall": [0, 0.0003],
@@ -133,5 +134,6 @@ export const swarm: Scenario = {
     readOutage: sometimes(8),
     nearlyFull: sometimes(6),
     lull: sometimes(15),
+    secondFault: sometimes(10),
   },
 };

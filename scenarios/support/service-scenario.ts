@@ -1,4 +1,5 @@
-import { millisecond, second } from "#core/base/units";
+import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
+import type { NemesisPlan, Sometimes } from "#sim/nemesis/plan";
 import type { Scenario } from "#sim/scenario";
 import type { FaultRanges } from "#sim/settings";
 import { noWorkload } from "#sim/workload/loads";
@@ -8,8 +9,46 @@ type Specifics = Pick<Scenario, "name" | "summary" | "roles" | "createService" |
 
 /** The base of all scenarios for services without the log. */
 export function serviceScenario(specifics: Specifics): Scenario {
-  return { nodes: [], duration: 60 * second, budget: "recoverable", workload: noWorkload, ...specifics };
+  return {
+    nodes: [],
+    duration: 60 * second,
+    budget: "recoverable",
+    workload: noWorkload,
+    ...specifics,
+    faults: {
+      "network.bytesPerSecond": { oneIn: 4, low: 512 * kibibyte, high: 8 * mebibyte },
+      ...specifics.faults,
+    },
+    disturbances: { ...commonFaults, ...specifics.disturbances },
+  };
 }
+
+/**
+ * The base of scenarios with bookies. A third of the runs have complete metadata servers, unless `roles` says
+ * otherwise. The others share one tree, which is cheaper to simulate.
+ */
+export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Scenario {
+  return serviceScenario({
+    ...specifics,
+    roles: { ...roles, metadata: roles?.["metadata"] ?? [0, 0, 3] },
+    rolesMin: { ...rolesMin, metadata: 0 },
+  });
+}
+
+const sometimes = (seconds: number): Sometimes => ({ first: 1 * second, about: seconds * second });
+
+/** Faults for every service. Those from `crashLeader` on apply if the run has a Raft group. */
+const commonFaults: NemesisPlan = {
+  interruptHandOver: { first: 1 * second, min: 1 * second, max: 8 * second },
+  secondFault: sometimes(10),
+  laneLag: sometimes(2),
+  crashLeader: sometimes(25),
+  aimedCrash: sometimes(25),
+  freezeLeader: sometimes(25),
+  firstEntriesLag: sometimes(10),
+  snapshotCrash: sometimes(12),
+  diskError: sometimes(30),
+};
 
 /** Mild network, disk and clock faults. */
 export const mildFaults: FaultRanges = {

@@ -9,7 +9,7 @@ import type { ClientHost, MachinePorts, SimNode } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
 import type { SimClock } from "./world/clock.ts";
 import { DiskWorld, SimDisk } from "./world/disk.ts";
-import type { SimProcess } from "./world/process.ts";
+import type { RequestFault, SimProcess } from "./world/process.ts";
 import { callEvent, eventKinds, turnInput } from "./world/scheduler.ts";
 import type { World } from "./world/world.ts";
 
@@ -224,6 +224,19 @@ export class Machines {
     this.world.network.clog(this.of(from).process, this.of(to).process, until, service);
   }
 
+  /** @param from a machine or a client. */
+  disturbRequest(from: string, fault: RequestFault): void {
+    const process = this.world.processes.find(({ id }) => id === from);
+    const { delay } = fault;
+    const kind = delay === "lost" ? "request-lost" : "request-delayed";
+    const struck = (to: string): void => {
+      this.world.count(kind);
+      const until = delay === "lost" ? "" : ` until ${this.world.scheduler.now + delay}`;
+      this.world.trace.fault(from, kind, `${from}>${to}${until}`);
+    };
+    if (process !== undefined) process.requestFault = { ...fault, struck };
+  }
+
   slowDisk(node: NodeId, factor: number): void {
     const { disk } = this.of(node);
     if (disk.slowness === factor) return;
@@ -310,6 +323,7 @@ export class Machines {
 
   /** Ends every fault injected here: all machines run, with no partition, clog or slow disk. */
   recover(): void {
+    for (const process of this.world.processes) process.requestFault = undefined;
     for (const cut of [...this.cuts]) this.healCut(cut);
     for (const slot of this.slots) {
       slot.process.barred = false;

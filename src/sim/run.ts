@@ -135,6 +135,7 @@ export class SimRun {
     this.nemesis = new Nemesis(this.world, this.cluster, {
       duration: this.duration,
       budgetOf: (node) => this.service.budgetOf(node) ?? budget,
+      serviceVoters: this.service.voters,
     });
     this.world.trace.add({
       kinds: ["role"],

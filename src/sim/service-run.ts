@@ -95,7 +95,7 @@ export class ServiceRun {
     for (const [kind, peers] of Object.entries(machines)) {
       const role = this.service?.roles[kind];
       if (role === undefined) throw new RangeError(`the scenario's service has no machines called ${kind}`);
-      this.addKind(cluster, role, peers);
+      if (peers.length > 0) this.addKind(cluster, role, peers);
     }
     for (const checker of this.service?.checkers ?? []) world.trace.add(checker);
     const { service } = this;

@@ -157,6 +157,12 @@ export const knobs: { readonly [path in KnobPath]: Knob } = {
     max: 2 ** 50,
     about: "log growth between two checkpoints; 0 disables checkpoints",
   },
+  "network.bytesPerSecond": {
+    unit: "bytes",
+    calm: 0,
+    max: 2 ** 50,
+    about: "bandwidth of a connection, in each direction; 0 for no limit",
+  },
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
 };

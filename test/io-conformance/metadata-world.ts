@@ -9,6 +9,8 @@ export interface MetadataWorld {
   vanish(client: Metadata): void;
   /** Longest time from a client's disappearance to the end of its session, in microseconds. */
   readonly expiry: number;
+  /** Set if the limits of the servers are scaled down. */
+  readonly dataBytesMax?: number;
   /**
    * Runs the world until `until` holds. Rejects if that takes more than a few seconds of the world's time.
    */

@@ -84,7 +84,7 @@ export function metadataSuite(make: MakeMetadataWorld): void {
   });
 
   it("stores data of the maximum size", async () => {
-    const large = new Uint8Array(metadataBytesMax).fill(7);
+    const large = new Uint8Array(world.dataBytesMax ?? metadataBytesMax).fill(7);
     await answered(world, (done) => client.set(base, large, anyVersion, done));
     const { data } = await answered(world, (done: Done<{ data: Uint8Array }>) => client.get(base, done));
     expect(data).to.deep.equal(large);

@@ -35,7 +35,11 @@ describe("the scenarios", () => {
     // unchanged.
     const lostDisk = swarm.services?.find(({ name }) => name === "lost-disk");
     expect(lostDisk?.disturbances).to.have.property("secondProcess");
-    expect([...Object.keys(swarm.disturbances ?? {}), "secondProcess"]).to.have.members(faultNames);
+    // Only services have hand-overs.
+    const streams = swarm.services?.find(({ name }) => name === "stream-failover");
+    expect(streams?.disturbances).to.have.property("interruptHandOver");
+    const elsewhere = ["secondProcess", "interruptHandOver"];
+    expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));
     // If omitted, all kinds are enabled.

@@ -67,7 +67,7 @@ export function parseDecisionFile(text: string): DecisionFile | string {
     }
   }
   if (file.roles !== undefined && !isCounts(file.roles))
-    return `roles must be machine counts from 1 to ${machinesMax}`;
+    return `roles must be machine counts from 0 to ${machinesMax}`;
   const settings = settingsOf(file.settings);
   if (typeof settings === "string") return settings;
   return { ...(file as DecisionFile), settings };
@@ -76,7 +76,7 @@ export function parseDecisionFile(text: string): DecisionFile | string {
 function isCounts(value: unknown): value is MachineCounts {
   if (typeof value !== "object" || value === null) return false;
   return Object.values(value).every(
-    (count) => Number.isSafeInteger(count) && count > 0 && count <= machinesMax,
+    (count) => Number.isSafeInteger(count) && count >= 0 && count <= machinesMax,
   );
 }
 

@@ -1,6 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
@@ -9,7 +10,6 @@ import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
-import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { hangAfterFence } from "./hanging-bookie.ts";
@@ -71,7 +71,7 @@ class BookieMachine implements SimNode {
   private readonly cluster: LedgerCluster;
   private readonly host: string;
   private readonly ports: MachinePorts;
-  private readonly metadata: SimMetadata;
+  private readonly metadata: Metadata;
   private node: BookieNode;
   private readonly readOnly: boolean;
   private readonly observer: RepairObserver | undefined;

@@ -4,15 +4,18 @@ import { runTask } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
+import type { EnsembleView } from "../metadata/ensemble.ts";
 import { SimEnsemble } from "../metadata/ensemble.ts";
+import { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
 import { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
-import type { ServiceWorld } from "../service.ts";
+import type { Role, ServiceWorld } from "../service.ts";
 import { BookieMonitor } from "./bookie-monitor.ts";
 
 const root = "/ledgers";
@@ -34,7 +37,11 @@ export type ClusterPorts = Pick<
 /** What the processes of a run share: a simulated metadata ensemble that contains one bookie cluster. */
 export class LedgerCluster {
   readonly root: string = root;
-  readonly ensemble: SimEnsemble;
+  readonly ensemble: EnsembleView;
+  /** The role of the machines called `metadata`. A run without any uses `singleTree` instead. */
+  readonly metadataServers: Role;
+  readonly singleTree: SimEnsemble;
+  private readonly servers: ReplicatedEnsemble | undefined;
   onLostDisk: (bookie: BookieId) => void = () => undefined;
   private readonly world: ServiceWorld;
   /** The session of each process since its last restart. */
@@ -48,18 +55,23 @@ export class LedgerCluster {
   private isHealed = false;
 
   /** @param prepare creates anything else that must exist before the machines start. */
-  constructor(service: ServiceWorld, prepare?: (metadata: SimMetadata) => Task<void>) {
+  constructor(service: ServiceWorld, prepare?: (metadata: Metadata) => Task<void>) {
     const { world, client, draw } = service;
     this.world = service;
     const breakEvery = [0, 50, 400][draw("metadata.breakEvery", 0) % 3] ?? 0;
     const hasStarted = (): boolean => this.isFormatted;
-    this.ensemble = new SimEnsemble(world, {
+    const { metadata: machines = [] } = service.machines;
+    const servers = new ReplicatedEnsemble(machines);
+    this.metadataServers = servers.role;
+    this.servers = machines.length === 0 ? undefined : servers;
+    this.singleTree = new SimEnsemble(world, {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
       get breakEvery() {
         return hasStarted() ? breakEvery : 0;
       },
     });
+    this.ensemble = this.servers ?? this.singleTree;
     world.trace.add({
       kinds: ["fault"],
       onEvent: (event) => {
@@ -73,12 +85,17 @@ export class LedgerCluster {
       },
     });
     const { clock, process } = client();
-    const metadata = new SimMetadata(this.ensemble, process, clock);
+    // Format a single tree in any case: faults may interrupt a format on servers, and it is not repeatable.
+    const metadata = new SimMetadata(this.singleTree, process, clock);
     runTask(format(metadata, prepare), (error) => {
       if (error !== undefined) throw error;
-      this.isFormatted = true;
-      this.scheduleMetadataPartition(0);
       metadata.close(() => undefined);
+      const formatted = (): void => {
+        this.isFormatted = true;
+      };
+      if (this.servers !== undefined) return this.servers.load(client(), this.singleTree, formatted);
+      formatted();
+      this.scheduleMetadataPartition(0);
     });
   }
 
@@ -137,7 +154,7 @@ export class LedgerCluster {
   heal(): void {
     this.isHealed = true;
     for (const session of this.sessions.values()) session.partitioned = false;
-    if (this.wrongMetadata !== undefined) this.connectBookiesTo(this.ensemble);
+    if (this.wrongMetadata !== undefined) this.connectBookiesTo(this.singleTree);
   }
 
   /** Waits for the format, because machines start as soon as the run does. */
@@ -159,7 +176,7 @@ export class LedgerCluster {
   hadWrongMetadata = false;
 
   connectBookiesTo(ensemble: SimEnsemble): void {
-    this.wrongMetadata = ensemble === this.ensemble ? undefined : ensemble;
+    this.wrongMetadata = ensemble === this.singleTree ? undefined : ensemble;
     this.hadWrongMetadata = true;
     for (const node of this.bookies.keys()) this.sessions.get(node)?.moveTo(ensemble);
   }
@@ -185,19 +202,21 @@ export class LedgerCluster {
   }
 
   /** Creates a session for this process. */
-  metadata({ process, clock }: ClusterPorts): SimMetadata {
+  metadata(ports: ClusterPorts): Metadata {
+    if (this.servers !== undefined) return this.servers.connect(ports);
+    const { process, clock } = ports;
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
-    const session = new SimMetadata(wrong ?? this.ensemble, process, clock, sessionTimeout);
+    const session = new SimMetadata(wrong ?? this.singleTree, process, clock, sessionTimeout);
     this.sessions.set(process.id, session);
     return session;
   }
 
-  ledgers({ clock, random, wire, events }: ClusterPorts, metadata: SimMetadata): Ledgers {
+  ledgers({ clock, random, wire, events }: ClusterPorts, metadata: Metadata): Ledgers {
     return new Ledgers({ clock, random, network: wire, metadata, events }, { root, limits });
   }
 }
 
-function* format(metadata: SimMetadata, prepare?: (metadata: SimMetadata) => Task<void>): Task<void> {
+function* format(metadata: Metadata, prepare?: (metadata: Metadata) => Task<void>): Task<void> {
   yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId: "cluster" });
   if (prepare !== undefined) yield* prepare(metadata);
 }

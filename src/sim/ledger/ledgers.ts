@@ -66,6 +66,7 @@ class LedgerService implements SimService {
     const observer = new RepairMonitor(world, this.cluster, this.register);
     if (hasWrongMetadata) new MetadataAccidents(world, this.cluster);
     this.roles = {
+      metadata: this.cluster.metadataServers,
       // Another bookie may lose its disk only once every entry has its copies again.
       bookie: {
         ...bookies(this.cluster, { readOnlyOneIn, observer }),

@@ -41,7 +41,7 @@ export class MetadataAccidents {
   private scheduleAccident(n: number): void {
     const { world, draw } = this.service;
     this.after(second + (draw(`${kind}.pause`, n) % pauseMax), () => {
-      const { ensemble, bookieIds } = this.cluster;
+      const { singleTree: ensemble, bookieIds } = this.cluster;
       // A bookie that has never served would join whichever cluster it finds.
       const haveServed = bookieIds.every((bookie) => this.cookieVersion(ensemble, bookie) > 1);
       const accident = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
@@ -62,7 +62,7 @@ export class MetadataAccidents {
   }
 
   private wrongMetadata(accident: string): SimEnsemble | undefined {
-    const { ensemble, root, bookieIds } = this.cluster;
+    const { singleTree: ensemble, root, bookieIds } = this.cluster;
     if (accident === "empty") return new SimEnsemble(ensemble.world, ensemble.faults);
     if (accident === "other-cluster") {
       // The same bookie ids and cookies, as in a staging cluster that was cloned, but no ledgers.

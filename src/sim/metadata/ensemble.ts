@@ -42,11 +42,19 @@ const eventNames = new Map<EventType, WatchEvent["type"]>([
 
 const anonymous = [{ scheme: "ip", id: "10.0.0.1" }];
 
+/** What checkers see of an ensemble: its committed znodes. */
+export interface EnsembleView {
+  readonly tree: Tree;
+  view(path: string): ZnodeView | undefined;
+  /** Calls back synchronously for each znode that is created, changed or deleted. */
+  observe(changed: (path: string) => void): void;
+}
+
 /**
  * A ZooKeeper ensemble that never fails as a whole: our own server's znode tree, called directly.
  * `SimMetadata` injects the faults that clients see: lost responses, broken connections and expired sessions.
  */
-export class SimEnsemble {
+export class SimEnsemble implements EnsembleView {
   readonly world: World;
   readonly faults: EnsembleFaults;
   readonly tree: Tree = Tree.fresh();
@@ -141,7 +149,6 @@ export class SimEnsemble {
     return new Transaction(this.tree, { zxid: this.zxid, time, session, identities: anonymous });
   }
 
-  /** For checkers: calls back synchronously for each znode that is created, changed or deleted. */
   observe(changed: (path: string) => void): void {
     this.observers.push(changed);
   }

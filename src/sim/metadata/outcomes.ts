@@ -5,7 +5,8 @@ import type {
   NodeKind,
   ZnodeStat,
 } from "../../core/io/metadata.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
+import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../core/io/metadata.ts";
+import { isPath } from "../../core/io/znode-path.ts";
 import { openAcl } from "../../core/metadata/acl.ts";
 import { createFlags, errors } from "../../core/metadata/codes.ts";
 import type { Outcome, Write } from "../../core/metadata/write.ts";
@@ -42,8 +43,20 @@ export function writeOf(operation: MetadataOperation): Write {
   }
 }
 
-export function faultOfOutcome(path: string, { err }: Outcome, operation: number): MetadataFault {
+/** @param operation the position in a multi. */
+export function faultOf(path: string, err: number, operation = -1): MetadataFault {
   return new MetadataFault(codes.get(err) ?? "refused", path, operation);
+}
+
+/** Why a client refuses to send a call, if it does. */
+export function refusalOf(path: string, bytes: number, inFlight: number): MetadataFaultCode | undefined {
+  if (inFlight >= metadataCallsMax) return "busy";
+  if (bytes > metadataBytesMax) return "too-large";
+  return isPath(path) ? undefined : "bad-arguments";
+}
+
+export function bytesOf(operations: readonly MetadataOperation[]): number {
+  return operations.reduce((sum, one) => sum + one.path.length + ("data" in one ? one.data.length : 0), 0);
 }
 
 export function resultOf({ type, path }: MetadataOperation, outcome: Outcome): MetadataResult {

@@ -3,6 +3,13 @@ import type { SimProcess } from "../world/process.ts";
 import { callEvent, eventKinds, turnInput } from "../world/scheduler.ts";
 import type { SimEnsemble } from "./ensemble.ts";
 
+export interface ConnectionClient {
+  /** Whether messages are being dropped silently. */
+  isPartitioned(): boolean;
+  /** The network has broken the connection. */
+  reset(): void;
+}
+
 /**
  * One connection between a client and the ensemble. Messages arrive in order, after a delay. Once it breaks,
  * messages in flight are dropped.
@@ -15,17 +22,18 @@ export class SimConnection {
   private messageCount = 0;
   private lastAt: { toServer: Micros; toClient: Micros } = { toServer: 0, toClient: 0 };
   private open = true;
+  /** A request was lost, so no later one may arrive. */
+  private isSevered = false;
   /** A message was dropped by a partition. */
   hasLost = false;
-  /** Whether messages are being dropped silently. */
-  private readonly isPartitioned: () => boolean;
+  private readonly client: ConnectionClient;
 
-  constructor(ensemble: SimEnsemble, process: SimProcess, name: string, isPartitioned: () => boolean) {
+  constructor(ensemble: SimEnsemble, process: SimProcess, name: string, client: ConnectionClient) {
     this.ensemble = ensemble;
     this.process = process;
     this.generation = process.life;
     this.name = name;
-    this.isPartitioned = isPartitioned;
+    this.client = client;
   }
 
   get isOpen(): boolean {
@@ -36,27 +44,32 @@ export class SimConnection {
     this.open = false;
   }
 
-  private arrival(direction: "toServer" | "toClient"): Micros {
+  private arrival(direction: "toServer" | "toClient", delay = 0): Micros {
     const { world, faults } = this.ensemble;
     this.messageCount += 1;
     const latency = world.random
       .stream(`metadata(${this.name}).latency`)
       .between(this.messageCount, faults.latencyMin, faults.latencyMax);
-    const at = Math.max(world.scheduler.now + latency, this.lastAt[direction]);
+    const at = Math.max(world.scheduler.now + latency + delay, this.lastAt[direction]);
     this.lastAt = { ...this.lastAt, [direction]: at };
     return at;
   }
 
   private isLost(): boolean {
-    const isLost = this.isPartitioned();
+    const isLost = this.client.isPartitioned();
     this.hasLost ||= isLost;
     return isLost;
   }
 
   /** Runs at the ensemble, even if the client has crashed in the meantime. */
   toServer(run: () => void): void {
-    if (!this.open || this.isLost()) return;
-    this.ensemble.world.scheduler.call(this.arrival("toServer"), () => {
+    if (!this.open || this.isSevered || this.isLost()) return;
+    const delay = this.process.requestDelay("metadata");
+    if (delay === "lost") {
+      this.isSevered = true;
+      return this.toClient(() => this.client.reset());
+    }
+    this.ensemble.world.scheduler.call(this.arrival("toServer", delay), () => {
       if (this.open) run();
     });
   }

@@ -14,13 +14,12 @@ import type {
   Znode,
   ZnodeStat,
 } from "../../core/io/metadata.ts";
-import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../core/io/metadata.ts";
-import { isPath } from "../../core/io/znode-path.ts";
+import { MetadataFault } from "../../core/io/metadata.ts";
 import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { SimEnsemble } from "./ensemble.ts";
 import { isRefused } from "./ensemble.ts";
-import { dataOf, faultOfOutcome, resultOf, statOf, writeOf } from "./outcomes.ts";
+import { bytesOf, dataOf, faultOf, refusalOf, resultOf, statOf, writeOf } from "./outcomes.ts";
 import { SimConnection } from "./sim-connection.ts";
 
 const defaultTimeout: Micros = 6 * second;
@@ -105,12 +104,10 @@ export class SimMetadata implements Metadata {
 
   private dial(): SimConnection {
     this.dials += 1;
-    const connection = new SimConnection(
-      this.ensemble,
-      this.process,
-      `${this.name}#${this.dials}`,
-      () => this.isPartitioned,
-    );
+    const connection = new SimConnection(this.ensemble, this.process, `${this.name}#${this.dials}`, {
+      isPartitioned: () => this.isPartitioned,
+      reset: () => this.breakConnection(),
+    });
     const startedAt = this.clock.monotonic();
     connection.toServer(() => {
       const isAlive = this.session !== undefined && this.ensemble.touch(this.session);
@@ -222,10 +219,8 @@ export class SimMetadata implements Metadata {
   ): void {
     const refuse = (code: MetadataFaultCode): void =>
       this.clock.soon(() => done(new MetadataFault(code, path), undefined as never));
-    if (this.closed) return refuse("closed");
-    if (this.calls.size >= metadataCallsMax) return refuse("busy");
-    if (bytes > metadataBytesMax) return refuse("too-large");
-    if (!isPath(path)) return refuse("bad-arguments");
+    const refusal = this.closed ? "closed" : refusalOf(path, bytes, this.calls.size);
+    if (refusal !== undefined) return refuse(refusal);
     const startedAt = this.clock.monotonic();
     const settle = (result: CallResult<T>): void => {
       if (!this.calls.delete(call)) return;
@@ -337,7 +332,7 @@ export class SimMetadata implements Metadata {
     const bytes = "data" in operation ? operation.data.length : 0;
     const execute = (session: bigint): CallResult<T> => {
       const outcome = this.ensemble.write(session, writeOf(operation));
-      if (isRefused(outcome)) return { fault: faultOfOutcome(operation.path, outcome, -1) };
+      if (isRefused(outcome)) return { fault: faultOf(operation.path, outcome.err) };
       return { value: valueFrom(resultOf(operation, outcome)) };
     };
     this.call(operation.path, bytes, execute, done);
@@ -360,18 +355,15 @@ export class SimMetadata implements Metadata {
   multi(operations: readonly MetadataOperation[], done: Done<readonly MetadataResult[]>): void {
     const [first] = operations;
     if (first === undefined) return this.clock.soon(() => done(undefined, []));
-    let bytes = 0;
-    for (const one of operations) bytes += one.path.length + ("data" in one ? one.data.length : 0);
     const execute = (session: bigint): CallResult<readonly MetadataResult[]> => {
       const outcome = this.ensemble.write(session, { op: "multi", parts: operations.map(writeOf) });
       const { parts = [] } = outcome;
       const refused = parts.findIndex(({ err }) => err !== 0);
       const part = parts[refused];
-      if (part !== undefined)
-        return { fault: faultOfOutcome(operations[refused]?.path ?? "", part, refused) };
+      if (part !== undefined) return { fault: faultOf(operations[refused]?.path ?? "", part.err, refused) };
       return { value: operations.map((one, at) => resultOf(one, parts[at] ?? outcome)) };
     };
-    this.call(first.path, bytes, execute, done);
+    this.call(first.path, bytesOf(operations), execute, done);
   }
 
   sync(path: string, done: Done<void>): void {

@@ -53,6 +53,9 @@ export const faultDescriptions = {
   nearlyFull: "the leader's disk fills up just after a segment roll, and clients make large appends",
   lull: "all clients are idle for a few seconds",
   secondProcess: "a second process starts with the id of a running node and a different directory",
+  interruptHandOver:
+    "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes",
+  secondFault: "a machine fails again while it recovers from a crash or a pause",
 } as const;
 
 export type Disturbance = keyof typeof faultDescriptions;
@@ -114,6 +117,8 @@ const appliesToAnyMachine: ReadonlySet<Disturbance> = new Set([
   "fullDisk",
   "foundingCrash",
   "readOutage",
+  "interruptHandOver",
+  "secondFault",
 ] as const);
 
 /** Whether a fault can have any effect with this many nodes and machines. */

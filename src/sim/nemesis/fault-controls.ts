@@ -6,13 +6,14 @@ import type { MembersChange } from "../../core/raft/members.ts";
 import type { CorruptionKind } from "../log/corruption.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
+import type { RequestFault } from "../world/process.ts";
 
 /**
  * The actions that a nemesis can take on the cluster, and what it can observe to time them. Random values are
  * keyed, so removing one occurrence does not move any other.
  */
 export interface FaultControls {
-  /** The log's nodes. */
+  /** The log's nodes or, in a run without the log, the voters of the service's Raft groups. */
   readonly nodes: readonly NodeId[];
   /** The log's nodes and the service's machines. Every `node` parameter below accepts any of them. */
   readonly machines: readonly NodeId[];
@@ -67,6 +68,8 @@ export interface FaultControls {
   /** Whether the node is running and has opened all its logs. */
   hasStarted(node: NodeId): boolean;
   isPaused(node: NodeId): boolean;
+  /** Delays or loses one of the next requests or responses that a machine or a client sends. */
+  disturbRequest(from: string, fault: RequestFault): void;
   /**
    * Stops a process between two of its events. `kill` keeps the machine and its page cache; `power` loses
    * unsynced data. `afterTurns` delays the crash by that many turns of the process. The process restarts

@@ -21,7 +21,7 @@ export function laneLag(world: FaultControls, every: Every): void {
         leader !== undefined && world.draw(`${name}.leader`, n) % 4 !== 0
           ? leader
           : pick(world, { stream: `${name}.from`, key: n }, world.machines);
-      const others = world.machines.filter((node) => node !== from);
+      const others = (from === leader ? world.nodes : world.machines).filter((node) => node !== from);
       const to = pick(world, { stream: `${name}.to`, key: n }, others);
       return `${from}>${to} ${world.draw(`${name}.lane`, n) % 4 === 0 ? "control" : "bulk"}`;
     });

@@ -11,6 +11,7 @@ import type { CrashKind } from "../machines.ts";
 import type { WorkloadPort } from "../scenario.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
+import type { RequestFault } from "../world/process.ts";
 import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
 import type { Burst, Cut, FaultControls, PeerLane } from "./fault-controls.ts";
@@ -73,17 +74,23 @@ export class Nemesis implements FaultControls {
   constructor(
     world: World<FaultSettings>,
     cluster: Cluster,
-    options: { readonly duration: Micros; readonly budgetOf: (node: NodeId) => DiskBudget },
+    options: {
+      readonly duration: Micros;
+      readonly budgetOf: (node: NodeId) => DiskBudget;
+      /** The Raft groups of a service, and their voters. */
+      readonly serviceVoters?: ReadonlyMap<GroupId, readonly NodeId[]>;
+    },
   ) {
     this.world = world;
     this.cluster = cluster;
     this.duration = options.duration;
     this.budgetOf = options.budgetOf;
-    this.nodes = cluster.nodes;
+    const voters = [...(cluster.nodes.length === 0 ? (options.serviceVoters ?? []) : [])];
+    this.nodes = [...new Set([...cluster.nodes, ...voters.flatMap(([, nodes]) => nodes)])];
     this.machines = cluster.machines;
-    this.groups = cluster.groups;
+    this.groups = [...cluster.groups, ...voters.map(([group]) => group)];
     this.settings = world.settings;
-    this.leaders = cluster.groups.map((group) => new LeaderWatch(group));
+    this.leaders = this.groups.map((group) => new LeaderWatch(group));
     for (const watch of this.leaders) world.trace.add(watch);
   }
 
@@ -244,6 +251,10 @@ export class Nemesis implements FaultControls {
 
   clog(from: NodeId, to: NodeId, until: Micros, lane?: PeerLane): void {
     if (!this.ended) this.cluster.clog(from, to, until, lane);
+  }
+
+  disturbRequest(from: string, fault: RequestFault): void {
+    if (!this.ended) this.cluster.disturbRequest(from, fault);
   }
 
   slowDisk(node: NodeId, factor: number): void {

@@ -28,6 +28,7 @@ import { gracefulRestart } from "./graceful-restart.ts";
 import type { DurationOption, Every } from "./helpers.ts";
 import { hungDisk } from "./hung-disk.ts";
 import { idleClients } from "./idle-clients.ts";
+import { interruptHandOver } from "./interrupt-hand-over.ts";
 import { isolateTransferee } from "./isolate-transferee.ts";
 import { laneLag } from "./lane-lag.ts";
 import { lateTransfer } from "./late-transfer.ts";
@@ -45,6 +46,7 @@ import { readOutage } from "./read-outage.ts";
 import { removalCrash } from "./removal-crash.ts";
 import { repairError } from "./repair-error.ts";
 import { rollCrash } from "./roll-crash.ts";
+import { secondFault } from "./second-fault.ts";
 import { sessionStorm } from "./session-storm.ts";
 import { slowDisk } from "./slow-disk.ts";
 import { snapshotCrash } from "./snapshot-crash.ts";
@@ -122,6 +124,8 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   nearlyFull,
   lull: idleClients,
   secondProcess: duplicateProcess,
+  interruptHandOver,
+  secondFault,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

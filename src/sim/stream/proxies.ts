@@ -1,5 +1,6 @@
 import { runTask } from "../../core/base/task.ts";
 import { kibibyte, second } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
@@ -8,7 +9,6 @@ import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger/ledger-cluster.ts";
-import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { acceptWrites, proxyProtocol } from "./proxy-wire.ts";
@@ -24,7 +24,7 @@ const config: StreamConfig = {
 };
 
 export interface StreamProcess extends StreamPorts {
-  readonly metadata: SimMetadata;
+  readonly metadata: Metadata;
 }
 
 export function streamPorts(cluster: LedgerCluster, ports: ClusterPorts): StreamProcess {

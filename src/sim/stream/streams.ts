@@ -2,6 +2,7 @@ import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { millisecond } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
 import { firstDlsn } from "../../core/stream/dlsn.ts";
 import type { Segment } from "../../core/stream/segment.ts";
 import { decodeSegment } from "../../core/stream/segment.ts";
@@ -11,7 +12,6 @@ import { bookies } from "../ledger/bookies.ts";
 import { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { LedgerRegistry } from "../ledger/ledger-registry.ts";
 import { dataOf } from "../metadata/outcomes.ts";
-import type { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { namespace, proxies, streamPorts } from "./proxies.ts";
@@ -22,7 +22,7 @@ import { StreamWriterClient } from "./stream-writers.ts";
 const names = ["orders", "payments", "clicks"];
 const retryAfter: Micros = 100 * millisecond;
 
-function* prepare(metadata: SimMetadata): Task<void> {
+function* prepare(metadata: Metadata): Task<void> {
   yield* wait<string>((done) => metadata.create(namespace, new Uint8Array(0), "persistent", done));
   const store = new StreamStore(metadata, namespace);
   for (const name of names) yield* store.create(name);
@@ -46,6 +46,7 @@ class Streams implements SimService {
     this.register = new LedgerRegistry(world, this.cluster);
     this.oracles = names.map((name) => new StreamOracle(world, name));
     this.roles = {
+      metadata: this.cluster.metadataServers,
       bookie: bookies(this.cluster),
       proxy: proxies(this.cluster),
       writer: { createNode: (spec, ports) => this.writer(spec, ports) },

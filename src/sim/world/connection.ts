@@ -1,6 +1,7 @@
 import { assert, required } from "../../core/base/assert.ts";
 import { concatBytes } from "../../core/base/bytes.ts";
 import type { Micros } from "../../core/base/units.ts";
+import { second } from "../../core/base/units.ts";
 import type { Address, CloseReason, Connection, ConnectionEvents } from "../../core/io/network.ts";
 import { frameBytesMax } from "../../core/io/network.ts";
 import type { Link, LinkService } from "./link.ts";
@@ -77,6 +78,7 @@ export class SimConnection implements Connection, EventTarget {
   /** The process has abandoned this end, but frames are still in flight. */
   private abandoned = false;
   private lastArrival: Micros = 0;
+  private busyUntil: Micros = 0;
   /** When frames stopped getting through, or -1 while all arrive. */
   private silentSince: Micros = -1;
 
@@ -244,9 +246,18 @@ export class SimConnection implements Connection, EventTarget {
     return ordinary + randomness.slow.value(n, settings["network.slow"], settings["network.slowMax"]);
   }
 
+  /** How long a frame takes to leave over a link of limited bandwidth, after those queued before it. */
+  private transferTime(bytes: number): Micros {
+    const bytesPerSecond = this.world.settings["network.bytesPerSecond"];
+    if (bytesPerSecond === 0) return 0;
+    const { now } = this.world.scheduler;
+    this.busyUntil = Math.max(now, this.busyUntil) + Math.ceil((bytes * second) / bytesPerSecond);
+    return this.busyUntil - now;
+  }
+
   private transmit(frame: Uint8Array): void {
     this.world.wiretap?.sent(this.host.id, this.link.to.id, frame);
-    const delay = this.latency();
+    const delay = this.latency() + this.transferTime(frame.length);
     const n = this.randomness.frames++;
     const { peerLoss, settings } = this.world;
     const loss = Math.max(settings["network.loss"], this.datagram ? peerLoss : 0);
@@ -282,10 +293,11 @@ export class SimConnection implements Connection, EventTarget {
   private transmitStream(frame: Uint8Array, n: number, lost: boolean, delay: Micros): void {
     const { randomness } = this;
     const { settings } = this.world;
-    if (lost) return this.breakBoth("reset");
+    const held = this.host.requestDelay(this.link.to.id);
+    if (lost || held === "lost") return this.breakBoth("reset");
     const stall = randomness.stall.value(n, settings["network.stall"], settings["network.stallMax"]);
     this.wire.push(frame);
-    this.departStream(frameDigest(frame), delay + stall);
+    this.departStream(frameDigest(frame), delay + stall + held);
   }
 
   /** The arrival time of a frame sent now: after any clog ends, and not before earlier in-order frames. */

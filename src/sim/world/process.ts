@@ -1,4 +1,13 @@
+import type { Micros } from "../../core/base/units.ts";
 import type { SimEvent } from "./scheduler.ts";
+
+/** A fault that waits for one of a process's next requests. */
+export interface RequestFault {
+  /** The number of requests that pass first. */
+  readonly skipped: number;
+  /** A lost request breaks its connection. */
+  readonly delay: Micros | "lost";
+}
 
 /**
  * One simulated process, a node or a client. `life` counts its starts. Every completion carries that count,
@@ -27,10 +36,21 @@ export class SimProcess {
    */
   turnsLeft = 0;
   onTurnsDone: (() => void) | undefined;
+  requestFault: (RequestFault & { struck(to: string): void }) | undefined;
 
   constructor(index: number, id: string) {
     this.index = index;
     this.id = id;
+  }
+
+  /** Called for each request that the process sends. @returns the extra delay of this one. */
+  requestDelay(to: string): RequestFault["delay"] {
+    const fault = this.requestFault;
+    if (fault === undefined) return 0;
+    this.requestFault = fault.skipped > 0 ? { ...fault, skipped: fault.skipped - 1 } : undefined;
+    if (fault.skipped > 0) return 0;
+    fault.struck(to);
+    return fault.delay;
   }
 
   turnDone(): void {

@@ -40,7 +40,8 @@ export type WorldKnob =
   | "clock.driftMax"
   | "clock.skewMax"
   | "network.duplicateMax"
-  | "disk.misdirectedRead";
+  | "disk.misdirectedRead"
+  | "network.bytesPerSecond";
 
 /** Probabilities lie in [0, 1], times are microseconds. */
 export type WorldSettings = { [path in WorldKnob]: number };

@@ -59,7 +59,10 @@ const delayed: { readonly [fault: string]: string } = {
 export function isReported({ fault }: FaultEvent): boolean {
   return fault in nodeFaults || fault in delayed || others.has(fault);
 }
-const others: ReadonlySet<string> = new Set(["cut", "heal", "crowd", "lull", "missing", "healed"]);
+const others: ReadonlySet<string> = new Set([
+  ...["cut", "heal", "crowd", "lull", "missing", "healed"],
+  ...["request-lost", "request-delayed"],
+]);
 
 /** The end of the faults consists of many changes, which are reported in one sentence. */
 export function sumsUp({ fault }: FaultEvent): boolean {
@@ -103,6 +106,11 @@ function otherText(fault: string, equal: readonly FaultEvent[]): string {
     if (fault === "heal") return `the partition heals ${text}`;
     if (sides === undefined) return `traffic is blocked ${text}`;
     return `${listed(sides[0])} ${sides[0].length === 1 ? "is" : "are"} partitioned from ${listed(sides[1])}`;
+  }
+  if (fault.startsWith("request-")) {
+    const [from, to] = details[0]?.split(/[> ]/) ?? [];
+    const until = (Number(untilOf(equal[0] as FaultEvent)) / 1e6).toFixed(1);
+    return `a request from ${from} to ${to} is ${fault === "request-lost" ? "lost" : `delayed until ${until} s`}`;
   }
   if (fault === "crowd") return `many new clients connect to ${listed(details)}`;
   if (fault === "lull")

@@ -65,7 +65,18 @@ export class LedgerStore {
 
   /** @throws MetadataFault no-node when there is no such ledger. */
   *read(id: bigint, watch?: Watch): Task<VersionedMetadata> {
-    const { data, stat } = yield* this.retried<Znode>((done) => this.port.get(this.pathOf(id), done, watch));
+    const path = this.pathOf(id);
+    const get = (): Task<Znode> => this.retried<Znode>((done) => this.port.get(path, done, watch));
+    let found: Znode;
+    try {
+      found = yield* get();
+    } catch (fault) {
+      if (!isMetadataFault(fault, "no-node")) throw fault;
+      // The server may be a follower that has not applied the creation yet.
+      yield* this.retried<void>((done) => this.port.sync(path, done));
+      found = yield* get();
+    }
+    const { data, stat } = found;
     return { metadata: decodeLedgerMetadata(data), version: stat.version, createdIn: stat.createdIn };
   }
 

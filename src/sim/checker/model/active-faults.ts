@@ -116,6 +116,12 @@ export class ActiveFaults implements Checker {
         if (Number(detail) > 1) this.slow.add(node);
         else if (this.slow.delete(node)) this.extendUntil(node, at + second);
         return;
+      case "request-lost":
+      case "request-delayed":
+        return this.extendUntil(
+          node,
+          Math.max(at, Number(linkPattern.exec(detail)?.[3] ?? 0)) + redialAfterSilence,
+        );
       case "stalled-disk":
         return this.extendUntil(node, at + second);
       case duplicateProcessFaults.begins:
