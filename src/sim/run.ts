@@ -108,6 +108,7 @@ export class SimRun {
       settings: { ...this.settings },
       recording: decisions !== undefined,
       replay: decisions === "record" ? undefined : decisions,
+      faultKinds: options.faultKinds,
     });
     const nodes = options.nodes ?? drawNodes(scenario, random);
     this.groups = Array.from({ length: drawGroups(scenario, random) }, (_, i) => groupId(`g${i}`));

@@ -220,6 +220,8 @@ export interface RunOptions {
   readonly listener?: (event: TimedTraceEvent) => void;
   /** "record" returns the decisions in the result. A list is replayed instead of making random decisions. */
   readonly decisions?: "record" | readonly Decision[];
+  /** If set, only faults of these kinds occur. The kinds are those of the recorded decisions. */
+  readonly faultKinds?: readonly string[];
   /** The effective settings of the run that is replayed, before overrides. */
   readonly settings?: Readonly<FaultSettings>;
   /** Replaces core's node, for example in tests of the simulator itself. */

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
 import { calmSettings } from "#sim/settings";
-import type { Candidate, Failure } from "#sim/shrink/shrink";
+import type { Attempt, Candidate, Failure } from "#sim/shrink/shrink";
 import { shrink } from "#sim/shrink/shrink";
 import type { Decision } from "#sim/world/decisions";
 
@@ -19,16 +19,24 @@ const found: Candidate = {
 const room = { seeds: [1, 2, 3, 4, 5, 6, 7, 8], nodes: [3, 5, 7], rolesMin: { bookie: 3, reader: 1 } };
 
 /** Shrinks using a predicate that decides whether a run fails. */
-function shrunk(fails: (candidate: Candidate) => boolean, at = 20 * second) {
-  const trying = shrink(found, at, room);
+function shrunk(
+  fails: (candidate: Attempt) => boolean,
+  at = 20 * second,
+  runsMax = Number.POSITIVE_INFINITY,
+) {
+  const trying = shrink(found, at, { ...room, runsMax });
   let runs = 0;
   let broke: Failure | undefined;
   for (;;) {
     const step = trying.next(broke);
     if (step.done === true) return { ...step.value, runs };
     runs += 1;
-    const { duration, decisions } = step.value;
-    broke = fails(step.value) ? { at: Math.min(at, duration), decisions } : undefined;
+    const { duration, faultKinds } = step.value;
+    // New faults: one per second.
+    const decisions = faultKinds
+      ? Array.from({ length: duration / second }, (_, n) => strike(n))
+      : step.value.decisions;
+    broke = fails({ ...step.value, decisions }) ? { at: Math.min(at, duration), decisions } : undefined;
   }
 }
 
@@ -70,6 +78,23 @@ describe("shrinking", () => {
   it("switches to another seed when the first one passes with fewer faults", () => {
     const { smallest } = shrunk(({ seed, decisions }) => decisions.length === 80 || seed === 3);
     expect(smallest).to.include({ seed: 3 }).and.to.have.deep.property("decisions", []);
+  });
+
+  it("searches short runs with new faults when no fault can be removed from the first run", () => {
+    const { smallest } = shrunk(
+      ({ seed, decisions }) =>
+        (seed === 7 && decisions.length === 80) || (seed === 5 && decisions.length === 4),
+    );
+    expect(smallest).to.include({ seed: 5, duration: 4 * second });
+    expect(smallest).to.not.have.property("faultKinds");
+  });
+
+  it("stops when its budget of runs is spent, and then does not claim a minimal result", () => {
+    const needsAll = ({ decisions, duration }) => decisions.length === 80 && duration === 60 * second;
+    const { minimal, runs } = shrunk(needsAll, 60 * second, 3);
+    expect(minimal).to.equal(false);
+    expect(runs).to.be.at.most(4);
+    expect(shrunk(needsAll, 60 * second).minimal).to.equal(true);
   });
 
   it("terminates with its input when nothing can be removed", () => {

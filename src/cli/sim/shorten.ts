@@ -59,6 +59,7 @@ export async function shorten(
   const { minimal } = smallest;
   const needed = minimal ? smallest.decisions.length : 0;
   const report = story.shortFailure(again.violation, { histories: run?.histories ?? [], needed });
+  const { steps, omitted } = story.steps(again.violation);
   return {
     lines: [
       ...report,
@@ -81,6 +82,8 @@ export async function shorten(
         nodes: smallest.nodes,
         machines: again.machines,
         faults: smallest.decisions.length,
+        steps: steps.length,
+        stepsOmitted: omitted,
         minimal,
         runs: smallest.runs,
         seconds: Math.round(smallest.seconds * 10) / 10,
@@ -94,6 +97,8 @@ function optionsOf({ nodes, roles, duration, settings, decisions }: Candidate): 
   return { nodes, roles, duration, settings, decisions };
 }
 
+const stoppedEarly = ", but shrinking was stopped early, so a smaller run may exist; see --shrink-runs.";
+
 /** `1 fault of 269 is left, with 3 nodes; 48 runs tried.` */
 function sizeText({ decisions, nodes, runs, minimal }: Smallest, before: number): string {
   const left =
@@ -101,7 +106,7 @@ function sizeText({ decisions, nodes, runs, minimal }: Smallest, before: number)
       ? `None of ${count(before, "fault")} is needed`
       : `${count(decisions.length, "fault")} of ${before} ${decisions.length === 1 ? "is" : "are"} left`;
   const size = nodes === 0 ? "" : `, with ${count(nodes, "node")}`;
-  return `${left}${size}; ${count(runs, "run")} tried${minimal ? "" : ", but shrinking was stopped early"}.`;
+  return `${left}${size}; ${count(runs, "run")} tried${minimal ? "." : stoppedEarly}`;
 }
 
 function commands({ plan }: SimArguments, { decisions, test }: ShrunkFiles): string[] {

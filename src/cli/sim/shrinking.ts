@@ -3,7 +3,7 @@ import { scenarioOf } from "../../sim/effective.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunResult, RunViolation } from "../../sim/scenario.ts";
 import type { Candidate } from "../../sim/shrink/shrink.ts";
-import { shrink } from "../../sim/shrink/shrink.ts";
+import { laterMax, shrink } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "./run-progress.ts";
 import type { SimArguments } from "./sim-args.ts";
@@ -11,13 +11,9 @@ import { simulateSeed } from "./sim-seed.ts";
 import type { Simulation } from "./simulation.ts";
 import { propertyOf } from "./story/properties.ts";
 
-/** The user is waiting for the report, and the smallest run found by then is small enough. */
-const timeMaxMs = 60_000;
-/** With fewer faults, a bug may appear this much later. */
-const laterMax = 3 * second;
-/** Events between two checks of the time limit. Less than a simulated second. */
+/** Events between two checks for an interrupt. Less than a simulated second. */
 const sliceEvents = 500;
-const otherSeeds = 12;
+const otherSeeds = 200;
 
 /** The smallest run found that violates the same property. */
 export interface Smallest extends Candidate {
@@ -28,17 +24,16 @@ export interface Smallest extends Candidate {
   readonly seconds: number;
 }
 
-/** Shrinks a failed run until it is minimal, the time limit expires or the user interrupts. */
+/** Shrinks a failed run until it is minimal, its budget is spent or the user interrupts. */
 export async function shrinkRun(
-  { simulation, plan }: SimArguments,
+  { simulation, plan, shrinkRuns }: SimArguments,
   failed: RunResult & { readonly violation: RunViolation },
   { found, interrupt }: { readonly found: Candidate; readonly interrupt: Interrupt },
 ): Promise<Smallest> {
   const property = nameOf(failed.violation);
-  const wallClockStart = performance.now();
   const begun = process.cpuUsage();
   const seconds = (): number => processorSeconds(begun);
-  // If the failure occurred during the faults, candidates need not run long after they end.
+  // If the failure occurred during the faults, an attempt need not run long after they end.
   const isEarly = failed.violation.atMicros <= found.duration;
   let smallest = found;
   let runs = 0;
@@ -47,11 +42,11 @@ export async function shrinkRun(
     seeds: seedsLike(simulation, found),
     nodes: found.nodes === 0 ? [] : simulation.scenario.nodes,
     rolesMin: scenarioOf(simulation.scenario, found.seed, found.nodes).rolesMin ?? {},
+    runsMax: shrinkRuns,
     progress: (candidate) => {
       smallest = candidate;
     },
   });
-  const stopped = (): boolean => interrupt.requested || performance.now() - wallClockStart > timeMaxMs;
   try {
     for (let step = search.next(); ; ) {
       if (step.done === true)
@@ -60,15 +55,15 @@ export async function shrinkRun(
       let current: SimRun | undefined;
       const isPast = (): boolean => isEarly && (current?.now ?? 0) > run.duration + laterMax;
       const result = await simulateSeed(simulation, seed, {
-        run: { ...run, assertions: plan.assertions },
+        run: { ...run, ...(run.faultKinds && { decisions: "record" }), assertions: plan.assertions },
         checkDeterminism: false,
-        stopped: () => isPast() || stopped(),
+        stopped: () => isPast() || interrupt.requested,
         onStart: (begun) => {
           current = begun;
         },
         sliceEvents,
       });
-      if (result === undefined && !isPast()) return { ...smallest, minimal: false, runs, seconds: seconds() };
+      if (interrupt.requested) return { ...smallest, minimal: false, runs, seconds: seconds() };
       runs += 1;
       progress.show(() => progressText(smallest, runs));
       const violation = result?.violation;

@@ -31,6 +31,7 @@ export interface RawSimOptions {
   readonly replay?: string;
   readonly list?: boolean;
   readonly shrink?: boolean;
+  readonly shrinkRuns?: string;
   readonly report?: string;
   readonly coverage?: string | boolean;
 }
@@ -65,11 +66,14 @@ export interface SimArguments {
   readonly replayFile: string | undefined;
   /** Whether to shrink a failing run. */
   readonly shrink: boolean;
+  /** The budget for shrinking, in runs of the original length. */
+  readonly shrinkRuns: number;
   /** Where to write the HTML report. */
   readonly page: string | undefined;
 }
 
 export const defaultScenario = "failover";
+export const defaultShrinkRuns = 50;
 const jobsMax = 256;
 const durationMax: Micros = 24 * 3_600 * 1_000_000;
 
@@ -109,7 +113,8 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
     decisions: raw.decisions,
     replay,
     replayFile: raw.replay,
-    shrink: raw.shrink ?? (raw.report !== undefined || shrinksByDefault(raw)),
+    shrink: raw.shrink ?? ((raw.report ?? raw.shrinkRuns) !== undefined || shrinksByDefault(raw)),
+    shrinkRuns: raw.shrinkRuns === undefined ? defaultShrinkRuns : parseShrinkRuns(raw.shrinkRuns),
     page: raw.report,
   };
 }
@@ -163,6 +168,12 @@ function parseJobs(text: string): number {
     );
   }
   return jobs;
+}
+
+function parseShrinkRuns(text: string): number {
+  if (!/^[1-9]\d{0,5}$/.test(text))
+    throw new UsageError(`--shrink-runs ${text}: expected a whole number from 1 to 999999`);
+  return Number(text);
 }
 
 function parseNodes(text: string): number {

@@ -4,7 +4,7 @@ import { nodeCounts } from "../../sim/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { RawSimOptions } from "./sim-args.ts";
-import { defaultScenario, parseSimArguments } from "./sim-args.ts";
+import { defaultScenario, defaultShrinkRuns, parseSimArguments } from "./sim-args.ts";
 
 const exitUsage = 2;
 
@@ -46,7 +46,8 @@ export function simProgram(): Command {
     .option("--trace <file>", "write all events, one JSON object per line")
     .option("--decisions <file>", "write the run's random decisions")
     .option("--replay <file>", "replay the decisions from such a file")
-    .option("--shrink", "shrink a failing run, for up to a minute (default on a terminal)")
+    .option("--shrink", "shrink a failing run (default on a terminal)")
+    .option("--shrink-runs <n>", `budget for shrinking, in full runs (default: ${defaultShrinkRuns})`)
     .option("--no-shrink", "do not shrink a failing run")
     .option("--report <file.html>", "write an HTML report of the run")
     .option("--coverage [folder]", "report what the seeds execute of src/core")

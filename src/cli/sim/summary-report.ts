@@ -70,7 +70,7 @@ function failureGroups(failed: readonly Failed[], { plan }: SimArguments): strin
         ? []
         : wrapped(
             "  ",
-            `seed ${seed}, at ${(violation.atMicros / 1e6).toFixed(3)} s: ${happened(violation, focusOf(violation, "service", []))}`,
+            `seed ${seed}, at ${(violation.atMicros / 1e6).toFixed(3)} s: ${happened(violation, focusOf(violation, []))}`,
           )),
       `  ${replayCommand(plan, seed)}`,
       ...(named.length === 0

@@ -25,6 +25,7 @@ export class Decisions {
   private readonly now: () => Micros;
   private readonly listener: DecisionListener;
   private readonly recording: boolean;
+  private readonly kinds: ReadonlySet<string> | undefined;
 
   constructor(options: {
     readonly now: () => Micros;
@@ -32,15 +33,19 @@ export class Decisions {
     /** Whether to record the list in `made`. */
     readonly recording: boolean;
     readonly replay: readonly Decision[] | undefined;
+    /** If set, only faults of these kinds occur. */
+    readonly kinds?: readonly string[] | undefined;
   }) {
     this.now = options.now;
     this.listener = options.listener;
     this.recording = options.recording;
+    this.kinds = options.kinds && new Set(options.kinds);
     this.replayed = options.replay === undefined ? undefined : byKindAndKey(options.replay);
   }
 
-  get replaying(): boolean {
-    return this.replayed !== undefined;
+  /** Whether decisions of this kind come from the list. For an excluded kind, the list is empty. */
+  isReplayed(kind: string): boolean {
+    return this.replayed !== undefined || this.kinds?.has(kind) === false;
   }
 
   /** Numbered decisions of one kind about one subject, such as a link or a node's disk. */
@@ -57,7 +62,7 @@ export class Decisions {
     draw: () => string | undefined,
   ): string | undefined {
     const { kind, key } = fault;
-    const value = this.replayed === undefined ? draw() : this.replayed.get(kind)?.get(key)?.toString();
+    const value = this.isReplayed(kind) ? this.replayed?.get(kind)?.get(key)?.toString() : draw();
     if (value !== undefined && this.recording) this.made.push({ kind, key, value, at: this.now() });
     return value;
   }
@@ -87,6 +92,7 @@ export class Site {
   private readonly decisions: Decisions;
   private readonly name: { readonly kind: string; readonly subject: string; readonly node: string };
   private readonly stream: RandomStream;
+  private readonly isReplayed: boolean;
   private readonly replayed: ReadonlyMap<string, number | string> | undefined;
 
   constructor(
@@ -98,6 +104,7 @@ export class Site {
     this.decisions = decisions;
     this.name = name;
     this.stream = stream;
+    this.isReplayed = decisions.isReplayed(name.kind);
     this.replayed = replayed;
   }
 
@@ -106,7 +113,7 @@ export class Site {
    * @param probability in [0, 1], compared as a 32-bit integer.
    */
   occurs(n: number, probability: number): boolean {
-    if (!this.decisions.replaying) {
+    if (!this.isReplayed) {
       // Build the key only for faults that occur.
       if (probability <= 0 || this.stream.draw(n) >= probability * 0x1_0000_0000) return false;
     } else if (this.replayed?.has(`${this.name.subject}#${n}`) !== true) return false;
@@ -119,14 +126,14 @@ export class Site {
    * precondition checks.
    */
   wouldOccur(n: number, probability: number): boolean {
-    if (this.decisions.replaying) return this.replayed?.has(`${this.name.subject}#${n}`) === true;
+    if (this.isReplayed) return this.replayed?.has(`${this.name.subject}#${n}`) === true;
     return probability > 0 && this.stream.draw(n * 2) < probability * 0x1_0000_0000;
   }
 
   /** Like `occurs`, but returns a value in [1, high] if the fault occurs, and 0 otherwise. */
   value(n: number, probability: number, high: number): number {
     let value: number;
-    if (!this.decisions.replaying) {
+    if (!this.isReplayed) {
       if (probability <= 0 || this.stream.draw(n * 2) >= probability * 0x1_0000_0000) return 0;
       value = this.stream.between(n * 2 + 1, 1, Math.max(1, high));
     } else {

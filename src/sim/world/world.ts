@@ -22,6 +22,8 @@ export interface WorldOptions<Settings> {
   /** Whether to record the list of decisions. */
   readonly recording?: boolean;
   readonly replay?: readonly Decision[] | undefined;
+  /** If set, only faults of these kinds occur. */
+  readonly faultKinds?: readonly string[] | undefined;
 }
 
 /**
@@ -54,6 +56,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
       now: () => this.scheduler.now,
       recording: options.recording === true,
       replay: options.replay,
+      kinds: options.faultKinds,
       listener: (decision, node) => this.onRandomFault(decision, node),
     });
     this.network = new NetworkWorld(this.scheduler, this.settings, this.random, this.decisions);

@@ -1,5 +1,5 @@
 import type { Micros } from "../../../core/base/units.ts";
-import { wrapped } from "../story/lines.ts";
+import { took, wrapped } from "../story/lines.ts";
 import type { Sentence } from "../story/sentences.ts";
 import { isCause } from "../story/steps.ts";
 import type { CapturedMessage } from "./messages.ts";
@@ -17,20 +17,26 @@ export interface DiagramOptions {
   /** The violation, and each node's state at that time. */
   readonly broken: string;
   readonly brokenAt: Micros;
-  readonly stateOf: (node: string) => NodeState;
+  readonly stateOf: ((node: string) => NodeState) | undefined;
 }
 
 const left = 78;
 const textColumns = 54;
 const lineHeight = 17;
 const rowGap = 15;
-const headHeight = 44;
+const headHeight = 52;
+/** A label notes a delay from this length on. */
+const notableDelay: Micros = 20_000;
 const lastMax = 12;
 
-/** What the nodes did at one instant. */
+/**
+ * One message, or what the nodes did at one instant. Each arrow is horizontal and has a row to itself, so no
+ * label can cross one.
+ */
 interface Row {
   readonly at: Micros;
   readonly steps: readonly Sentence[];
+  readonly message?: CapturedMessage;
   readonly y: number;
 }
 
@@ -43,19 +49,18 @@ export function diagram(options: DiagramOptions): string {
   const causal = causalMessages(options.messages, steps, options.nodes);
   const messages = causal.length > 0 ? causal : lastOf(options.messages, options.brokenAt);
   const nodes = [...new Set([...options.nodes, ...messages.flatMap(({ from, to }) => [from, to])])];
-  const gap = nodes.length > 3 ? 104 : 150;
+  const gap = messages.length === 0 ? 76 : nodes.length > 3 ? 104 : 150;
   const x = (node: string): number => left + gap * (nodes.indexOf(node) + 0.5);
   const textX = left + gap * nodes.length + 12;
   const width = textX + textColumns * 7.4;
   const rows = rowsOf(steps, messages);
   const bottom = (rows.at(-1)?.y ?? headHeight) + heightOf(rows.at(-1));
-  const y = (at: Micros): number => rows.find((row) => row.at === at)?.y ?? bottom;
   const end = ending({ ...options, nodes }, { x, textX, top: bottom + 14 });
   const height = end.bottom + 10;
   return `<svg class="story" xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${Math.ceil(width)} ${height}" width="${Math.ceil(width)}" height="${height}" role="img" aria-label="The failure, step by step">
 <style>${pictureStyle}</style><rect class="ground" width="100%" height="100%"/>
 ${nodes.map((node) => lifeline(node, x(node), bottom + 8)).join("\n")}
-${messages.map((one) => arrow(one, { x, y })).join("\n")}
+${rows.flatMap(({ message, y }) => (message === undefined ? [] : arrow(message, x, y))).join("\n")}
 ${rows.map((row) => rowMarks(row, { x, textX, changes: options.changes })).join("\n")}
 ${end.text}
 </svg>`;
@@ -95,14 +100,16 @@ function lastOf(messages: readonly CapturedMessage[], brokenAt: Micros): Capture
 }
 
 function rowsOf(steps: readonly Sentence[], messages: readonly CapturedMessage[]): Row[] {
-  const times = new Set([
-    ...steps.map(({ at }) => at),
-    ...messages.flatMap(({ sentAt, takenAt }) => [sentAt, takenAt ?? sentAt]),
-  ]);
+  const arrivals = messages.map((message) => ({ at: message.takenAt ?? message.sentAt, steps: [], message }));
+  const instants = [...new Set(steps.map(({ at }) => at))].map((at) => ({
+    at,
+    steps: steps.filter((one) => one.at === at),
+  }));
   const rows: Row[] = [];
   let y = headHeight;
-  for (const at of [...times].sort((a, b) => a - b)) {
-    const row = { at, steps: steps.filter((one) => one.at === at), y };
+  // The sort is stable, so a message precedes the steps that it causes.
+  for (const one of [...arrivals, ...instants].sort((a, b) => a.at - b.at)) {
+    const row = { ...one, y };
     rows.push(row);
     y += heightOf(row);
   }
@@ -119,16 +126,16 @@ function lifeline(node: string, x: number, bottom: number): string {
 }
 
 function arrow(
-  { from, to, sentAt, takenAt, frame }: CapturedMessage,
-  { x, y }: { readonly x: (node: string) => number; readonly y: (at: Micros) => number },
+  { from, to, sentAt, takenAt = sentAt, frame }: CapturedMessage,
+  x: (node: string) => number,
+  y: number,
 ): string {
   const [x1, x2] = [x(from), x(to)];
-  const [y1, y2] = [y(sentAt), y(takenAt ?? sentAt)];
   const ahead = x2 > x1 ? -7 : 7;
-  const text = escaped(frameText(frame));
-  // Put the label above the line, next to the arrowhead: arrows that leave one node end far apart.
-  const label = `<text class="said" x="${x2 + ahead * 2}" y="${y2 - 5}" text-anchor="${x2 > x1 ? "end" : "start"}">${text}</text>`;
-  return `<g class="message"><title>${escaped(`${from} to ${to}`)}: ${text}</title><line x1="${x1}" y1="${y1}" x2="${x2 + ahead}" y2="${y2}"/><path d="M${x2} ${y2}l${ahead * 1.4} -4v8z"/>${label}</g>`;
+  const delay = takenAt - sentAt < notableDelay ? "" : ` (after ${took(takenAt - sentAt)})`;
+  const text = escaped(`${frameText(frame)}${delay}`);
+  const label = `<text class="said" x="${(x1 + x2) / 2}" y="${y - 7}" text-anchor="middle">${text}</text>`;
+  return `<g class="message"><title>${escaped(`${from} to ${to}`)}: ${text}</title><line x1="${x1}" y1="${y}" x2="${x2 + ahead}" y2="${y}"/><path d="M${x2} ${y}l${ahead * 1.4} -4v8z"/>${label}</g>`;
 }
 
 function rowMarks(
@@ -177,9 +184,9 @@ function ending(
   { x, textX, top }: { readonly x: (node: string) => number; readonly textX: number; readonly top: number },
 ): { readonly text: string; readonly bottom: number } {
   // The state of a custom service is not known here.
-  const known = nodes.some((node) => stateOf(node).end >= 0);
+  const states = stateOf === undefined ? [] : nodes.map((node) => ({ node, state: stateOf(node) }));
+  const known = states.some(({ state }) => state.end >= 0);
   const parts = known ? (Object.keys(stateNames) as (keyof NodeState)[]) : [];
-  const states = nodes.map((node) => ({ node, state: stateOf(node) }));
   const up = states.filter(({ state }) => state.role !== "down");
   const table = parts.flatMap((part, i) => {
     const y = top + 22 + i * lineHeight;

@@ -1,4 +1,5 @@
 import type { TraceKind } from "../../../core/io/trace.ts";
+import { concerns } from "../story/object-events.ts";
 import type { Moment } from "../story/sentences.ts";
 import { sentencesOf } from "../story/sentences.ts";
 import { isCause } from "../story/steps.ts";
@@ -39,15 +40,20 @@ const routineKept = 200;
  */
 const bytesMax = 350_000;
 
-/** The events of a run, in the order of time. */
-export function listedEvents(moments: readonly Moment[], several: boolean): Listed[] {
+/** The events of a run, in the order of time. @param objects those that broke, whose events are all kept. */
+export function listedEvents(
+  moments: readonly Moment[],
+  several: boolean,
+  objects: readonly string[] = [],
+): Listed[] {
   const states = new NodeStates();
   const changes = new Map(moments.map(({ event }) => [event, states.listen(event)]));
-  const routine = moments.filter(({ event }) => routineKinds.has(event.kind));
-  const last = new Set(routine.slice(-routineKept));
-  const kept = moments.filter(
-    (one) => (!routineKinds.has(one.event.kind) || last.has(one)) && !isAdopting(one),
-  );
+  const isRoutine = ({ event }: Moment): boolean =>
+    event.kind === "service"
+      ? event.isHandOver !== true && !concerns(event, objects)
+      : routineKinds.has(event.kind);
+  const last = new Set(moments.filter(isRoutine).slice(-routineKept));
+  const kept = moments.filter((one) => (!isRoutine(one) || last.has(one)) && !isAdopting(one));
   return sentencesOf(kept, several).map(({ at, event, text }, id) => ({
     id,
     at,
@@ -86,9 +92,9 @@ export function eventList(events: readonly Listed[]): string {
   const notes = [
     short === 0 ? "" : `The oldest ${short} events show only time, node and kind. `,
     left === 0 ? "" : `${left} older events are omitted. `,
-    short + left === 0 ? "" : "--trace FILE writes all of them.",
+    "--trace FILE writes all of them.",
   ];
-  return `<p class="note">${notes.join("")}</p><ol id="events">${lines.reverse().join("\n")}</ol>`;
+  return `${short + left === 0 ? "" : `<p class="note">${notes.join("")}</p>`}<ol id="events">${lines.reverse().join("\n")}</ol>`;
 }
 
 function fullLine({ id, at, text, changed, fault }: Listed): string {

@@ -96,9 +96,15 @@ export function lanes(run: Run): string {
     (at) =>
       `<line class="grid" x1="${x(at)}" x2="${x(at)}" y1="${top - 4}" y2="${bottom}"/><text class="time" x="${x(at)}" y="14" text-anchor="middle">${at / 1e6} s</text>`,
   );
+  const kinds = new Set(
+    all.flatMap(({ bars, faults }) => [...bars.map(({ kind }) => kind), ...faults.map(() => "tick")]),
+  );
   const drawn = all.map((lane, i) => laneShapes(lane, top + i * laneHeight, x));
   return `<svg class="lanes" viewBox="0 0 ${width + 12} ${bottom + 6}" role="img" aria-label="The whole run">${[...axis, ...drawn].join("")}</svg>
-<p class="legend">${legend.map(([kind, text]) => `<span><i class="${kind}"></i>${text}</span>`).join(" ")}</p>`;
+<p class="legend">${legend
+    .filter(([kind]) => kinds.has(kind))
+    .map(([kind, text]) => `<span><i class="${kind}"></i>${text}</span>`)
+    .join(" ")}</p>`;
 }
 
 function laneShapes({ name, bars, faults }: Lane, y: number, x: (at: Micros) => number): string {

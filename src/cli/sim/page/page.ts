@@ -7,11 +7,12 @@ import { root } from "../../command/invocation.ts";
 import { happened } from "../story/failure.ts";
 import { focusOf } from "../story/focus.ts";
 import { count } from "../story/lines.ts";
+import { objectsOf } from "../story/object-events.ts";
 import { propertyOf } from "../story/properties.ts";
 import type { RunTimeline } from "../story/run-timeline.ts";
 import type { Moment } from "../story/sentences.ts";
 import { longerThan, stallsOf } from "../story/stalls.ts";
-import { stepsOf, withoutText } from "../story/steps.ts";
+import { omittedText, stepsOf, withoutText } from "../story/steps.ts";
 import { diagram } from "./diagram.ts";
 import { eventList, listedEvents } from "./events.ts";
 import { lanes } from "./lanes.ts";
@@ -37,7 +38,7 @@ export interface ShortRun {
   readonly faults: number;
   /** How many of them are known to be needed. */
   readonly needed: number;
-  /** Whether shrinking finished. False if it ran out of time or was interrupted. */
+  /** Whether shrinking finished. False if it spent its budget or was interrupted. */
   readonly minimal: boolean;
 }
 
@@ -53,16 +54,22 @@ export interface PageOptions {
 }
 
 const stallMin = 100_000;
+const searchField = `<input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>`;
 
 /** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
   const { run, short, summary, command, nodes, seeds } = options;
   const { result, moments, course, histories } = run;
   const groups = histories.map(({ group }) => group as string).filter((group) => group !== "");
-  const events = listedEvents(moments, groups.length > 1);
+  const events = listedEvents(
+    moments,
+    groups.length > 1,
+    result.violation && objectsOf(result.violation, moments),
+  );
   const standstills = longerThan(histories.flatMap(stallsOf), stallMin);
   const title = `${result.scenario}, seed ${result.seed}`;
   const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
+  const changed = settings(result);
   const script = fs
     .readFileSync(path.join(root, "dist/page/page.js"), "utf8")
     .replace(/^\/\/# source.*$/m, "");
@@ -74,9 +81,8 @@ ${headline(result)}
 <div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>
 ${short === undefined ? "" : story(short)}
 <h2>The whole run</h2><div class="wide">${lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros })}</div>
-<h2>Events</h2><input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>
-${eventList(events)}
-<h2>Settings</h2><table>${settings(result)}</table>
+${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
+${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}
 <script type="module">${script}</script></body></html>
 `;
 }
@@ -84,18 +90,18 @@ ${eventList(events)}
 function headline({ violation, acked }: RunResult): string {
   if (violation === undefined)
     return `<h1><b class="good">Passed.</b> ${count(acked, "client operation")} acknowledged; no invariant was violated.</h1>`;
-  const { sentence, subject } = propertyOf(violation);
-  const what = happened(violation, focusOf(violation, subject, []));
+  const { sentence } = propertyOf(violation);
+  const what = happened(violation, focusOf(violation, []));
   return `<h1><b>Violated:</b> ${escaped(sentence)}</h1><p>${escaped(what)}</p>`;
 }
 
 /** The failure step by step. */
 function story({ violation, nodes, moments, messages, needed, faults, minimal }: ShortRun): string {
-  const { subject } = propertyOf(violation);
-  const focus = focusOf(violation, subject, moments);
-  const steps = stepsOf(moments, focus);
-  const states = new NodeStates(focus.group ?? "g0");
+  const focus = focusOf(violation, moments);
+  const { steps, omitted } = stepsOf(moments, focus);
+  const states = new NodeStates(focus.group ?? (nodes.includes("n0") ? "g0" : undefined));
   const changed = new Map(moments.map(({ event }) => [event, states.listen(event)]));
+  const isOfService = focus.objects.length > 0;
   const counts = `${faults === 0 ? "no faults" : count(faults, "fault")} and ${count(nodes.length, "machine")}`;
   const size = minimal
     ? `The shrunk run has ${counts}.`
@@ -103,14 +109,17 @@ function story({ violation, nodes, moments, messages, needed, faults, minimal }:
   return `<h2>Step by step</h2>
 <p class="soft">${escaped(size)}${needed > 0 ? ` ${withoutText(needed)}` : ""} <button id="save">Save the picture</button></p>
 <div class="picture">${diagram({
-    nodes,
+    nodes: isOfService
+      ? [...new Set(steps.flatMap((step) => step.nodes))].filter((node) => node !== "").sort()
+      : nodes,
     steps,
     changes: new Map(steps.map((step) => [step, changed.get(step.event) ?? []])),
-    messages,
+    // The events of a service say more than its binary frames.
+    messages: isOfService ? [] : messages,
     broken: happened(violation, focus),
     brokenAt: violation.atMicros,
-    stateOf: (node) => states.of(node),
-  })}</div>`;
+    stateOf: isOfService ? undefined : (node) => states.of(node),
+  })}</div>${isOfService && omitted > 0 ? `<p class="note">${escaped(omittedText(omitted))}</p>` : ""}`;
 }
 
 function settings(result: RunResult): string {

@@ -5,13 +5,15 @@ import type { Focus } from "./focus.ts";
 import { focusOf, momentsThatMatter, timesPattern } from "./focus.ts";
 import { timeHead, wrapped } from "./lines.ts";
 import { listed } from "./links.ts";
+import { byRelevance } from "./object-events.ts";
 import { propertyOf } from "./properties.ts";
-import type { Moment } from "./sentences.ts";
+import type { Moment, Sentence } from "./sentences.ts";
 import { sentencesOf } from "./sentences.ts";
 import { stepLines } from "./steps.ts";
 
 /** The most events that are shown as leading to the failure. */
 const eventsMax = 20;
+const objectEventsMax = 14;
 
 /** The top of a stack trace is enough. `--json` has all of it. */
 const framesMax = 8;
@@ -22,13 +24,22 @@ export function failureLines(
   moments: readonly Moment[],
   histories: readonly History[] = [],
 ): string[] {
-  const focus = focusOf(violation, propertyOf(violation).subject, moments);
-  const sentences = sentencesOf(momentsThatMatter(moments, focus), false).slice(-eventsMax);
+  const focus = focusOf(violation, moments);
+  const sentences = precedingEvents(moments, focus);
   return [
     ...factLines(violation, focus, histories),
     ...(sentences.length === 0 ? [] : ["", "Preceding events:"]),
     ...sentences.flatMap(({ at, text }) => wrapped(timeHead(at), text)),
   ];
+}
+
+function precedingEvents(moments: readonly Moment[], focus: Focus): readonly Sentence[] {
+  const all = sentencesOf(momentsThatMatter(moments, focus), false);
+  const ofObjects = all.filter(({ event }) => event.kind === "service");
+  // Faults far outnumber the events of one object, so those are picked first.
+  const kept = new Set(byRelevance(ofObjects).slice(0, objectEventsMax));
+  for (const one of all.toReversed()) if (kept.size < eventsMax) kept.add(one);
+  return all.filter((one) => kept.has(one));
 }
 
 /** The same for a shrunk run. @param needed how many of its faults are known to be needed. */
@@ -37,7 +48,7 @@ export function shortFailureLines(
   moments: readonly Moment[],
   { histories, needed }: { readonly histories: readonly History[]; readonly needed: number },
 ): string[] {
-  const focus = focusOf(violation, propertyOf(violation).subject, moments);
+  const focus = focusOf(violation, moments);
   const steps = stepLines(moments, focus, needed);
   return [
     ...factLines(violation, focus, histories),
@@ -71,13 +82,13 @@ function lastAppendLines(histories: readonly History[]): string[] {
 /** One sentence that describes what was observed. */
 export function happened(violation: RunViolation, { nodes, term }: Pick<Focus, "nodes" | "term">): string {
   const { checker, message, explanation } = violation;
-  const [who = "the simulator"] = nodes;
+  const who = nodes[0] ?? /\b[a-z]+\d+\b/.exec(explanation.split("\n")[0] ?? "")?.[0] ?? "the simulator";
   const when = term === undefined ? "" : ` in term ${term}`;
   if (checker === "assertion") return `${who} was about to violate this${when}, and stopped itself.`;
   if (checker === "exception") return `${who} threw ${inSeconds(message)}`;
   const [why = ""] = explanation.split("\n");
   const text = inSeconds(`${message}. ${why}`).trim();
-  return /^n\d/.test(text) ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+  return /^[a-z]+\d/.test(text) ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 }
 
 /** Checkers report times in microseconds. */
@@ -88,8 +99,8 @@ function inSeconds(text: string): string {
   );
 }
 
-function whereText({ atMicros }: RunViolation, { group, nodes, term, entries }: Focus): string {
-  const parts = [`at ${(atMicros / 1e6).toFixed(3)} s`];
+function whereText({ atMicros }: RunViolation, { objects, group, nodes, term, entries }: Focus): string {
+  const parts = [`at ${(atMicros / 1e6).toFixed(3)} s`, ...objects];
   if (nodes.length > 0) parts.push(`${nodes.length === 1 ? "node" : "nodes"} ${listed(nodes)}`);
   if (group !== undefined) parts.push(`group ${group}`);
   if (term !== undefined) parts.push(`term ${term}`);

@@ -1,12 +1,16 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { RunViolation } from "../../../sim/scenario.ts";
+import { concerns, objectsOf } from "./object-events.ts";
 import type { Subject } from "./properties.ts";
+import { propertyOf } from "./properties.ts";
 import type { Moment } from "./sentences.ts";
 
 /** What a failure is about, as far as its message says. */
 export interface Focus {
   readonly subject: Subject;
+  /** The objects of a service that broke. Empty for a failure of the log. */
+  readonly objects: readonly string[];
   readonly group: string | undefined;
   readonly nodes: readonly string[];
   readonly term: number | undefined;
@@ -33,9 +37,20 @@ const serviceKinds: ReadonlySet<TraceKind> = new Set(["standing", "intake", "tra
  * Extracts the focus from a violation's text. An assertion names only its node, so the rest comes from that
  * node's last event.
  */
-export function focusOf(violation: RunViolation, subject: Subject, moments: readonly Moment[]): Focus {
+export function focusOf(violation: RunViolation, moments: readonly Moment[]): Focus {
+  const objects = objectsOf(violation, moments);
+  if (objects.length === 0) return logFocusOf(violation, moments);
+  const none = { group: undefined, nodes: [], term: undefined, entries: undefined };
+  return { subject: "service", objects, ...none, until: violation.atMicros };
+}
+
+function logFocusOf(violation: RunViolation, moments: readonly Moment[]): Focus {
+  const { subject } = propertyOf(violation);
   const text = `${violation.message} ${violation.explanation.split("\n")[0]}`;
-  const nodes = [...new Set(text.match(/\bn\d+\b/g) ?? [])];
+  const machines = new Set<string>(moments.map(({ event }) => event.node));
+  const nodes = [...new Set(text.match(/\b[a-z]+\d+\b/g))].filter(
+    (name) => machines.has(name) || /^n\d/.test(name),
+  );
   const entries = /\b(?:index|entry|entries|records?) (\d+)(?: to (\d+))?/.exec(text);
   const from = entries === null ? undefined : Number(entries[1]);
   const term = /\bterm (\d+)/.exec(text)?.[1];
@@ -45,6 +60,7 @@ export function focusOf(violation: RunViolation, subject: Subject, moments: read
   const last = violation.checker === "assertion" ? lastOf(nodes[0], moments) : undefined;
   return {
     subject,
+    objects: [],
     nodes,
     group: group ?? last?.group,
     term: term === undefined ? last?.term : Number(term),
@@ -101,6 +117,10 @@ function faultMatters({ node, fault }: FaultEvent, { subject, nodes }: Focus, ha
 }
 
 function matters(event: NodeEvent, focus: Focus, reached: Map<string, number>): boolean {
+  if (event.kind === "service") return concerns(event, focus.objects);
+  // Of the Raft group under a service, only elections and snapshots explain what happens to an object.
+  if (focus.objects.length > 0)
+    return event.kind === "restored" || (event.kind === "role" && event.role === "leader");
   if (focus.group !== undefined && event.group !== focus.group) return false;
   const { subject, nodes } = focus;
   const involved = nodes.length === 0 || nodes.includes(event.node);

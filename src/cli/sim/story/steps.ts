@@ -1,12 +1,17 @@
 import type { FaultEvent, TraceEvent } from "../../../core/io/trace.ts";
 import type { Focus } from "./focus.ts";
 import { momentsThatMatter } from "./focus.ts";
-import { timeHead, wrapped } from "./lines.ts";
+import { count, timeHead, wrapped } from "./lines.ts";
+import { byRelevance } from "./object-events.ts";
 import type { Moment, Sentence } from "./sentences.ts";
 import { sentencesOf } from "./sentences.ts";
 
 /** More steps than this are hard to follow. */
 const stepsMax = 15;
+/** A service has more actors. */
+const serviceStepsMax = 24;
+/** However many faults are left, they never crowd out all other events. */
+const otherStepsMin = 8;
 
 /** Fault events that result from another fault, or end it. */
 const consequences: ReadonlySet<string> = new Set([
@@ -20,11 +25,23 @@ export function isCause(event: TraceEvent): event is FaultEvent {
   return event.fault !== "slow-disk" || event.detail !== "1";
 }
 
-/** Every fault of a shrunk run, and the node events that are relevant to its failure. */
-export function stepsOf(moments: readonly Moment[], focus: Focus): readonly Sentence[] {
+export interface Steps {
+  readonly steps: readonly Sentence[];
+  /** The number of relevant events that did not fit. */
+  readonly omitted: number;
+}
+
+/** Every fault of a shrunk run, and as many of the events that are relevant to its failure as fit. */
+export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
   const matters = new Set(momentsThatMatter(moments, focus));
   const shown = moments.filter((one) => one.at <= focus.until && (matters.has(one) || isCause(one.event)));
-  return latest(sentencesOf(shown, false));
+  const all = sentencesOf(shown, false);
+  const others = all.filter(({ event }) => !isCause(event));
+  const isOfService = focus.objects.length > 0;
+  const room = (isOfService ? serviceStepsMax : stepsMax) - (all.length - others.length);
+  const ranked = isOfService ? byRelevance(others) : others.toReversed();
+  const omitted = new Set(ranked.slice(Math.max(room, otherStepsMin)));
+  return { steps: all.filter((one) => !omitted.has(one)), omitted: omitted.size };
 }
 
 /**
@@ -32,10 +49,11 @@ export function stepsOf(moments: readonly Moment[], focus: Focus): readonly Sent
  * the run pass.
  */
 export function stepLines(moments: readonly Moment[], focus: Focus, needed: number): string[] {
-  const steps = stepsOf(moments, focus);
+  const { steps, omitted } = stepsOf(moments, focus);
   const lines = steps.flatMap(({ at, event, text }) =>
     wrapped(isCause(event) && needed > 0 ? `*${timeHead(at).slice(1)}` : timeHead(at), text),
   );
+  if (omitted > 0 && focus.objects.length > 0) lines.push(omittedText(omitted));
   return needed === 0 ? lines : [...lines, `* ${withoutText(needed)}`];
 }
 
@@ -43,10 +61,6 @@ export function withoutText(needed: number): string {
   return needed === 1 ? "Without this the run passes." : "Without any one of these the run passes.";
 }
 
-/** All faults, and as many of the latest other steps as fit. */
-function latest(sentences: readonly Sentence[]): readonly Sentence[] {
-  let remaining = stepsMax - sentences.filter(({ event }) => isCause(event)).length;
-  const kept = new Set<Sentence>();
-  for (const one of [...sentences].reverse()) if (isCause(one.event) || remaining-- > 0) kept.add(one);
-  return sentences.filter((one) => kept.has(one));
+export function omittedText(omitted: number): string {
+  return `${count(omitted, "related event is", "related events are")} omitted; --trace FILE writes all events.`;
 }

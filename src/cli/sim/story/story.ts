@@ -8,6 +8,7 @@ import { causesOf } from "./causes.ts";
 import { failureLines, shortFailureLines } from "./failure.ts";
 import { faultSummary } from "./fault-summary.ts";
 import { isReported } from "./fault-text.ts";
+import { focusOf } from "./focus.ts";
 import { count, timeHead, together, took, wrapped } from "./lines.ts";
 import { RecentEvents } from "./recent-events.ts";
 import { RunTimeline } from "./run-timeline.ts";
@@ -15,6 +16,8 @@ import type { Moment } from "./sentences.ts";
 import { sentencesOf } from "./sentences.ts";
 import type { Stall } from "./stalls.ts";
 import { lengthOf, longerThan, stallAt, stallsOf } from "./stalls.ts";
+import type { Steps } from "./steps.ts";
+import { stepsOf } from "./steps.ts";
 import { timelineLines } from "./timeline.ts";
 
 /**
@@ -71,6 +74,11 @@ export class Story {
     options: { readonly histories: readonly History[]; readonly needed: number },
   ): string[] {
     return shortFailureLines(violation, this.recent.moments, options);
+  }
+
+  steps(violation: RunViolation): Steps {
+    const { moments } = this.recent;
+    return stepsOf(moments, focusOf(violation, moments));
   }
 
   lines({ nodes, simulatedMicros }: RunResult, histories: readonly History[]): string[] {
