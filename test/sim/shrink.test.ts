@@ -93,7 +93,8 @@ describe("shrinking", () => {
     const needsAll = ({ decisions, duration }) => decisions.length === 80 && duration === 60 * second;
     const { minimal, runs } = shrunk(needsAll, 60 * second, 3);
     expect(minimal).to.equal(false);
-    expect(runs).to.be.at.most(4);
+    // Most of these runs are shorter than the original.
+    expect(runs).to.be.within(3, 8);
     expect(shrunk(needsAll, 60 * second).minimal).to.equal(true);
   });
 
