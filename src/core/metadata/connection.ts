@@ -233,6 +233,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.server.sync(this, () => {
       this.settleAs(call, errors.ok, (to) => ustring.put(to, path));
       this.sendResponses();
+      this.applyBackpressure();
     });
   }
 
