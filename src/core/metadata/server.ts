@@ -2,9 +2,11 @@ import { NumberMap } from "../base/number-map.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { WireConnection } from "../io/wire.ts";
 import type { Attachment, Call } from "./connection.ts";
 import { ClientConnection } from "./connection.ts";
+import { changeEvent, sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
 import type { ConnectEntry, MetadataEntry, RequestEntry } from "./log-entry.ts";
 import { encodeEntry } from "./log-entry.ts";
@@ -51,6 +53,7 @@ export interface MetadataServerOptions {
   readonly words: ReadonlySet<string>;
   /** What `envi` prints: `zookeeper.version` and facts about the host. */
   readonly about: ReadonlyMap<string, string>;
+  readonly events?: Events;
 }
 
 interface Result {
@@ -222,6 +225,8 @@ export class MetadataServer implements StateListener {
       timeoutMs: Math.floor(timeout / millisecond),
       lastZxidSeen: request.lastZxidSeen,
     };
+    if (resumes)
+      this.options.events?.emit(sessionEvent("proposes to take over", entry.session, { isHandOver: true }));
     this.connecting.set(entry.number, { connection, request });
     this.options.log.append(encodeEntry(entry), () => {
       this.connecting.delete(entry.number);
@@ -303,6 +308,8 @@ export class MetadataServer implements StateListener {
 
   changed(changes: readonly Change[]): void {
     for (const change of changes) this.watches.changed(change);
+    const { events } = this.options;
+    if (events !== undefined) for (const change of changes) events.emit(changeEvent(change, this.state.zxid));
   }
 
   connected(entry: ConnectEntry, outcome: Connected, index: number): void {
@@ -316,6 +323,9 @@ export class MetadataServer implements StateListener {
     if (outcome === "resumed" && before !== local?.connection) before?.end();
     if (local === undefined || local.connection.isClosed) return;
     const { connection, request } = local;
+    this.options.events?.emit(
+      sessionEvent("handles a connect request for", entry.session, { values: { outcome, index } }),
+    );
     if (outcome === "taken") return this.connect(connection, request);
     if (outcome === "ahead") return connection.end();
     if (outcome === "expired") return connection.attached(undefined);
@@ -327,6 +337,7 @@ export class MetadataServer implements StateListener {
   }
 
   ended(session: bigint, entry: MetadataEntry): void {
+    this.options.events?.emit(sessionEvent(entry.kind === "expire" ? "expires" : "closes", session));
     this.sessionTracker.sessionEnded(session);
     const connection = this.attached.get(session);
     // A client that closed its own session gets its response before it is disconnected.

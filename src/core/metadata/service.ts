@@ -7,7 +7,7 @@ import type { WireNetwork } from "../io/wire.ts";
 import { zookeeperProtocol } from "./codes.ts";
 import type { LocalGroup } from "./group-log.ts";
 import { GroupLog } from "./group-log.ts";
-import type { MetadataServerOptions } from "./server.ts";
+import type { MetadataLog, MetadataServerOptions } from "./server.ts";
 import { MetadataServer } from "./server.ts";
 import { MetadataState } from "./state.ts";
 
@@ -24,6 +24,8 @@ export interface MetadataServiceOptions
   readonly listeners: readonly { readonly wires: WireNetwork; readonly address: Address }[];
   /** Called when the port rejects a connection. */
   readonly onRejected?: (host: string, why: string) => void;
+  /** Lets the simulator observe how the server uses the log. */
+  readonly wrapLog?: (log: MetadataLog) => MetadataLog;
 }
 
 /**
@@ -52,7 +54,7 @@ export class MetadataService {
     const server = new MetadataServer({
       ...options,
       state,
-      log,
+      log: options.wrapLog?.(log) ?? log,
       clock,
       isStandalone: options.peers.length === 1,
     });

@@ -1,7 +1,9 @@
 import type { Micros } from "../base/units.ts";
 import { mebibyte, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { ClientConnection } from "./connection.ts";
+import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
 import type { AliveEntry, Silence, Tag } from "./log-entry.ts";
 import { encodeEntry } from "./log-entry.ts";
@@ -25,6 +27,7 @@ export interface SessionTrackerOptions {
   readonly limits: MetadataLimits;
   /** The connections of this server, by session. */
   readonly connections: ReadonlyMap<bigint, ClientConnection>;
+  readonly events?: Events;
   tag(): Tag;
   /** @param applied is called once the entry is applied; never if it is lost. */
   append(entry: AliveEntry, applied: () => void): void;
@@ -168,7 +171,14 @@ export class SessionTracker {
       if (silent.push(id) >= entryItemsMax) break;
     }
     if (silent.length === 0) return;
+    for (const id of silent)
+      this.options.events?.emit(
+        sessionEvent("proposes to expire", id, { values: { asOf: state.index }, isHandOver: true }),
+      );
     log.propose(encodeEntry({ kind: "expire", ...tag(), asOf: state.index, sessions: silent }));
+    // Until the entry is applied, a response would promise the client another timeout. If the session survives,
+    // the client resumes it through the log.
+    for (const id of silent) connections.get(id)?.end();
   }
 
   private sweep(): void {
@@ -204,6 +214,8 @@ export class SessionTracker {
       isUrgent ||= this.now - leaseRequestedAt >= (attachment.timeoutMs * millisecond) / 4;
     }
     if (!isUrgent) return;
+    for (const { session, ageMs } of silent)
+      this.options.events?.emit(sessionEvent("reports the silence of", session, { values: { ageMs } }));
     const reportedAt = this.now;
     for (const connection of active) connection.leaseRequestedAt = reportedAt;
     const sessions = active.map(({ attachment }) => attachment?.session ?? 0n);

@@ -1,37 +1,161 @@
-import type { CreateService, SimService } from "../service.ts";
-import { Participant } from "./participant.ts";
-import { QueueNames } from "./queue-names.ts";
-import { Replicas } from "./replicas.ts";
-import { clientAddress, metadataServers } from "./servers.ts";
-import { Sessions } from "./sessions.ts";
-import { WriteOrder } from "./write-order.ts";
+import type { Micros } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import type { ClientHost, CreateNode } from "../scenario.ts";
+import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import { Dice } from "./clients/dice.ts";
+import type { ClientWorld } from "./clients/link.ts";
+import type { Temperament } from "./clients/participant.ts";
+import { Participant } from "./clients/participant.ts";
+import { Prober } from "./clients/prober.ts";
+import { superDigest } from "./model/acls.ts";
+import { sessionName } from "./model/requests.ts";
+import type { ClientProfile } from "./monitor/connection-monitor.ts";
+import { MetadataHistory } from "./monitor/history.ts";
+import { ProgressChecker } from "./monitor/progress-checker.ts";
+import { ServerMonitor } from "./monitor/server-monitor.ts";
+import { serverVersion, statusWords } from "./monitor/status.ts";
+import { failIn } from "./monitor/violations.ts";
+import { clientAddress, metadataGroup, metadataServer } from "./servers.ts";
+import { drawLimits } from "./settings.ts";
 
-const clientsDefault = 5;
+const temperaments: readonly Temperament[] = [
+  "busy",
+  "idle",
+  "reader",
+  "busy",
+  "idle",
+  "busy",
+  "idle",
+  "idle",
+];
+const checkInterval: Micros = 250 * millisecond;
+/** Entries of a log client that is not a metadata server. The last has an unknown version, and must be refused. */
+const foreignEntries = [
+  [1],
+  [0x5a, 0x4b],
+  [0x5a, 0x4b, 1, 1],
+  [0x5a, 0x4b, 1, 99, ...new Uint8Array(16)],
+  [0x5a, 0x4b, 2, 0],
+];
 
-/** Metadata servers with ZooKeeper clients, which cross-check all of their responses. */
+/** Metadata servers under clients that use the whole ZooKeeper API. Every server is compared with one model. */
 export const metadataClients: CreateService = (world): SimService => {
-  const order = new WriteOrder(world);
-  const now = (): number => world.now();
-  const observations = { order, sessions: new Sessions(world, order), queue: new QueueNames(order), now };
+  const dice = new Dice((key) => world.draw("metadata/settings", key));
+  const limits = drawLimits(dice);
+  const hasLargeZnodes = dice.oneIn(5);
+  const disabledWord = dice.pick([...statusWords, "", ""]);
+  const words = new Set(statusWords.filter((word) => word !== disabledWord));
+  const serverWithoutTtl = dice.below(8);
+  const fail = failIn(world);
+  const now = (): Micros => world.now();
+  const history = new MetadataHistory(fail, now, (count) => dice.below(count));
   const servers = (world.machines["server"] ?? []).map(({ address }) => clientAddress(address));
-  const all = Array.from(
-    { length: world.clients || clientsDefault },
-    (_, at) => new Participant(world.client(), servers, observations, at === 0),
-  );
+  const shared: ClientWorld = { servers, history, fail, now, acked: 0, lastXid: 0 };
+
+  const profiles = new Map<string, ClientProfile>();
+  const client = (profile: Partial<ClientProfile>): ClientHost => {
+    const host = world.client();
+    profiles.set(world.world.network.hostOf(host.process), { ...administrator, ...profile });
+    return host;
+  };
+  const participants = Array.from({ length: world.clients || temperaments.length }, (_, at) => {
+    const temperament = temperaments[at % temperaments.length] ?? "busy";
+    const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin" });
+    return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick });
+  });
+  const clients = [...participants, new Prober(shared, client({}), client({ sendsOversized: true }))];
+
+  const monitors = new Map<string, ServerMonitor>();
+  const progress = new ProgressChecker(world, monitors);
+  const createNode: CreateNode = (spec, ports) => {
+    const { node, peers } = spec;
+    const serverId = peers.findIndex((peer) => peer.node === node) + 1;
+    const hasTtl = serverId !== serverWithoutTtl;
+    const profileOf = (host: string): ClientProfile => profiles.get(host) ?? administrator;
+    const monitor = new ServerMonitor({
+      node,
+      serverId,
+      isStandalone: peers.length === 1,
+      clock: ports.clock,
+      limits,
+      hasTtl,
+      words,
+      history,
+      fail,
+      now,
+      profileOf,
+    });
+    monitors.set(node, monitor);
+    // Frequent snapshots of a large state would take most of a run's CPU time.
+    const keepBytes =
+      hasLargeZnodes && spec.keepBytes > 0 ? Math.max(spec.keepBytes, 96 * kibibyte) : spec.keepBytes;
+    const server = metadataServer(
+      { ...spec, keepBytes },
+      { ...ports, wire: monitor.wrapWire(ports.wire) },
+      (state) => monitor.wrapState(state),
+      {
+        limits,
+        words,
+        superDigest,
+        events: ports.events,
+        extendedTypes: hasTtl,
+        about: new Map([["zookeeper.version", serverVersion]]),
+        wrapLog: (log) => monitor.wrapLog(log),
+      },
+    );
+    monitor.group = server.group;
+    const appendForeign = (): void => {
+      const bodies = [Uint8Array.from(dice.pick(foreignEntries))];
+      if (isFinishing) return;
+      if (server.group()?.leader === node)
+        server.group()?.append({ session: 0, firstSequence: 0, bodies }, () => undefined);
+      ports.clock.at(ports.clock.monotonic() + 2 * second, appendForeign);
+    };
+    appendForeign();
+    return {
+      ...server,
+      stop: (done) => {
+        monitor.stopping();
+        server.stop(done);
+      },
+    };
+  };
+
+  let isFinishing = false;
   return {
-    roles: { server: metadataServers(observations.sessions, new Replicas(order)) },
+    roles: { server: { createNode, groups: [metadataGroup] } },
+    checkers: [progress],
+    restWithin: 20 * second,
     get acked() {
-      return order.size;
+      return shared.acked;
     },
     start: () => {
-      for (const one of all) one.start();
+      for (const one of clients) one.start();
+      repeat(world, () => progress.check());
     },
     finish: () => {
-      for (const one of all) one.end();
+      isFinishing = true;
+      for (const one of clients) one.end();
     },
     waitingFor: () => {
-      const waits = all.find(({ hasEnded }) => !hasEnded);
-      return waits && `${waits.name} has not completed its final write and reads`;
+      const active = participants.find(({ hasEnded }) => !hasEnded);
+      if (active !== undefined) return `${active.name} has not closed its session`;
+      const [session] = history.latest.sessions.keys();
+      if (session !== undefined) return `${sessionName(session)} has not expired`;
+      const behind = [...monitors.values()].find(({ state }) => state !== history.latest);
+      return behind && `${behind.node} has not applied entry ${history.latest.index}`;
+    },
+    checkEnd: () => {
+      for (const monitor of monitors.values()) monitor.compare();
     },
   };
 };
+
+const administrator: ClientProfile = { access: "admin", sendsOversized: false };
+
+function repeat(world: ServiceWorld, check: () => void): void {
+  world.at(world.now() + checkInterval, () => {
+    check();
+    repeat(world, check);
+  });
+}

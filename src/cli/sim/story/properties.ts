@@ -11,6 +11,42 @@ export interface Property {
 
 /** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
 export const properties: { readonly [checker: string]: Property } = {
+  "metadata-responses": {
+    subject: "service",
+    sentence: "A metadata server sends exactly the responses and watch events that ZooKeeper would.",
+  },
+  "metadata-state": {
+    subject: "service",
+    sentence: "Every metadata server has the znodes and sessions that its log entries produce.",
+  },
+  "metadata-snapshots": {
+    subject: "service",
+    sentence: "A metadata snapshot restores exactly the state at which it began.",
+  },
+  "metadata-connections": {
+    subject: "service",
+    sentence: "A metadata server accepts, throttles and closes connections according to its limits.",
+  },
+  "metadata-status": {
+    subject: "service",
+    sentence: "The four-letter words report the server's true state.",
+  },
+  "metadata-transport": {
+    subject: "service",
+    sentence: "Frames within the size limit arrive unchanged and in order, and larger ones are refused.",
+  },
+  "metadata-progress": {
+    subject: "service",
+    sentence: "A metadata server that reaches a healthy majority responds in bounded time.",
+  },
+  "metadata-expiry": {
+    subject: "service",
+    sentence: "Silent sessions, empty containers and expired TTL znodes are removed in bounded time.",
+  },
+  "sessions-last": {
+    subject: "service",
+    sentence: "A session lasts for a full timeout after each request that was answered.",
+  },
   "election-safety": {
     subject: "votes",
     sentence: "A term has at most one leader, with the votes of a majority.",

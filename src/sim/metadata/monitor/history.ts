@@ -1,0 +1,121 @@
+import type { Micros } from "../../../core/base/units.ts";
+import type { Command } from "../../../core/commitlog/application.ts";
+import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
+import { decodeEntry } from "../../../core/metadata/log-entry.ts";
+import type { Request } from "../model/requests.ts";
+import { sessionName } from "../model/requests.ts";
+import type { ModelCommand, ModelState } from "../model/state.ts";
+import { initialState, Step } from "../model/state.ts";
+import { SnapshotChecker } from "./snapshot-checker.ts";
+import type { Fail } from "./violations.ts";
+
+/** A request as its client sent it, and the response as its server sent it. */
+export interface Exchange {
+  readonly request: Request;
+  readonly frame: Uint8Array;
+  response?: Uint8Array;
+}
+
+interface Lifetime {
+  /** When a server last received a frame of the session, or an entry showed it to be alive. */
+  activeAt: Micros;
+  /** The session must not expire before this time. */
+  promisedUntil: Micros;
+  expiredAt?: Micros;
+}
+
+const tagOf = ({ origin, number }: MetadataEntry): string => `${origin} ${number}`;
+
+/**
+ * The model's state after each committed entry. The log supplies only the order of client requests: their
+ * contents are taken from what the clients sent.
+ */
+export class MetadataHistory {
+  latest: ModelState = initialState;
+  /** The requests in flight, by xid. The xids of a run are unique. */
+  readonly exchanges: Map<number, Exchange> = new Map();
+  readonly lifetimes: Map<bigint, Lifetime> = new Map();
+  /** The latest time that any server's wall clock has shown. */
+  wallMsMax = 0;
+  private readonly steps = new Map<number, Step>();
+  private readonly proposals = new Map<string, ModelCommand>();
+  private readonly snapshots: SnapshotChecker;
+  private readonly fail: Fail;
+  private readonly now: () => Micros;
+
+  constructor(fail: Fail, now: () => Micros, draw: (count: number) => number) {
+    this.fail = fail;
+    this.now = now;
+    this.snapshots = new SnapshotChecker(fail, draw);
+  }
+
+  /** A server has proposed this entry on behalf of a client. */
+  proposed(entry: MetadataEntry, command: ModelCommand): void {
+    this.proposals.set(tagOf(entry), command);
+  }
+
+  /** @returns undefined if no entry has this index. A snapshot of the initial state has index 0. */
+  stateAt(index: number): ModelState | undefined {
+    return this.steps.get(index)?.after ?? (index <= 0 ? initialState : undefined);
+  }
+
+  /** The first server to apply an entry advances the model. */
+  stepAt(command: Command): Step {
+    const known = this.steps.get(command.index);
+    if (known !== undefined) return known;
+    const step = new Step(this.latest, command.index, this.meaningOf(command));
+    this.steps.set(command.index, step);
+    this.latest = step.after;
+    this.trackSessions(step);
+    this.snapshots.apply(command, step.after);
+    return step;
+  }
+
+  private meaningOf({ index, body }: Command): ModelCommand {
+    const entry = decodeEntry(body);
+    if (entry === undefined) return { kind: "foreign" };
+    if (entry.kind === "sweep" && entry.time > this.wallMsMax + 1_000)
+      this.fail("metadata-state", [], `entry ${index} deletes znodes as of a time that no clock has reached`);
+    if (entry.kind === "alive" || entry.kind === "expire" || entry.kind === "sweep") return entry;
+    const command = this.proposals.get(tagOf(entry));
+    this.proposals.delete(tagOf(entry));
+    if (command === undefined)
+      this.fail("metadata-state", [], `entry ${index} is a duplicate, or no client requested it`);
+    return command ?? { kind: "foreign" };
+  }
+
+  private trackSessions({ command, connected, after, ended }: Step): void {
+    const now = this.now();
+    if (command.kind === "connect" && connected === "attached" && !command.resumes) {
+      if (this.lifetimes.has(command.session))
+        this.fail("metadata-state", [sessionName(command.session)], "its id was used before");
+      this.lifetimes.set(command.session, { activeAt: now, promisedUntil: 0 });
+    }
+    for (const [id, { heardIndex }] of after.sessions) if (heardIndex === after.index) this.active(id);
+    if (command.kind !== "expire") return;
+    for (const id of ended) {
+      const lifetime = this.lifetimes.get(id);
+      if (lifetime !== undefined) lifetime.expiredAt = now;
+      this.promised(id, 0);
+    }
+  }
+
+  active(session: bigint): void {
+    const lifetime = this.lifetimes.get(session);
+    if (lifetime !== undefined) lifetime.activeAt = this.now();
+  }
+
+  /** A client has received a response, and relies on its session until then. */
+  promised(session: bigint, until: Micros): void {
+    const lifetime = this.lifetimes.get(session);
+    if (lifetime === undefined) return;
+    lifetime.promisedUntil = Math.max(lifetime.promisedUntil, until);
+    const early = lifetime.promisedUntil - (lifetime.expiredAt ?? Number.POSITIVE_INFINITY);
+    if (early > 0)
+      this.fail(
+        "sessions-last",
+        [sessionName(session)],
+        `it expired ${early} µs before the end of its lease`,
+      );
+  }
+}

@@ -1,0 +1,321 @@
+import type { NodeId } from "../../../core/base/brand.ts";
+import type { Micros } from "../../../core/base/units.ts";
+import { millisecond } from "../../../core/base/units.ts";
+import type { Application, Command } from "../../../core/commitlog/application.ts";
+import { noOutcome } from "../../../core/commitlog/application.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../core/io/wire.ts";
+import type { LocalGroup } from "../../../core/metadata/group-log.ts";
+import type { MetadataLimits } from "../../../core/metadata/limits.ts";
+import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
+import { decodeEntry } from "../../../core/metadata/log-entry.ts";
+import type { MetadataLog } from "../../../core/metadata/server.ts";
+import type { MetadataState } from "../../../core/metadata/state.ts";
+import type { ServerView } from "../model/connection.ts";
+import { sessionName } from "../model/requests.ts";
+import type { ModelCommand, ModelState } from "../model/state.ts";
+import { initialState } from "../model/state.ts";
+import type { ClientProfile } from "./connection-monitor.ts";
+import { ConnectionMonitor } from "./connection-monitor.ts";
+import type { MetadataHistory } from "./history.ts";
+import { stateDifference } from "./state-difference.ts";
+import type { Fail } from "./violations.ts";
+
+/** Each entry is followed by a comparison of what it changed, and every so many by one of the whole state. */
+const entriesPerComparison = 64;
+
+export interface ServerMonitorOptions {
+  readonly node: NodeId;
+  readonly serverId: number;
+  readonly isStandalone: boolean;
+  readonly clock: Clock;
+  readonly limits: MetadataLimits;
+  readonly hasTtl: boolean;
+  readonly words: ReadonlySet<string>;
+  readonly history: MetadataHistory;
+  readonly fail: Fail;
+  now(): Micros;
+  profileOf(host: string): ClientProfile;
+}
+
+/** Observes one server process at its ports: its sockets, the entries that it proposes, and those that it applies. */
+export class ServerMonitor implements ServerView {
+  readonly node: NodeId;
+  readonly clock: Clock;
+  readonly limits: MetadataLimits;
+  readonly hasTtl: boolean;
+  readonly words: ReadonlySet<string>;
+  readonly history: MetadataHistory;
+  readonly fail: Fail;
+  readonly connections: Set<ConnectionMonitor> = new Set();
+  /** The model at the entry that this server applied last. */
+  state: ModelState = initialState;
+  /** The node's Raft group, once it has started. */
+  group: () => LocalGroup | undefined = () => undefined;
+  /** The leader that this node knows, and since when it has also been a healthy member. */
+  leader = "";
+  stableSince: Micros = Number.POSITIVE_INFINITY;
+  /** Frames of all connections. */
+  received = 0;
+  sent = 0;
+  /** Whether a socket has ever refused a frame. */
+  hasBlocked = false;
+  private readonly options: ServerMonitorOptions;
+  private readonly requesters = new Map<ModelCommand, ConnectionMonitor>();
+  private machine: MetadataState | undefined;
+  /** The connection for which the server is working. */
+  private current: ConnectionMonitor | undefined;
+  /** By the server's clock. */
+  private leaderlessAt = Number.POSITIVE_INFINITY;
+  private isStopping = false;
+
+  constructor(options: ServerMonitorOptions) {
+    this.options = options;
+    this.node = options.node;
+    this.clock = options.clock;
+    this.limits = options.limits;
+    this.hasTtl = options.hasTtl;
+    this.words = options.words;
+    this.history = options.history;
+    this.fail = options.fail;
+  }
+
+  now(): Micros {
+    return this.options.now();
+  }
+
+  get wallMs(): number {
+    return Math.floor(this.clock.wall() / millisecond);
+  }
+
+  get isServing(): boolean {
+    const group = this.group();
+    return group !== undefined && group.leader !== "" && group.status().standing === "member";
+  }
+
+  get mode(): string {
+    if (this.options.isStandalone) return "standalone";
+    return this.group()?.leader === this.node ? "leader" : "follower";
+  }
+
+  /** Whether the server has had no leader for so long that it must turn clients away. */
+  get isLeaderless(): boolean {
+    return this.clock.monotonic() > this.leaderlessAt;
+  }
+
+  /** Runs one event of the server, and checks what it has left undone. */
+  turn(connection: ConnectionMonitor | undefined, handle: () => void): void {
+    this.current = connection;
+    handle();
+    this.current = undefined;
+    if (connection?.proposal !== undefined)
+      connection.fail("metadata-responses", [], `did not append a ${connection.proposal.kind} to the log`);
+    for (const open of this.connections) open.checkTurn();
+  }
+
+  stopping(): void {
+    this.isStopping = true;
+    this.closeAll("the server is stopping");
+  }
+
+  private closeAll(reason: string): void {
+    for (const { model } of this.connections) model.mustClose = reason;
+  }
+
+  limitWatches(): void {
+    for (;;) {
+      const open = [...this.connections]
+        .map(({ model }) => model)
+        .filter(({ mustClose }) => mustClose === undefined);
+      const count = open.reduce((sum, { watches }) => sum + watches.count, 0);
+      const by = count > this.limits.watchesMax ? "count" : "bytes";
+      const shares = open.map(({ watches }) => watches[by]);
+      if (by === "bytes" && shares.reduce((sum, share) => sum + share, 0) <= this.limits.watchBytesMax)
+        return;
+      const largest = open[shares.indexOf(Math.max(...shares))];
+      if (largest !== undefined) largest.mustClose = "it has the most watches of a server at its limit";
+    }
+  }
+
+  // ---- Sockets
+
+  wrapWire(wire: WireNetwork): WireNetwork {
+    return {
+      connect: (address, protocol, events) => wire.connect(address, protocol, events),
+      listen: (options, accept, done) => wire.listen(options, (socket) => this.accept(socket, accept), done),
+    };
+  }
+
+  private accept(
+    socket: WireConnection,
+    accept: (socket: WireConnection) => AcceptedEvents | undefined,
+  ): AcceptedEvents | undefined {
+    const { host } = socket.remote;
+    const { connectionsMax, connectionsPerAddressMax } = this.limits;
+    const same = [...this.connections].filter((other) => other.host === host).length;
+    const isFull =
+      this.connections.size >= connectionsMax ||
+      (connectionsPerAddressMax > 0 && same >= connectionsPerAddressMax);
+    const connection = new ConnectionMonitor(this, socket, this.options.profileOf(host));
+    const events = accept(connection.socket);
+    if ((events === undefined) !== (isFull || this.isLeaderless || this.isStopping)) {
+      const counts = `${this.connections.size} are open, ${same} from its address`;
+      connection.fail(
+        "metadata-connections",
+        [],
+        `wrongly ${events === undefined ? "refused" : "accepted"} a connection while ${counts}`,
+      );
+    }
+    if (events !== undefined) this.connections.add(connection);
+    return events && connection.wrap(events);
+  }
+
+  // ---- Proposals
+
+  wrapLog(log: MetadataLog): MetadataLog {
+    this.leaderlessAt = this.clock.monotonic() + this.limits.firstLeaderMax;
+    const observeLeader = (): void => this.observeLeader();
+    return {
+      get leads() {
+        return log.leads;
+      },
+      get isMember() {
+        return log.isMember;
+      },
+      get hasLeader() {
+        observeLeader();
+        return log.hasLeader;
+      },
+      propose: (body) => {
+        const entry = decodeEntry(body);
+        for (const connection of this.connections)
+          connection.mayClose ||=
+            entry?.kind === "expire" && entry.sessions.includes(connection.model.session);
+        log.propose(body);
+      },
+      append: (body, failed) => {
+        const lost = this.proposed(decodeEntry(body));
+        log.append(body, () => {
+          lost();
+          failed();
+        });
+      },
+    };
+  }
+
+  /** Samples the leader at the same moments as the server's timer does. */
+  private observeLeader(): void {
+    if (this.current !== undefined) return;
+    const leader = this.group()?.leader ?? "";
+    if (leader !== "") this.leaderlessAt = this.clock.monotonic() + this.limits.leaderlessMax;
+    else if (this.isLeaderless) this.closeAll("the server has had no leader for too long");
+    if (!this.isServing) this.stableSince = Number.POSITIVE_INFINITY;
+    else if (leader !== this.leader || this.stableSince > this.now()) this.stableSince = this.now();
+    this.leader = leader;
+    this.history.wallMsMax = Math.max(this.history.wallMsMax, this.wallMs);
+    for (const { model, isHandshakeOverdue } of this.connections)
+      if (isHandshakeOverdue) model.mustClose = "its handshake has timed out";
+  }
+
+  /** @returns what to do if the entry is lost. */
+  private proposed(entry: MetadataEntry | undefined): () => void {
+    const connection = this.current;
+    if (entry === undefined || entry.kind === "alive" || connection === undefined) return () => undefined;
+    const command = entry.kind === "connect" ? this.connectCommand(entry, connection) : connection.proposal;
+    connection.proposal = undefined;
+    if (command === undefined) {
+      connection.fail(
+        "metadata-responses",
+        [],
+        `appended a ${entry.kind} to the log that it should have refused`,
+      );
+      return () => undefined;
+    }
+    this.history.proposed(entry, command);
+    this.requesters.set(command, connection);
+    return () => {
+      connection.mayClose = true;
+      if (this.requesters.delete(command)) connection.model.mustClose = "one of its entries may be lost";
+    };
+  }
+
+  private connectCommand(
+    entry: MetadataEntry & { kind: "connect" },
+    { model: { handshake } }: ConnectionMonitor,
+  ): ModelCommand | undefined {
+    const { origin, session, password } = entry;
+    if (handshake === undefined || handshake.resumes) return handshake && { ...handshake, origin };
+    if (
+      session >> 56n !== BigInt(this.options.serverId) ||
+      password.length !== 16 ||
+      new Set(password).size < 4
+    )
+      this.fail(
+        "metadata-state",
+        [sessionName(session)],
+        `${this.node} chose an id without its server id, or a weak password`,
+      );
+    return { ...handshake, origin, session, password };
+  }
+
+  // ---- The state machine
+
+  wrapState(machine: MetadataState): Application {
+    this.machine = machine;
+    return {
+      apply: (command) => this.apply(machine, command),
+      whyNotAppendable: (body) => machine.whyNotAppendable(body),
+      snapshot: () => machine.snapshot(),
+      restore: (chunks) => {
+        this.closeAll("a snapshot has replaced the state");
+        this.turn(undefined, () => machine.restore(chunks));
+        const state = this.history.stateAt(machine.index);
+        if (state === undefined)
+          this.fail(
+            "metadata-snapshots",
+            [],
+            `${this.node} restored a snapshot at ${machine.index}, which is not an entry`,
+          );
+        this.state = state ?? this.state;
+        this.compare();
+      },
+    };
+  }
+
+  private apply(machine: MetadataState, command: Command): Uint8Array {
+    const { index, body } = command;
+    if (body[0] === 0x5a && body[1] === 0x4b && body.length > 2 && body[2] !== 1) {
+      this.fail("metadata-state", [], `entry ${index} has an unknown version, and stops every server`);
+      return noOutcome;
+    }
+    this.history.wallMsMax = Math.max(this.history.wallMsMax, this.wallMs);
+    const step = this.history.stepAt(command);
+    if (step.before !== this.state)
+      this.fail("metadata-state", [], `${this.node} applies entry ${index} after entry ${this.state.index}`);
+    this.state = step.after;
+    const requester = this.requesters.get(step.command);
+    this.requesters.delete(step.command);
+    for (const { model } of this.connections) model.observe(step);
+    if (requester !== undefined && this.connections.has(requester)) requester.model.complete(step);
+    this.turn(requester, () => machine.apply(command));
+    const written =
+      step.command.kind === "write" && "path" in step.command.request
+        ? [step.command.request.path ?? "/"]
+        : [];
+    this.compare(
+      index % entriesPerComparison === 0 ? undefined : [...written, ...step.triggers.map(({ path }) => path)],
+    );
+    return noOutcome;
+  }
+
+  /** Compares the server's state with the model. @param paths by default, all. */
+  compare(paths?: readonly string[]): void {
+    const found = this.machine && stateDifference(this.machine, this.state, paths);
+    if (found !== undefined)
+      this.fail(
+        "metadata-state",
+        found.about,
+        `on ${this.node}, after entry ${this.state.index}, ${found.text}`,
+      );
+  }
+}
