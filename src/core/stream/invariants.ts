@@ -29,3 +29,24 @@ export function checkCompleted(last: Acknowledged | undefined, recordsSent: numb
 export function checkNextSegment(previous: number | undefined, sequence: number): void {
   assert(previous === undefined || sequence === previous + 1, "segment sequence numbers have no gaps");
 }
+
+/** @param floor a transaction id that the writer has accepted before these records. */
+export function checkSent(floor: bigint, records: readonly Pick<StreamRecord, "txid">[]): void {
+  assert(records.length > 0, "an entry has a record");
+  let previous = floor;
+  for (const { txid } of records) {
+    assert(txid >= previous, "a writer's transaction ids never decrease");
+    previous = txid;
+  }
+}
+
+/** Called when a writer has responded to all of its records. */
+export function checkIdle(waitingBytes: number, pendingBytes: number): void {
+  assert(waitingBytes === 0 && pendingBytes === 0, "an idle writer counts no pending bytes");
+}
+
+/** Called whenever a proxy client ends a write. */
+export function checkPending(writes: number, bytes: number): void {
+  assert(writes >= 0 && bytes >= 0, "a write ends only once");
+  assert(writes > 0 || bytes === 0, "an idle client counts no pending bytes");
+}

@@ -24,6 +24,8 @@ export function* createNextLedger(
   for (let { segments } = counters; ; ) {
     const ledgerId = yield* wait<bigint>((done) => ports.ledgers.newId(done));
     segments = yield* ports.store.reserve(stream, ledgerId, { ...counters, segments });
+    const about = [`ledger ${ledgerId}`, `stream ${stream}`];
+    ports.events?.emit({ action: "reserves", about, isHandOver: true });
     try {
       return { segments, ledger: yield* createLedger(ports, config, { ledgerId, customMetadata }) };
     } catch (fault) {
@@ -47,6 +49,8 @@ export function* removeOrphanedLedger(
   // Its writer may still be alive. Bump the version so that it can no longer start a segment with this
   // ledger.
   const segments = yield* store.reserve(stream, reservedId, found);
+  const about = [`ledger ${reservedId}`, `stream ${stream}`];
+  ports.events?.emit({ action: "deletes the unused", about, isHandOver: true });
   yield* wait<boolean>((done) => ledgers.remove(reservedId, done));
   return segments;
 }

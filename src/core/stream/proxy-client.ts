@@ -5,6 +5,7 @@ import { mebibyte, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
+import { checkPending } from "./invariants.ts";
 import type { ProxyLink, ProxyNetwork, ProxyOutcome } from "./proxy-protocol.ts";
 import { isRejected, writeFault } from "./proxy-protocol.ts";
 
@@ -275,6 +276,7 @@ export class ProxyClient {
   private end(write: Write, error: StreamFault | undefined, dlsn?: Dlsn): void {
     this.pending -= 1;
     this.pendingBytes -= write.payload.length;
+    checkPending(this.pending, this.pendingBytes);
     write.done(error, dlsn as Dlsn);
   }
 

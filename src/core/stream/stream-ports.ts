@@ -3,6 +3,7 @@ import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { mebibyte, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { CreateLedger, Ledgers } from "../ledger/client/ledgers.ts";
@@ -13,6 +14,7 @@ export interface StreamPorts {
   readonly clock: Clock;
   readonly store: StreamStore;
   readonly ledgers: Ledgers;
+  readonly events?: Events;
 }
 
 /** Which completed segments the writer deletes, with their ledgers. Truncated segments are always deleted. */
@@ -30,6 +32,8 @@ export interface StreamConfig {
   /** The writer rolls to a new segment once the current one reaches this size or age. */
   readonly segmentBytesMax: number;
   readonly segmentSpan: Micros;
+  /** An entry holds records up to this size, or a single larger record. Default: 64 KiB. */
+  readonly entryBytesTarget?: number;
   /** Total size of the records that are waiting for bookies. */
   readonly pendingBytesMax: number;
   readonly retention: Retention;

@@ -162,6 +162,12 @@ export class StreamReader {
     if (!this.follow && this.begin !== undefined) yield* this.findBound(this.begin);
     const all = this.follow ? yield* this.readSegments() : this.segments;
     if (this.begin !== undefined) yield* this.seek(this.begin, all);
+    if (this.begin !== undefined)
+      this.ports.events?.emit({
+        action: "starts to read",
+        about: [`stream ${this.stream}`],
+        values: { ...this.from, follow: this.follow },
+      });
     this.begin = undefined;
     const segment = all.find(
       ({ sequence, truncation, completed, ledgerId }) =>

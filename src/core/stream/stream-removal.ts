@@ -7,6 +7,7 @@ import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import { otherOwnerOf } from "./next-ledger.ts";
 import type { Segment } from "./segment.ts";
+import { aboutSegment } from "./stream-events.ts";
 import type { Retention, StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
 
@@ -44,7 +45,10 @@ export function* removeSegment(ports: StreamPorts, stream: string, segment: Segm
     yield* store.replace(stream, { ...segment, truncation: "truncated" });
   if ((yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
     yield* wait<boolean>((done) => ledgers.remove(segment.ledgerId, done));
+  const about = aboutSegment(stream, segment);
+  ports.events?.emit({ action: "deletes the ledger of", about, isHandOver: true });
   yield* store.forget(stream, segment);
+  ports.events?.emit({ action: "deletes", about });
 }
 
 /** Deletes a stream with its ledgers. @throws MetadataFault no-node when there is no such stream. */

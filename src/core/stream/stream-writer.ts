@@ -5,19 +5,19 @@ import { kibibyte, millisecond } from "../base/units.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
-import { checkAcknowledged, checkCompleted, checkNextSegment } from "./invariants.ts";
+import { checkAcknowledged, checkCompleted, checkIdle, checkNextSegment, checkSent } from "./invariants.ts";
 import { createNextLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { encodeRecords, recordBytesMax, recordSize } from "./record.ts";
 import type { Segment } from "./segment.ts";
+import { aboutSegment } from "./stream-events.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { removeExpired, removeSegment } from "./stream-removal.ts";
 import type { StreamCounters } from "./stream-store.ts";
 import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
-/** An entry holds records up to this size, or a single larger record. */
-const entryBytesTarget = 64 * kibibyte;
+const defaultEntryBytesTarget = 64 * kibibyte;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;
@@ -136,6 +136,7 @@ export class StreamWriter {
       if (open !== undefined && this.inFlight > 0) return;
       return this.work(this.roll());
     }
+    const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
     while (this.waiting.length > 0 && !this.isFull(open)) {
       // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
       // growing.
@@ -151,6 +152,7 @@ export class StreamWriter {
 
   /** The records of the next entry. */
   private takeBatch(): QueuedRecord[] {
+    const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
     let bytes = 0;
     let count = 0;
     for (const one of this.waiting) {
@@ -168,6 +170,7 @@ export class StreamWriter {
       open.position += 1;
       return { txid, payload, position: open.position, control: false, endOfStream: false };
     });
+    checkSent(open.last?.record.txid ?? open.segment.firstTxid, records);
     const entry = encodeRecords(records);
     open.bytes += entry.length;
     this.inFlight += 1;
@@ -229,6 +232,11 @@ export class StreamWriter {
     checkNextSegment(previous, segment.sequence);
     const segments = yield* this.ports.store.begin(this.stream, segment, this.counters);
     this.counters = { ...this.counters, segments };
+    this.ports.events?.emit({
+      action: "starts",
+      about: aboutSegment(this.stream, segment),
+      isHandOver: true,
+    });
     this.nextSequence += 1;
     const startedAt = this.ports.clock.monotonic();
     this.open = { segment, ledger, startedAt, bytes: 0, position: 0, last: undefined };
@@ -247,10 +255,13 @@ export class StreamWriter {
     if (open === undefined) return;
     checkCompleted(open.last, open.position);
     yield* wait<number>((done) => open.ledger.close(done));
+    const about = aboutSegment(this.stream, open.segment);
+    this.ports.events?.emit({ action: "closes the ledger of", about, isHandOver: true });
     this.open = undefined;
     if (open.last === undefined) return yield* removeSegment(this.ports, this.stream, open.segment);
     const done = completedBy(open.segment, open.last, this.records, this.ports.clock.wall() / millisecond);
     this.counters = yield* this.ports.store.complete(this.stream, done, this.counters);
+    this.ports.events?.emit({ action: "completes", about, values: { records: open.position } });
     this.records += open.position;
   }
 
@@ -260,6 +271,12 @@ export class StreamWriter {
    * successor.
    */
   private fail(fault: StreamFault): void {
+    if (this.failure === undefined)
+      this.ports.events?.emit({
+        action: "stops writing",
+        about: this.open ? aboutSegment(this.stream, this.open.segment) : [`stream ${this.stream}`],
+        values: { fault: fault.code },
+      });
     this.failure ??= fault;
     const why = `this writer lost the stream: ${this.failure.message}`;
     const reported = this.closing ? this.failure : new StreamFault("closed", why, this.failure);
@@ -275,6 +292,7 @@ export class StreamWriter {
   close(done: Done<void>): void {
     this.closing = true;
     const end = (): void => {
+      checkIdle(this.waitingBytes, this.pendingBytes);
       if (this.failure !== undefined) return done(this.failure, undefined);
       runTask(this.complete(), (error) =>
         done(error === undefined ? undefined : streamFaultOf(this.stream, error), undefined),

@@ -9,6 +9,7 @@ import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import type { StreamRecord } from "./record.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
+import { aboutSegment } from "./stream-events.ts";
 import type { StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
 import { removeSegment } from "./stream-removal.ts";
@@ -74,6 +75,13 @@ function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
  * it left open, which contains every record that was acknowledged.
  */
 export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegments): Task<StreamEnd> {
+  const values = { lastSegment: found.segments.last };
+  ports.events?.emit({
+    action: "starts to take over",
+    about: [`stream ${stream}`],
+    values,
+    isHandOver: true,
+  });
   const segments = yield* removeOrphanedLedger(ports, stream, found);
   let counters: StreamCounters = { segments, txid: found.txid };
   let records = 0;
@@ -83,6 +91,12 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
     if (segment.completed === undefined) {
       yield* checkOwner(ports, stream, segment);
       const last = yield* lastRecordOf(ports, segment);
+      ports.events?.emit({
+        action: "recovers",
+        about: aboutSegment(stream, segment),
+        values: { records: last?.record.position ?? 0 },
+        isHandOver: true,
+      });
       if (last === undefined) {
         // No reader has seen a record of it, so its sequence number can be reused. Delete the ledger too, or
         // it would leak.
@@ -91,6 +105,7 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
       }
       known = completedBy(segment, last, records, ports.clock.wall() / millisecond);
       counters = yield* ports.store.complete(stream, known, counters);
+      ports.events?.emit({ action: "completes", about: aboutSegment(stream, segment), isHandOver: true });
     }
     records = Math.max(known.startRecords, records) + (known.completed?.records ?? 0);
     sequence = known.sequence;

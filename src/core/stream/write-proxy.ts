@@ -123,6 +123,7 @@ export class WriteProxy {
       yield* this.unlock(owned);
       return owner;
     }
+    ports.events?.emit({ action: "locks", about: [`stream ${stream}`], isHandOver: true });
     owned.writer = yield* wait<StreamWriter>((done) => StreamWriter.open(ports, stream, config, done));
     return undefined;
   }
@@ -191,6 +192,7 @@ export class WriteProxy {
     const owned = this.owned.get(stream);
     if (owned?.writer === undefined) return;
     this.owned.delete(stream);
+    this.options.ports.events?.emit({ action: "releases", about: [`stream ${stream}`], isHandOver: true });
     const { writer } = owned;
     writer.close(() => runTask(this.unlock(owned), () => undefined));
   }
