@@ -334,7 +334,8 @@ export class ProxyClient {
     );
     for (const { sent, rejected, waiting } of this.routes.values()) {
       for (const write of sent.values()) this.end(write, unknownOutcome);
-      for (const write of [...rejected, ...waiting]) this.end(write, fault);
+      // Empty the queues, because a backoff timer may still fire for this route.
+      for (const write of [...rejected.splice(0), ...waiting.splice(0)]) this.end(write, fault);
     }
     this.routes.clear();
   }

@@ -49,6 +49,13 @@ export function isCompletedName(name: string): boolean {
   return name.startsWith("logrecs_");
 }
 
+/** Whether `next` truncates more of a segment than `stored` does. */
+export function hidesMore(next: Segment, stored: Segment): boolean {
+  if (stored.truncation === "truncated") return false;
+  const [a, b] = [next.minActive, stored.minActive];
+  return next.truncation === "truncated" || (a.entryId - b.entryId || a.slot - b.slot) > 0;
+}
+
 /** The text of a segment's znode: decimal numbers separated by semicolons. */
 export function encodeSegment(segment: Segment): string {
   const { ledgerId, sequence, firstTxid, completed, truncation, minActive, startRecords, region } = segment;

@@ -4,6 +4,7 @@ import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
+import { AbandonedSegment } from "./abandoned-segment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { compareDlsn, firstDlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
@@ -60,7 +61,10 @@ export class StreamReader {
   private bound: { readonly ledgerId: bigint; readonly entryId: number } | undefined;
   /** The ledger that is being examined to find that bound. */
   private probe: LedgerReader | undefined;
+  private abandoned: AbandonedSegment | undefined;
   private isFinished = false;
+  /** The end-of-stream marker has been read. Records before it in its entry are still delivered. */
+  private isAtMarker = false;
 
   constructor(
     ports: StreamPorts,
@@ -90,6 +94,7 @@ export class StreamReader {
     try {
       while (!this.closed) {
         if (this.ready.length > 0) return this.ready.splice(0);
+        if (this.isAtMarker) throw new StreamFault("end-of-stream", `stream ${this.stream} has ended`);
         if (this.isFinished) break;
         try {
           yield* this.advance();
@@ -97,6 +102,7 @@ export class StreamReader {
           if (!(yield* this.isRemoved(error))) throw error;
         }
       }
+      this.abandoned?.close();
       return undefined;
     } catch (error) {
       if (this.closed) return undefined;
@@ -131,6 +137,8 @@ export class StreamReader {
     const known = all.find(({ ledgerId }) => ledgerId === current.ledgerId);
     const isRetained = known !== undefined && known.truncation !== "truncated";
     if (isRetained && (known.completed !== undefined || !hasNoLedger)) return false;
+    // A reader that is still seeking starts again with the current segments.
+    if (this.begin !== undefined) this.isWatching = false;
     this.finishSegment(current, true);
     return true;
   }
@@ -150,7 +158,8 @@ export class StreamReader {
         this.isFinished = true;
         return;
       }
-      if (record.endOfStream) throw new StreamFault("end-of-stream", `stream ${this.stream} has ended`);
+      this.isAtMarker = record.endOfStream;
+      if (this.isAtMarker) return;
       const isWanted =
         compareDlsn(dlsn, this.from) >= 0 && (this.txid === undefined || record.txid >= this.txid);
       if (!record.control && isWanted) this.ready.push({ dlsn, txid: record.txid, payload: record.payload });
@@ -159,7 +168,9 @@ export class StreamReader {
 
   /** Opens the next segment, or waits if there is none yet. */
   private *nextLedger(): Task<OpenSegment | undefined> {
+    if (this.follow && this.begin !== undefined) yield* this.ports.store.sync();
     if (!this.follow && this.begin !== undefined) yield* this.findBound(this.begin);
+    if (this.isFinished) return undefined;
     const all = this.follow ? yield* this.readSegments() : this.segments;
     if (this.begin !== undefined) yield* this.seek(this.begin, all);
     if (this.begin !== undefined)
@@ -196,12 +207,10 @@ export class StreamReader {
   private *findBound(begin: ReadFrom): Task<void> {
     const { store } = this.ports;
     yield* store.sync();
-    const { all, segments } = yield* store.read(this.stream);
-    // A segment that is completed during the read is missing from the result. That happens to it only once.
-    const isWhole = (all.at(-1)?.sequence ?? 0) >= segments.last;
-    this.segments = isWhole ? all : (yield* store.read(this.stream)).all;
+    this.segments = (yield* store.read(this.stream)).all;
+    if (begin === "end") this.isFinished = true;
     const last = this.segments.at(-1);
-    if (last === undefined || last.completed !== undefined) return;
+    if (last === undefined || last.completed !== undefined || this.isFinished) return;
     const { ledgerId } = last;
     try {
       const probe = yield* openLedger(this.ports, ledgerId, false, !this.follow);
@@ -211,7 +220,13 @@ export class StreamReader {
       const isControl = entry !== undefined && decodeRecords(entry.payload).every(({ control }) => control);
       const entryId = entry === undefined ? probe.lastAddConfirmed : entry.entryId - Number(isControl);
       this.bound = { ledgerId, entryId };
-      if (begin === "end") this.isFinished = true;
+      if (entry !== undefined && !this.closed)
+        this.abandoned ??= new AbandonedSegment(
+          this.ports,
+          this.stream,
+          ledgerId,
+          () => this.isAwaitingConfirmation,
+        );
       // The last record is found through the last add confirmed.
       if (begin === "last" && !this.closed) yield* probe.awaitEntry(entryId);
     } catch (error) {
@@ -264,15 +279,23 @@ export class StreamReader {
 
   /** The newest confirmed record. Undefined in an empty stream. */
   private *lastRecord(all: readonly Segment[]): Task<Dlsn | undefined> {
-    for (const { sequence, completed, ledgerId } of [...all].reverse()) {
-      if (completed !== undefined)
-        return { segment: sequence, entryId: completed.lastEntryId, slot: completed.lastSlot };
+    for (const segment of [...all].reverse()) {
+      const { sequence, ledgerId, truncation } = segment;
+      if (ledgerId === this.emptyLedger && segment.completed === undefined) continue;
+      if (truncation === "truncated") return undefined;
+      this.current = segment;
+      // The metadata of a completed segment may name a control record as its last, so read the ledger.
       const reader = yield* openLedger(this.ports, ledgerId, false, !this.follow);
       try {
-        let entryId = yield* reader.readLastAddConfirmed();
+        let entryId = reader.lastAddConfirmed;
+        // The bound is confirmed by now, unless the ledger was closed before it. Later records are not delivered.
+        if (ledgerId === this.bound?.ledgerId)
+          entryId = reader.isClosed ? Math.min(entryId, this.bound.entryId) : this.bound.entryId;
         for (; entryId >= 0; entryId--) {
           const entry = yield* wait<Entry>((done) => reader.read(entryId, done));
-          const slot = decodeRecords(entry.payload).findLastIndex(({ control }) => !control);
+          const slot = decodeRecords(entry.payload).findLastIndex(
+            ({ control, endOfStream }) => !control && !endOfStream,
+          );
           if (slot >= 0) return { segment: sequence, entryId, slot };
         }
       } finally {
@@ -286,6 +309,7 @@ export class StreamReader {
     this.closed = true;
     this.ledger?.reader.close();
     this.probe?.close();
+    this.abandoned?.close();
     this.wake?.();
   }
 }

@@ -2,10 +2,11 @@ import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
+import { isMetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
-import { otherOwnerOf } from "./next-ledger.ts";
+import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import type { Retention, StreamPorts } from "./stream-ports.ts";
@@ -54,7 +55,14 @@ export function* removeSegment(ports: StreamPorts, stream: string, segment: Segm
 /** Deletes a stream with its ledgers. @throws MetadataFault no-node when there is no such stream. */
 export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
   for (let round = 0; round < removalRoundsMax; round++) {
-    const { all } = yield* ports.store.read(stream);
+    const found = yield* ports.store.read(stream);
+    const { all } = found;
+    try {
+      if (all.length === 0) yield* removeOrphanedLedger(ports, stream, found);
+    } catch (fault) {
+      if (isMetadataFault(fault, "bad-version")) continue;
+      throw fault;
+    }
     if (all.length === 0 && (yield* ports.store.remove(stream))) return;
     for (const segment of all) {
       const isOpen = segment.completed === undefined;

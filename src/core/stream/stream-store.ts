@@ -5,7 +5,14 @@ import { anyVersion, isMetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "./fault.ts";
 import { createParents } from "./parents.ts";
 import type { Segment } from "./segment.ts";
-import { decodeSegment, encodeSegment, isCompletedName, isSegmentName, segmentName } from "./segment.ts";
+import {
+  decodeSegment,
+  encodeSegment,
+  hidesMore,
+  isCompletedName,
+  isSegmentName,
+  segmentName,
+} from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";
 
 const readAttemptsMax = 5;
@@ -107,9 +114,28 @@ export class StreamStore {
       }
       return true;
     } catch (fault) {
-      if (isMetadataFault(fault, "node-exists")) return false;
+      if (isMetadataFault(fault, "node-exists")) return yield* this.createBelow(root, operations.slice(1));
       throw fault;
     }
+  }
+
+  /** Creates a stream whose znode exists as the parent of other streams. @returns false if it is more than that. */
+  private *createBelow(root: string, operations: readonly MetadataOperation[]): Task<boolean> {
+    // A znode with data holds a binding: it is another namespace.
+    if ((yield* retried<Znode>((done) => this.metadata.get(root, done))).data.length > 0) return false;
+    try {
+      yield* this.multi(operations);
+      return true;
+    } catch (fault) {
+      if (!isMetadataFault(fault, "node-exists")) throw fault;
+      return false;
+    }
+  }
+
+  /** Whether a writer holds the stream's lock, or waits for it. */
+  *isLocked(stream: string): Task<boolean> {
+    const path = `${this.pathOf(stream)}/lock`;
+    return (yield* retried<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
   }
 
   /** @param path as `pathOf` returns it, in any namespace. */
@@ -175,8 +201,11 @@ export class StreamStore {
       this.metadata.children(`${base}/ledgers`, done, watch),
     );
     const all: Segment[] = [];
-    for (const name of names.filter(isSegmentName)) {
-      const segment = yield* this.segment(stream, name);
+    // Read the segment in progress last. If it still is then, retention has kept its predecessor.
+    for (const name of names.filter(isSegmentName).reverse()) {
+      let segment = yield* this.segment(stream, name);
+      if (!isCompletedName(name))
+        segment ??= yield* this.segment(stream, name.replace("inprogress", "logrecs"));
       if (segment !== undefined) all.push(segment);
     }
     all.sort(
@@ -279,23 +308,40 @@ export class StreamStore {
     };
   }
 
-  /** Updates the truncation state of a completed segment. Does nothing if the segment has been deleted. */
+  /**
+   * Truncates more of a completed segment. Does nothing if the segment has been deleted, or if another client
+   * has truncated at least as much.
+   */
   *replace(stream: string, segment: Segment): Task<void> {
     const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
     const data = text(encodeSegment(segment));
     try {
-      yield* wait<ZnodeStat>((done) => this.metadata.set(path, data, anyVersion, done));
+      const znode = yield* retried<Znode>((done) => this.metadata.get(path, done));
+      const stored = decodeSegment(decoder.decode(znode.data));
+      if (stored.ledgerId !== segment.ledgerId || !hidesMore(segment, stored)) return;
+      yield* wait<ZnodeStat>((done) => this.metadata.set(path, data, znode.stat.version, done));
     } catch (fault) {
+      if (isMetadataFault(fault, "bad-version")) return yield* this.replace(stream, segment);
       if (!isMetadataFault(fault, "no-node")) throw fault;
     }
   }
 
-  /** Deletes a segment's znode. The caller deletes its ledger. */
+  /**
+   * Deletes a segment's znode. The caller deletes its ledger. Another writer may have deleted an empty segment
+   * first and reused its name, so the deletion is conditional on the version that starting a segment changes.
+   */
   *forget(stream: string, segment: Segment): Task<void> {
-    const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
+    const parent = `${this.pathOf(stream)}/ledgers`;
+    const name = segmentName(segment);
     try {
-      yield* wait<void>((done) => this.metadata.remove(path, anyVersion, done));
+      const { stat } = yield* retried<Znode>((done) => this.metadata.get(parent, done));
+      if ((yield* this.segment(stream, name))?.ledgerId !== segment.ledgerId) return;
+      yield* this.multi([
+        { type: "check", path: parent, version: stat.version },
+        { type: "remove", path: `${parent}/${name}`, version: anyVersion },
+      ]);
     } catch (fault) {
+      if (isMetadataFault(fault, "bad-version")) return yield* this.forget(stream, segment);
       if (!isMetadataFault(fault, "no-node")) throw fault;
     }
   }

@@ -42,6 +42,7 @@ export interface WriteProxyOptions {
 
 /** After losing a stream, the proxy defers to the new owner for this long. */
 const yieldTime: Micros = second;
+const watchRetryTime: Micros = second;
 /** The faults with which a writer reports that it has lost its stream. */
 const ownershipLostCodes: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
 /** Maximum number of records queued while the proxy acquires a stream. */
@@ -159,6 +160,7 @@ export class WriteProxy {
     const { writer } = owned;
     if (writer !== undefined && error === undefined && this.owned.get(stream) === owned) {
       for (const write of waiting) this.append(stream, writer, write);
+      this.watchLock(stream, owned);
       return;
     }
     if (this.owned.get(stream) === owned) this.owned.delete(stream);
@@ -171,6 +173,23 @@ export class WriteProxy {
       if (owner !== undefined) done(undefined, { owner });
       else done(fault, undefined as never);
     }
+  }
+
+  /**
+   * Releases a stream whose lock is deleted. Deleting a stream deletes its locks, and the writer of the old
+   * stream must not serve a new one of the same name.
+   */
+  private watchLock(stream: string, owned: Owned): void {
+    const { metadata, ports } = this.options;
+    const isOwned = (): boolean => this.owned.get(stream) === owned;
+    const again = (): void => this.watchLock(stream, owned);
+    if (!isOwned()) return;
+    const onRead: Done<Znode> = (error) => {
+      if (error === undefined || !isOwned()) return;
+      if (isMetadataFault(error, "no-node")) this.release(stream);
+      else ports.clock.at(ports.clock.monotonic() + watchRetryTime, again);
+    };
+    metadata.get(owned.lock, onRead, again);
   }
 
   private openingFault(stream: string, error: Error): StreamFault {

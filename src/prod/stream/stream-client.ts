@@ -47,8 +47,8 @@ const tailRules: OptionRules = { names: ["from", "after", "follow"] };
 const readRules: OptionRules = { ...tailRules, decisive: [...tailRules.names, "to", "txid", "dlsn"] };
 
 /**
- * The default timeout of `follow: false`. If a writer died before it confirmed its last records, they become
- * readable only when another writer takes the stream over, which may never happen.
+ * The default timeout of `follow: false`. If a writer that still holds the stream's lock has not confirmed its
+ * last records, they become readable only with the next append, which may never happen.
  */
 const unconfirmedMsMax = 30_000;
 

@@ -72,8 +72,18 @@ describe("a stream reader without follow", () => {
     expect(new Set(watches)).to.deep.equal(new Set([undefined]));
   });
 
-  it("waits for a record whose writer died before confirming it, until the next writer recovers it", () => {
+  it("recovers a record whose writer died before confirming it", () => {
     const ports = rig.ports();
+    const writer = writerOf(ports);
+    for (const size of [1, 2]) append(writer, size);
+    ports.ledgers.close();
+    expect(sizes()).to.deep.equal([1, 2]);
+  });
+
+  it("waits for an unconfirmed record while the stream is locked, until the next writer recovers it", () => {
+    const ports = rig.ports();
+    const lock = `${ports.store.pathOf("s")}/lock/member_`;
+    rig.ask((done) => ports.metadata.create(lock, new Uint8Array(0), "ephemeral-sequential", done));
     const writer = writerOf(ports);
     for (const size of [1, 2]) append(writer, size);
     ports.ledgers.close();

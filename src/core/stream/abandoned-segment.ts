@@ -1,0 +1,59 @@
+import type { Task } from "../base/task.ts";
+import { runTask } from "../base/task.ts";
+import type { Micros } from "../base/units.ts";
+import { second } from "../base/units.ts";
+import type { Timer } from "../io/clock.ts";
+import { streamFaultOf } from "./fault.ts";
+import { otherOwnerOf } from "./next-ledger.ts";
+import type { StreamPorts } from "./stream-ports.ts";
+import { openLedger } from "./stream-ports.ts";
+
+const checkInterval: Micros = second;
+
+/**
+ * Recovers a segment's ledger for a reader that waits for records whose writer died before it confirmed them.
+ * Only recovery decides whether they are in the stream. A writer that holds the stream's lock is never fenced.
+ */
+export class AbandonedSegment {
+  private readonly ports: StreamPorts;
+  private readonly stream: string;
+  private readonly ledgerId: bigint;
+  private readonly isAwaited: () => boolean;
+  private timer: Timer | undefined;
+  private isClosed = false;
+
+  /** @param isAwaited whether the reader is waiting for such records now. */
+  constructor(ports: StreamPorts, stream: string, ledgerId: bigint, isAwaited: () => boolean) {
+    this.ports = ports;
+    this.stream = stream;
+    this.ledgerId = ledgerId;
+    this.isAwaited = isAwaited;
+    this.schedule();
+  }
+
+  private schedule(): void {
+    if (this.isClosed) return;
+    const { clock } = this.ports;
+    this.timer = clock.at(clock.monotonic() + checkInterval, () =>
+      runTask(this.recover(), (error) => {
+        // Rethrows a bug. After a fault, the next check tries again.
+        if (error !== undefined) streamFaultOf(this.stream, error);
+        this.schedule();
+      }),
+    );
+  }
+
+  private *recover(): Task<void> {
+    const { ports, stream, ledgerId } = this;
+    if (!this.isAwaited() || (yield* ports.store.isLocked(stream))) return;
+    if ((yield* otherOwnerOf(ports, stream, ledgerId)) !== undefined) return;
+    const about = [`ledger ${ledgerId}`, `stream ${stream}`];
+    ports.events?.emit({ action: "recovers the abandoned", about, isHandOver: true });
+    (yield* openLedger(ports, ledgerId, true)).close();
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.timer?.cancel();
+  }
+}
