@@ -27,6 +27,7 @@ import { readonly } from "./readonly.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
 import { streamFailover } from "./stream-failover.ts";
+import { streamOperations } from "./stream-operations.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { swarm } from "./swarm.ts";
 import { wiped } from "./wiped.ts";
@@ -59,6 +60,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerLostDisk,
   ledgerOutage,
   ledgerRestore,
+  streamOperations,
   streamFailover,
   retention,
   checkpoint,

@@ -11,12 +11,13 @@ import { bookieScenario, mildFaults } from "./support/service-scenario.ts";
 export const streamFailover: Scenario = bookieScenario({
   name: "stream-failover",
   summary: "write proxies crash or pause, and others take over",
-  roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },
+  roles: { bookie: [3, 4], proxy: 3, writer: 2, reader: 2 },
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
   createService: streams,
+  duration: 25 * second,
   faults: {
     ...mildFaults,
-    "clock.jumpMax": [1 * second, 600 * second],
+    "clock.jumpMax": [100 * millisecond, 30 * second],
     "process.powerLoss": [0, 0.6],
     "process.downMax": [200 * millisecond, 5 * second],
     "process.pauseMax": [200 * millisecond, 10 * second],

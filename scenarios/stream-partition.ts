@@ -10,9 +10,10 @@ import { bookieScenario } from "./support/service-scenario.ts";
 export const streamPartition: Scenario = bookieScenario({
   name: "stream-partition",
   summary: "write proxies, bookies and clients are partitioned",
-  roles: { bookie: [3, 4], proxy: 3, writer: 3, reader: 3 },
+  roles: { bookie: [3, 4], proxy: 3, writer: 2, reader: 2 },
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
   createService: streams,
+  duration: 25 * second,
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
     "network.slow": [0, 0.05],

@@ -1,40 +1,26 @@
 import { runTask } from "../../core/base/task.ts";
-import { kibibyte, second } from "../../core/base/units.ts";
-import type { Metadata } from "../../core/io/metadata.ts";
+import type { Micros } from "../../core/base/units.ts";
+import { second } from "../../core/base/units.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
-import type { StreamConfig, StreamPorts } from "../../core/stream/stream-ports.ts";
-import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
-import { StreamStore } from "../../core/stream/stream-store.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
-import type { ClusterPorts, LedgerCluster } from "../ledger/ledger-cluster.ts";
+import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
+import { ProxyMonitor } from "./proxy-monitor.ts";
 import { acceptWrites, proxyProtocol } from "./proxy-wire.ts";
+import type { StreamRun } from "./stream-process.ts";
+import { StreamProcess } from "./stream-process.ts";
+import { namespace } from "./stream-settings.ts";
 
-export const namespace = "/streams";
 const port = 4181;
 
-/** Segments of a few hundred records, so that streams roll. */
-const config: StreamConfig = {
-  ...defaultStreamConfig,
-  segmentBytesMax: 4 * kibibyte,
-  segmentSpan: 10 * second,
-};
-
-export interface StreamProcess extends StreamPorts {
-  readonly metadata: Metadata;
-}
-
-export function streamPorts(cluster: LedgerCluster, ports: ClusterPorts): StreamProcess {
-  const metadata = cluster.metadata(ports);
-  const ledgers = cluster.ledgers(ports, metadata);
-  return { clock: ports.clock, metadata, ledgers, store: new StreamStore(metadata, namespace) };
-}
+type CalmSince = (proxy: string) => Micros;
 
 /** A proxy that stays registered while it runs, as in production. */
 class ProxyMachine implements SimNode {
+  readonly monitor: ProxyMonitor;
   private readonly cluster: LedgerCluster;
   private readonly ports: MachinePorts;
   private readonly self: Address;
@@ -44,17 +30,18 @@ class ProxyMachine implements SimNode {
   private path: string | undefined;
   private isStopping = false;
 
-  constructor(cluster: LedgerCluster, { address }: MachineAddress, ports: MachinePorts) {
+  constructor(run: StreamRun, { address }: MachineAddress, ports: MachinePorts, calmSince: CalmSince) {
     const host = address.replace(/:\d+$/, "");
     const service = { host, port };
-    this.cluster = cluster;
+    this.cluster = run.cluster;
     this.ports = ports;
     this.self = `${host}:${port}`;
-    this.stream = streamPorts(cluster, ports);
+    this.stream = new StreamProcess(run, ports);
     this.member = encodeMember({ service, stats: service, shard: 1 });
     const { self, stream } = this;
     const { metadata } = stream;
-    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config, self });
+    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config: run.settings.config, self });
+    this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
     metadata.onSession((state) => {
       if (state !== "expired") return;
       this.path = undefined;
@@ -89,13 +76,29 @@ class ProxyMachine implements SimNode {
   stop(done: () => void): void {
     const { metadata } = this.stream;
     this.isStopping = true;
-    const close = (): void => this.proxy.close(() => metadata.close(() => done()));
+    this.monitor.stopping();
+    const closed = (): void => {
+      this.monitor.closed();
+      metadata.close(() => done());
+    };
+    const close = (): void => this.proxy.close(() => this.ports.clock.soon(closed));
     if (this.path === undefined) close();
     else metadata.remove(this.path, anyVersion, close);
   }
 }
 
 /** Complete write proxies, which use a simulator-specific wire protocol. */
-export function proxies(cluster: LedgerCluster): Role {
-  return { createNode: (spec, ports) => new ProxyMachine(cluster, spec, ports) };
+export function proxies(run: StreamRun, calmSince: CalmSince): Role {
+  const monitors = new Map<string, ProxyMonitor>();
+  run.models.onLocks = (stream) => {
+    for (const monitor of monitors.values()) monitor.locksChanged(stream);
+  };
+  return {
+    createNode: (spec, ports) => {
+      const machine = new ProxyMachine(run, spec, ports, calmSince);
+      monitors.set(spec.node, machine.monitor);
+      return machine;
+    },
+    waitingFor: () => [...monitors.values()].map((one) => one.waitingFor).find((one) => one !== undefined),
+  };
 }

@@ -1,72 +1,170 @@
-import { runTask } from "../../core/base/task.ts";
+import type { Task } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
+import type { Events } from "../../core/io/events.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { compareDlsn, firstDlsn } from "../../core/stream/dlsn.ts";
-import type { StreamFault } from "../../core/stream/fault.ts";
-import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
+import { dlsnOfText, dlsnText, encodeDlsn } from "../../core/stream/dlsn.ts";
+import type { ReadFrom } from "../../core/stream/stream-reader.ts";
 import { StreamReader } from "../../core/stream/stream-reader.ts";
-import type { StreamProcess } from "./proxies.ts";
-import type { StreamOracle } from "./stream-oracle.ts";
-import { positionText } from "./stream-oracle.ts";
+import type { ScanFrom } from "../../core/stream/stream-scan.ts";
+import { ReadCheck } from "./read-check.ts";
+import type { StreamModel } from "./stream-model.ts";
+import { compare, positionText, recordName, startOf } from "./stream-model.ts";
+import type { StreamProcess } from "./stream-process.ts";
+import { attempt, isFault } from "./stream-process.ts";
 
 const retryAfter: Micros = 200 * millisecond;
 
-/** Tails one stream. After a fault, it restarts after the last record that it read. */
-export class StreamFollower {
-  private readonly ports: StreamProcess;
-  private readonly oracle: StreamOracle;
-  private readonly from: ReadFrom;
-  private last: Dlsn | undefined;
-  private fault: StreamFault | undefined;
+export function pickScanStart(process: StreamProcess, model: StreamModel): ScanFrom {
+  const kind = process.draw(8);
+  if (kind === 0) return { dlsn: model.records.length < 150 ? startOf(1) : process.pickPosition(model, 150) };
+  if (kind < 5) return { dlsn: process.pickPosition(model) };
+  // Often the last transaction id of a segment, which the next one may share.
+  const boundary = model.segments.at(-1 - process.draw(2))?.first ?? 0;
+  const index = process.pick([boundary, model.stored - process.draw(40)]) - 1;
+  return { txid: (model.records[index]?.txid ?? 0n) + process.pick([0n, 0n, 1n]) };
+}
 
-  constructor(ports: StreamProcess, oracle: StreamOracle, from: ReadFrom) {
-    this.ports = ports;
-    this.oracle = oracle;
+export function pickStart(process: StreamProcess, model: StreamModel): ReadFrom {
+  return (
+    process.pick<ReadFrom | undefined>(["last", "last", "end", undefined, undefined, undefined]) ??
+    pickScanStart(process, model)
+  );
+}
+
+/** One `StreamReader`, whose records are checked. */
+export class CheckedReader {
+  readonly check: ReadCheck;
+  private readonly process: StreamProcess;
+  private readonly model: StreamModel;
+  private readonly reader: StreamReader;
+  private readonly from: ReadFrom;
+  private readonly follow: boolean;
+  private isClosed = false;
+
+  constructor(process: StreamProcess, model: StreamModel, from: ReadFrom, follow: boolean) {
+    this.process = process;
+    this.model = model;
     this.from = from;
-    this.begin();
+    this.follow = follow;
+    this.check = new ReadCheck(model, from, follow ? model.confirmed : model.acked);
+    const events: Events = {
+      emit: (event) => {
+        if (event.action === "starts to read") this.check.positioned();
+        process.events.emit(event);
+      },
+    };
+    const { clock, store, ledgers } = process;
+    this.reader = new StreamReader({ clock, store, ledgers, events }, model.name, from, { follow });
+  }
+
+  /** @returns whether it reached its end, as opposed to failing or being closed. */
+  *readAll(): Task<boolean> {
+    const { process, model, reader, check, follow } = this;
+    let countMax = Number.POSITIVE_INFINITY;
+    for (;;) {
+      const records = yield* attempt(model.name, reader.next());
+      if (this.isClosed && records !== undefined)
+        model.fail("readers-agree", `${check.description} continues after it was closed`);
+      if (this.isClosed || model.isDeleted) return false;
+      if (isFault(model, records, follow && model.isEnded ? ["end-of-stream"] : [])) {
+        if (records.code === "end-of-stream") check.end(model.records.length);
+        return records.code === "end-of-stream";
+      }
+      if (records === undefined) {
+        if (follow) model.fail("readers-agree", `${check.description} stops following`);
+        check.end();
+        return true;
+      }
+      if (!follow && countMax === Number.POSITIVE_INFINITY)
+        countMax =
+          typeof this.from === "string" ? this.countAfterOne(records[0]?.dlsn) : model.records.length;
+      for (const one of records) {
+        const record = check.deliver(one);
+        if (record !== undefined && record.index >= countMax)
+          model.failAt(record, "readers-agree", `is beyond the end of ${check.description}`);
+      }
+      // A slow consumer, whose segments may be deleted meanwhile.
+      if (process.draw(40) === 0 && !process.run.isFinished) yield* process.sleep(process.draw(2 * second));
+    }
+  }
+
+  /** Without `follow`, a read from "last" delivers one record, and one from "end" delivers none. */
+  private countAfterOne(first: Dlsn | undefined): number {
+    return this.from === "last" && first !== undefined ? this.model.indexOf(first) + 1 : 0;
+  }
+
+  /** Reads until the end, a fault or the timeout, and closes the reader. @returns as `readAll`. */
+  *readFor(timeout: Micros): Task<boolean> {
+    const { clock } = this.process;
+    const timer = clock.at(clock.monotonic() + timeout, () => {
+      if (this.reader.isAwaitingConfirmation) this.process.run.world.world.count("stream-read-unconfirmed");
+      this.close();
+    });
+    const isComplete = yield* this.readAll();
+    timer.cancel();
+    this.close();
+    return isComplete;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.reader.close();
+  }
+}
+
+/** Tails one stream. After a fault, it resumes after the last record that it read. */
+export class StreamFollower {
+  private readonly model: StreamModel;
+  private readonly process: StreamProcess;
+  private reader: CheckedReader | undefined;
+  private isEnded = false;
+
+  constructor(process: StreamProcess, model: StreamModel, from: ReadFrom) {
+    this.process = process;
+    this.model = model;
+    process.spawn(this.follow(from));
   }
 
   /** Describes what it has not read yet. */
   get waitingFor(): string | undefined {
-    const { highestAcked, stream } = this.oracle;
-    // A reader that starts at the end, perhaps again after a fault, has no known position until it receives a
-    // record.
-    if (this.from === "end" && this.last === undefined) return undefined;
-    if (highestAcked === undefined || (this.last !== undefined && compareDlsn(this.last, highestAcked) >= 0))
-      return undefined;
-    const has = this.last === undefined ? "nothing" : positionText(this.last);
-    return `${positionText(highestAcked)} of stream ${stream}; it has ${has}${this.fault === undefined ? "" : `: ${this.fault.message}`}`;
+    const missing =
+      this.isEnded || this.model.isDeleted ? undefined : this.reader?.check.missing(this.model.acked);
+    if (missing === undefined) return undefined;
+    return `${this.process.name} waits for ${recordName(missing.text)} at ${positionText(missing.dlsn)} of stream ${this.model.name}`;
   }
 
-  private begin(): void {
-    const { last } = this;
-    const from = last === undefined ? this.from : { dlsn: { ...last, slot: last.slot + 1 } };
-    this.read(new StreamReader(this.ports, this.oracle.stream, from));
+  private *follow(start: ReadFrom): Task<void> {
+    const { process, model } = this;
+    for (let from = start; !this.isEnded && !model.isDeleted; yield* process.sleep(retryAfter)) {
+      this.reader = new CheckedReader(process, model, from, true);
+      this.isEnded = yield* this.reader.readAll();
+      this.reader.close();
+      const last = this.reader.check.last?.dlsn;
+      if (last !== undefined) from = { dlsn: { ...last, slot: last.slot + 1 } };
+    }
   }
+}
 
-  private read(reader: StreamReader): void {
-    const { clock } = this.ports;
-    runTask(reader.next(), (error, records = []) => {
-      if (error === undefined) {
-        for (const record of records) this.take(record);
-        return clock.soon(() => this.read(reader));
-      }
-      const { code } = error as StreamFault;
-      if (code !== "unavailable" && code !== "stream-taken") throw error;
-      this.fault = error as StreamFault;
-      reader.close();
-      clock.at(clock.monotonic() + retryAfter, () => this.begin());
-    });
-  }
+/** A position as a client gets it back after storing it as text. */
+export function savedPosition(process: StreamProcess, model: StreamModel, dlsn: Dlsn): Dlsn {
+  const text = process.pick([positionText, dlsnText, encodeDlsn])(dlsn);
+  const parsed = dlsnOfText(text);
+  if (parsed === undefined || compare(parsed, dlsn) !== 0 || dlsnOfText(`x${text}`) !== undefined)
+    model.fail("readers-agree", `position ${positionText(dlsn)} does not survive its text, ${text}`);
+  return parsed ?? dlsn;
+}
 
-  private take({ dlsn, txid, payload }: ReadRecord): void {
-    const { from, last } = this;
-    const isFirst = last === undefined;
-    // If it started mid-stream, the predecessor of its first record is unknown.
-    const isFromStart = typeof from === "object" && "dlsn" in from && from.dlsn === firstDlsn;
-    this.last = dlsn;
-    if (!isFirst || isFromStart)
-      this.oracle.read({ text: new TextDecoder().decode(payload), txid, dlsn }, last);
-  }
+/** A short read, with or without `follow`. */
+export function* readBriefly(process: StreamProcess): Task<void> {
+  const model = process.pickStream()?.model;
+  if (model === undefined) return;
+  const start = pickStart(process, model);
+  const from =
+    typeof start === "object" && "dlsn" in start
+      ? { dlsn: savedPosition(process, model, start.dlsn) }
+      : start;
+  const follow = process.draw(3) === 0;
+  const timeout = process.draw(8) === 0 ? process.draw(40 * millisecond) : (follow ? 0.6 : 3) * second;
+  yield* new CheckedReader(process, model, from, follow).readFor(timeout);
 }

@@ -1,74 +1,175 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import type { Task } from "../../core/base/task.ts";
+import { wait } from "../../core/base/task.ts";
+import { millisecond, second } from "../../core/base/units.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
-import type { ClusterPorts, LedgerCluster } from "../ledger/ledger-cluster.ts";
-import { namespace } from "./proxies.ts";
 import { SimProxies } from "./proxy-wire.ts";
-import type { StreamOracle } from "./stream-oracle.ts";
+import { bytesOf } from "./stream-formats.ts";
+import { positionText, recordName } from "./stream-model.ts";
+import type { StreamProcess, Target } from "./stream-process.ts";
+import { namespace } from "./stream-settings.ts";
 
-const thinkTimeMax: Micros = 600 * millisecond;
-const burstMax = 6;
-/**
- * The faults that machine failures can cause. After the first two the record may be stored; after the others
- * it is not.
- */
-const unknownOutcomes: readonly string[] = ["outcome-unknown", "stream-taken"];
-const refused: readonly string[] = ["unavailable", "pending-full"];
+/** The documented limit of a record, and a payload that exceeds it by one byte. */
+export const payloadBytesMax = 1_040_364;
+export const oversized: Uint8Array = new Uint8Array(payloadBytesMax + 1);
 
-/** One process that writes numbered records through the available proxies. */
+export function padding(process: StreamProcess): string {
+  return " ".padEnd(process.pick([0, 0, 0, 10, 30, 120]), "x");
+}
+
+/** Emits the result of a write, and reports it to the model. */
+export function endWrite(
+  process: StreamProcess,
+  { model }: Target,
+  text: string,
+  error: Error | undefined,
+  dlsn: Dlsn,
+): void {
+  const about = [recordName(text)];
+  if (error === undefined) {
+    process.run.acked += 1;
+    process.events.emit({ action: "receives the position of", about, values: { dlsn: positionText(dlsn) } });
+    return model.acknowledge(text, dlsn);
+  }
+  const { code, retry } = error as StreamFault;
+  process.events.emit({ action: "fails to write", about, values: { code } });
+  if (retry === "unknown") model.setOutcome(text, "unknown");
+  else model.refuse(text, code);
+}
+
+/** One client that writes numbered records through the available proxies. */
 export class StreamWriterClient {
+  private readonly process: StreamProcess;
   private readonly name: string;
-  private readonly ports: ClusterPorts;
-  private readonly streams: readonly StreamOracle[];
   private readonly client: ProxyClient;
-  private readonly isFinished: () => boolean;
+  private readonly members: ProxyMembers;
   private written = 0;
-  private bursts = 0;
+  private pendingBytes = 0;
+  /** The stream of each record without a result. */
+  private readonly pending = new Map<string, string>();
+  private isClosed = false;
 
-  constructor(
-    cluster: LedgerCluster,
-    ports: ClusterPorts,
-    {
-      name,
-      streams,
-      isFinished,
-    }: { name: string; streams: readonly StreamOracle[]; isFinished: () => boolean },
-  ) {
+  constructor(process: StreamProcess, name: string) {
+    this.process = process;
     this.name = name;
-    this.ports = ports;
-    this.streams = streams;
-    this.isFinished = isFinished;
-    this.client = new ProxyClient(ports.clock, new SimProxies(ports.wire));
-    const metadata = cluster.metadata(ports);
-    new ProxyMembers({ clock: ports.clock, metadata }, `${namespace}/${proxiesNode}`, (addresses) =>
-      this.client.setProxies(addresses),
+    this.client = new ProxyClient(
+      process.clock,
+      new SimProxies(process.host.wire),
+      process.run.settings.client,
+    );
+    this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all) =>
+      this.client.setProxies(all),
     );
   }
 
-  /** Writes bursts of records to random streams. */
-  load(): void {
-    if (this.isFinished()) return;
-    const { clock, random } = this.ports;
-    const drawn = random.draw("burst", this.bursts++);
-    const stream = this.streams[drawn % this.streams.length];
-    for (let n = 0; stream !== undefined && n <= (drawn >>> 4) % burstMax; n++)
-      this.write(stream, () => undefined);
-    clock.at(clock.monotonic() + ((drawn >>> 8) % thinkTimeMax), () => this.load());
+  get waitingFor(): string | undefined {
+    for (const [text, stream] of this.pending)
+      return `${recordName(text)} of stream ${stream} has no result: ${this.client.whyWaiting(stream)}`;
+    return undefined;
   }
 
-  /** @param done receives the record's DLSN, or undefined if the write failed or its outcome is unknown. */
-  write(oracle: StreamOracle, done: (dlsn: Dlsn | undefined) => void): void {
-    const text = `${this.name}#${this.written++}`;
-    const ackedBefore = oracle.highestAcked;
-    this.client.write(oracle.stream, new TextEncoder().encode(text), undefined, (error, dlsn) => {
-      const { code = "" } = (error ?? {}) as Partial<StreamFault>;
-      if (error === undefined) oracle.ack(text, dlsn, ackedBefore);
-      else if (refused.includes(code)) oracle.refuse(text);
-      else if (!unknownOutcomes.includes(code)) throw error;
-      done(error === undefined ? dlsn : undefined);
+  /** Writes a burst of records to one stream, or an invalid record. */
+  *burst(): Task<void> {
+    const { process } = this;
+    const target = process.pickStream(({ weight }) => weight);
+    if (target === undefined) return;
+    if (process.draw(25) === 0) return this.writeInvalid(target);
+    for (let left = process.pick([1, 2, 4, 6, 14]); left > 0; left--) {
+      this.write(target, () => undefined);
+      if (process.draw(3) === 0) yield* process.sleep(process.draw(6 * millisecond));
+    }
+  }
+
+  private writeInvalid({ model }: Target): void {
+    const [stream, payload, expected] = this.process.pick<[string, Uint8Array, string]>([
+      [model.name, oversized, "record-too-large"],
+      [model.name, oversized.subarray(1), "pending-full"],
+      [this.process.pick(["", "a//b", "../x", "a\u0001"]), oversized.subarray(0, 0), "bad-arguments"],
+      ["missing", oversized.subarray(0, 0), "no-such-stream"],
+    ]);
+    this.client.write(stream, payload, undefined, (error) => {
+      const code = (error as StreamFault | undefined)?.code;
+      const isInterrupted = stream === "missing" && ["unavailable", "outcome-unknown"].includes(code ?? "");
+      if (code !== expected && !isInterrupted && !this.isClosed)
+        model.fail(
+          "stream-refusals",
+          `${payload.length} bytes for "${stream}" end with ${code}, not ${expected}`,
+        );
     });
+  }
+
+  /** @returns whether the record was acknowledged. */
+  *writeOne(target: Target): Task<boolean> {
+    return yield* wait<boolean>((done) => this.write(target, (isAcked) => done(undefined, isAcked)));
+  }
+
+  private write(target: Target, done: (isAcked: boolean) => void): void {
+    const { process, client } = this;
+    const { model } = target;
+    const { clock, run } = process;
+    const { pendingBytesMax, acceptTimeout, responseTimeout } = run.settings.client;
+    const text = `${this.name}#${this.written++}${padding(process)}`;
+    const txid = process.pickTxid(target);
+    const [startedAt, since] = [clock.monotonic(), run.world.now()];
+    const fail = (checker: string, what: string): void =>
+      model.fail(checker, `${recordName(text)} ${what}`, undefined, text);
+    model.submit(text, txid);
+    process.events.emit({ action: "writes", about: [recordName(text)], values: { stream: model.name } });
+    const release = (): void => {
+      if (this.pending.delete(text)) this.pendingBytes -= text.length;
+    };
+    const id = client.write(model.name, bytesOf(text), txid, (error, dlsn) => {
+      const elapsed = clock.monotonic() - startedAt;
+      const isLate = elapsed > acceptTimeout + 2 * responseTimeout + 2 * second;
+      if (isLate && run.world.undisturbedSince([process.host.process.id]) <= since)
+        fail("stream-progress", `has its result only after ${elapsed} microseconds`);
+      if (id !== undefined && !this.pending.has(text)) fail("written-once", "has a second result");
+      release();
+      endWrite(process, target, text, error, dlsn);
+      const code = (error as StreamFault | undefined)?.code ?? "ok";
+      const isExplained: { readonly [code: string]: boolean } = {
+        ok: true,
+        "outcome-unknown": true,
+        "stream-taken": true,
+        // The proxy's own limit is checked at the proxy.
+        "pending-full": true,
+        // A proxy may not know yet that the stream was deleted and created again. Its monitor checks that.
+        "txid-too-low": txid !== undefined && (txid < model.txidMax || target.plan.isTransient === true),
+        "end-of-stream": model.isEnded,
+        unavailable: elapsed >= acceptTimeout,
+        closed: this.isClosed,
+      };
+      if (isExplained[code] !== true)
+        fail("stream-refusals", `is refused without a reason: ${error?.message}`);
+      done(error === undefined);
+    });
+    if (!this.isClosed && (id === undefined) !== this.pendingBytes + text.length > pendingBytesMax)
+      fail(
+        "stream-limits",
+        `is ${id === undefined ? "refused" : "queued"} with ${this.pendingBytes} bytes pending`,
+      );
+    if (id === undefined) return;
+    this.pending.set(text, model.name);
+    this.pendingBytes += text.length;
+    if (process.draw(12) !== 0 || run.isFinished) return;
+    // The caller's timeout.
+    clock.at(startedAt + process.draw(process.pick([5, 500]) * millisecond), () => {
+      if (!client.withdraw(model.name, id)) return;
+      release();
+      model.refuse(text, "timeout");
+      done(false);
+    });
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.members.close();
+    this.client.close();
+    for (const [text, stream] of this.pending)
+      this.process.run.models.streams
+        .get(stream)
+        ?.fail("stream-progress", `${recordName(text)} outlives its client`, undefined, text);
   }
 }

@@ -1,153 +1,184 @@
 import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
-import type { Metadata } from "../../core/io/metadata.ts";
-import { firstDlsn } from "../../core/stream/dlsn.ts";
-import type { Segment } from "../../core/stream/segment.ts";
-import { decodeSegment } from "../../core/stream/segment.ts";
-import type { ReadFrom } from "../../core/stream/stream-reader.ts";
-import { StreamStore } from "../../core/stream/stream-store.ts";
+import { millisecond, second } from "../../core/base/units.ts";
 import { bookies } from "../ledger/bookies.ts";
 import { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { LedgerRegistry } from "../ledger/ledger-registry.ts";
-import { dataOf } from "../metadata/outcomes.ts";
-import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
+import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
-import { namespace, proxies, streamPorts } from "./proxies.ts";
-import { StreamOracle } from "./stream-oracle.ts";
-import { StreamFollower } from "./stream-readers.ts";
+import { DirectWriters } from "./direct-writers.ts";
+import { FinalChecks } from "./final-checks.ts";
+import { NamespaceModel } from "./namespace-model.ts";
+import { proxies } from "./proxies.ts";
+import { prepareNamespace, StreamAdmin } from "./stream-admin.ts";
+import type { StreamRun } from "./stream-process.ts";
+import { StreamProcess } from "./stream-process.ts";
+import { query, truncate } from "./stream-queries.ts";
+import { pickStart, readBriefly, StreamFollower } from "./stream-readers.ts";
+import { drawSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
-const names = ["orders", "payments", "clicks"];
-const retryAfter: Micros = 100 * millisecond;
+/** Streams fence so often that their bookies would hang for most of a run. */
+class StreamCluster extends LedgerCluster {
+  /** One fence in this many may make a bookie hang; 0 for none. */
+  hangsOneIn = 0;
+  private fenceCount = 0;
 
-function* prepare(metadata: Metadata): Task<void> {
-  yield* wait<string>((done) => metadata.create(namespace, new Uint8Array(0), "persistent", done));
-  const store = new StreamStore(metadata, namespace);
-  for (const name of names) yield* store.create(name);
+  override pickHangDuration(bookie: string): Micros {
+    const mayHang = this.hangsOneIn > 0 && ++this.fenceCount % this.hangsOneIn === 0;
+    return mayHang ? super.pickHangDuration(bookie) : 0;
+  }
+}
+
+interface Waiting {
+  readonly waitingFor: string | undefined;
 }
 
 class Streams implements SimService {
   readonly roles: SimService["roles"];
-  private readonly world: ServiceWorld;
-  private readonly cluster: LedgerCluster;
-  private readonly register: LedgerRegistry;
-  private readonly oracles: readonly StreamOracle[];
-  /** The followers of each reader since its last restart. */
-  private readonly followers = new Map<string, readonly StreamFollower[]>();
-  private readonly unwritten = new Set<string>(names);
-  private isFinished = false;
-  private processCount = 0;
+  readonly restWithin: Micros = 40 * second;
+  private readonly run: StreamRun;
+  private readonly registry: LedgerRegistry;
+  /** The clients of each machine since its last restart. */
+  private readonly clients = new Map<string, Waiting[]>();
+  /** The bookies that are registered as writable, and since when that set is unchanged. */
+  private readonly registered = new Set<string>();
+  private registeredSince: Micros = 0;
+  private admin: StreamAdmin | undefined;
+  private final: FinalChecks | undefined;
 
-  constructor(world: ServiceWorld) {
-    this.world = world;
-    this.cluster = new LedgerCluster(world, prepare);
-    this.register = new LedgerRegistry(world, this.cluster);
-    this.oracles = names.map((name) => new StreamOracle(world, name));
+  constructor(world: ServiceWorld, checksProgress: boolean) {
+    const cluster = new StreamCluster(world, prepareNamespace);
+    cluster.hangsOneIn = checksProgress ? 0 : 11;
+    const settings = drawSettings(world);
+    const models = new NamespaceModel(world, cluster, settings.config.retention);
+    this.run = { world, cluster, models, settings, created: new Map(), isFinished: false, acked: 0 };
+    this.registry = new LedgerRegistry(world, cluster);
+    if (checksProgress) this.observeBookies();
     this.roles = {
-      metadata: this.cluster.metadataServers,
-      bookie: bookies(this.cluster),
-      proxy: proxies(this.cluster),
-      writer: { createNode: (spec, ports) => this.writer(spec, ports) },
-      reader: { createNode: (spec, ports) => this.reader(spec, ports) },
+      metadata: cluster.metadataServers,
+      bookie: bookies(cluster),
+      proxy: proxies(this.run, (proxy) =>
+        checksProgress ? this.calmSince(proxy) : Number.POSITIVE_INFINITY,
+      ),
+      writer: { createNode: ({ node }, ports) => this.program(node, ports, write) },
+      reader: { createNode: ({ node }, ports) => this.program(node, ports, read) },
     };
   }
 
   get acked(): number {
-    return this.oracles.reduce((sum, { acked }) => sum + acked, 0);
+    return this.run.acked;
   }
 
-  private program({ clock }: MachinePorts, run: () => void): SimNode {
-    return {
-      start: (done) =>
-        this.cluster.whenFormatted(clock, () => {
-          run();
-          done();
-        }),
-      stop: (done) => clock.soon(done),
-    };
-  }
-
-  private writer({ node }: MachineAddress, ports: MachinePorts): SimNode {
-    const options = {
-      name: `${node}.${this.processCount++}`,
-      streams: this.oracles,
-      isFinished: () => this.isFinished,
-    };
-    return this.program(ports, () => new StreamWriterClient(this.cluster, ports, options).load());
-  }
-
-  private reader({ node }: MachineAddress, ports: MachinePorts): SimNode {
-    const processNumber = this.processCount++;
-    return this.program(ports, () => {
-      const process = streamPorts(this.cluster, ports);
-      const follow = (oracle: StreamOracle, n: number): StreamFollower =>
-        new StreamFollower(process, oracle, this.pickStart(oracle, processNumber * names.length + n));
-      this.followers.set(node, this.oracles.map(follow));
+  private observeBookies(): void {
+    const { world, cluster } = this.run;
+    cluster.ensemble.observe((path) => {
+      if (!path.startsWith(`${cluster.root}/available/`) || path.includes("readonly")) return;
+      if (cluster.ensemble.view(path) === undefined) this.registered.delete(path);
+      else this.registered.add(path);
+      this.registeredSince = world.now();
     });
   }
 
-  private pickStart(oracle: StreamOracle, key: number): ReadFrom {
-    const drawn = this.world.draw("from", key);
-    const position = oracle.ackedAt(drawn >>> 2);
-    const ways: readonly ReadFrom[] = [{ dlsn: firstDlsn }, { dlsn: position ?? firstDlsn }, "last", "end"];
-    return ways[drawn % ways.length] ?? "end";
+  /** Since when no fault has affected a proxy, the bookies or the metadata servers. */
+  private calmSince(proxy: string): Micros {
+    const { world } = this.run;
+    if (this.registered.size < (world.machines["bookie"]?.length ?? 0)) return Number.POSITIVE_INFINITY;
+    const servers = Object.entries(world.machines)
+      .filter(([kind]) => !["proxy", "writer", "reader"].includes(kind))
+      .flatMap(([, machines]) => machines.map(({ node }) => node));
+    return Math.max(this.registeredSince, world.undisturbedSince([proxy, ...servers]));
+  }
+
+  private program(
+    node: string,
+    ports: MachinePorts,
+    main: (process: StreamProcess, clients: Waiting[]) => void,
+  ): SimNode {
+    const clients: Waiting[] = [];
+    this.clients.set(node, clients);
+    return {
+      start: (done) =>
+        this.run.cluster.whenFormatted(ports.clock, () => {
+          main(new StreamProcess(this.run, ports), clients);
+          done();
+        }),
+      stop: (done) => ports.clock.soon(done),
+    };
   }
 
   start(): void {
-    // The workload runs on the machines.
+    const host = this.run.world.client();
+    this.run.cluster.whenFormatted(host.clock, () => {
+      const process = new StreamProcess(this.run, host);
+      const admin = new StreamAdmin(process);
+      this.admin = admin;
+      function* main(): Task<void> {
+        yield* admin.createAll();
+        process.repeat(2 * second, () => admin.operate());
+      }
+      process.spawn(main());
+    });
   }
 
-  /**
-   * Writes a final record to each stream. What its last owner acknowledged becomes readable after another
-   * write or a takeover.
-   */
   finish(): void {
-    this.isFinished = true;
-    this.cluster.heal();
-    const host = this.world.client();
-    const options = { name: host.name, streams: this.oracles, isFinished: () => true };
-    const writer = new StreamWriterClient(this.cluster, host, options);
-    const process = streamPorts(this.cluster, host);
-    const write = (oracle: StreamOracle): void =>
-      writer.write(oracle, (dlsn) => {
-        if (dlsn === undefined) host.clock.at(host.clock.monotonic() + retryAfter, () => write(oracle));
-        else this.unwritten.delete(oracle.stream);
-      });
-    for (const oracle of this.oracles) write(oracle);
-    const last = this.oracles.map((oracle) => new StreamFollower(process, oracle, { dlsn: firstDlsn }));
-    this.followers.set(host.name, last);
+    const { run } = this;
+    run.isFinished = true;
+    run.cluster.heal();
+    this.final = new FinalChecks(new StreamProcess(run, run.world.client()), () => this.admin?.activity);
   }
 
   waitingFor(): string | undefined {
-    for (const stream of this.unwritten) return `no proxy accepts a record for stream ${stream}`;
-    for (const [reader, followers] of this.followers) {
-      const lacks = followers.find((one) => one.waitingFor !== undefined)?.waitingFor;
-      if (lacks !== undefined) return `${reader} waits for ${lacks}`;
-    }
+    for (const one of [this.final, ...[...this.clients.values()].flat()])
+      if (one?.waitingFor !== undefined) return one.waitingFor;
     return undefined;
   }
 
   checkEnd(): void {
-    const segments = this.oracles.map(({ stream }) => this.segmentsOf(stream));
-    for (const [at, oracle] of this.oracles.entries()) oracle.checkEnd(segments[at] ?? []);
-    this.register.checkEnd(new Set(segments.flat().map(({ ledgerId }) => ledgerId)));
-  }
-
-  private segmentsOf(stream: string): readonly Segment[] {
-    const { ensemble } = this.cluster;
-    const above = `${namespace}/${stream}/<default>/ledgers`;
-    const all = [...ensemble.tree.childrenOf(above)].flatMap((name) => {
-      const seen = ensemble.view(`${above}/${name}`);
-      return seen === undefined ? [] : decodeSegment(new TextDecoder().decode(dataOf(seen)));
-    });
-    return all.sort((a, b) => a.sequence - b.sequence);
+    this.registry.checkEnd(this.run.models.expectedLedgers());
   }
 }
 
+function write(process: StreamProcess, clients: Waiting[]): void {
+  let client = new StreamWriterClient(process, process.name);
+  let replaced = 0;
+  clients[0] = client;
+  process.repeat(400 * millisecond, function* () {
+    yield* client.burst();
+    if (process.draw(40) !== 0) return;
+    client.close();
+    client = new StreamWriterClient(process, `${process.name}.c${replaced++}`);
+    clients[0] = client;
+  });
+  const direct = new DirectWriters(process);
+  process.repeat(2_500 * millisecond, () => direct.writeAny());
+}
+
+function read(process: StreamProcess, clients: Waiting[]): void {
+  process.spawn(
+    (function* () {
+      while (clients.length < 3) {
+        yield* process.sleep(100 * millisecond + process.draw(second));
+        const model = process.pickStream(({ weight }) => weight + 1)?.model;
+        if (model !== undefined) clients.push(new StreamFollower(process, model, pickStart(process, model)));
+      }
+    })(),
+  );
+  process.repeat(300 * millisecond, () => readBriefly(process));
+  process.repeat(600 * millisecond, () => query(process));
+  process.repeat(5 * second, function* () {
+    const model = process.pickStream()?.model;
+    if (model === undefined) return;
+    if (process.draw(2) === 0) process.spawn(truncate(process, model));
+    yield* truncate(process, model);
+  });
+}
+
 /**
- * Streams on bookies and write proxies, with writers and readers of several streams. Each process has its own
+ * Streams on bookies and write proxies, with clients that use every operation. Each process has its own
  * machine.
  */
-export const streams: CreateService = (world) => new Streams(world);
+export const streams: CreateService = (world) => new Streams(world, false);
+
+/** Also checks that undisturbed proxies make progress. The scenario must not fill disks or stall links. */
+export const streamsWithProgress: CreateService = (world) => new Streams(world, true);

@@ -174,6 +174,75 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence: "Appends are rejected as disk-full only while a disk is full.",
   },
   "bounded-backlog": { subject: "clients", sentence: "Every backlog on a node stays within its limit." },
+  "acknowledged-is-there": {
+    subject: "service",
+    sentence: "An acknowledged record stays in its stream, at the position that was returned.",
+  },
+  "refused-is-not-there": { subject: "service", sentence: "A record that was refused is not in its stream." },
+  "written-once": { subject: "service", sentence: "A record is written at most once, and has one result." },
+  "clients-keep-their-order": {
+    subject: "service",
+    sentence: "The records of one client are stored in call order.",
+  },
+  "one-owner-acknowledges": { subject: "service", sentence: "A stream has at most one segment in progress." },
+  "txids-rise": {
+    subject: "service",
+    sentence: "A record has the chosen transaction id or its writer's time, and these never decrease.",
+  },
+  "readers-agree": {
+    subject: "service",
+    sentence: "A read delivers exactly the stored records from where it was asked to start.",
+  },
+  "segments-are-right": { subject: "service", sentence: "A segment's metadata matches its records." },
+  "counts-are-right": {
+    subject: "service",
+    sentence: "Record counts and sequence ids match the stream's records.",
+  },
+  "end-is-final": { subject: "service", sentence: "Nothing is written after the end of a stream." },
+  "truncation-is-exact": {
+    subject: "service",
+    sentence: "Truncation hides exactly the requested records, permanently.",
+  },
+  "retention-is-exact": {
+    subject: "service",
+    sentence: "Only empty, truncated or expired segments are deleted, and never the newest completed one.",
+  },
+  "namespace-is-right": {
+    subject: "service",
+    sentence: "Creating, listing and deleting streams have exactly their documented results.",
+  },
+  "stream-refusals": {
+    subject: "service",
+    sentence: "A call on a stream is refused only for a valid reason, with the right code.",
+  },
+  "stream-limits": {
+    subject: "service",
+    sentence: "Writers and their clients enforce their limits exactly.",
+  },
+  "stream-progress": {
+    subject: "service",
+    sentence: "An undisturbed proxy keeps acknowledging records, and every write has a result in time.",
+  },
+  "owner-holds-the-lock": {
+    subject: "service",
+    sentence: "A proxy takes a stream over only with its oldest lock.",
+  },
+  "proxy-stops-cleanly": {
+    subject: "service",
+    sentence: "A stopping proxy responds to its writes and closes its segments.",
+  },
+  "reference-outcomes": {
+    subject: "service",
+    sentence: "A program's outcomes are those of its reference model.",
+  },
+  "snapshot-is-exact": {
+    subject: "service",
+    sentence: "A program that is restored from a snapshot continues as the original does.",
+  },
+  "one-snapshot-at-a-time": {
+    subject: "service",
+    sentence: "A node writes one copy of its program's state at a time.",
+  },
   "answered-calls": {
     subject: "service",
     sentence: "Every call gets a prompt response after the faults end.",

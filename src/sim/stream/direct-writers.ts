@@ -1,0 +1,193 @@
+import type { Task } from "../../core/base/task.ts";
+import { wait } from "../../core/base/task.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { StreamFault } from "../../core/stream/fault.ts";
+import { createNextLedger } from "../../core/stream/next-ledger.ts";
+import type { Segment } from "../../core/stream/segment.ts";
+import type { StreamPorts } from "../../core/stream/stream-ports.ts";
+import { StreamWriter } from "../../core/stream/stream-writer.ts";
+import { takeOver } from "../../core/stream/takeover.ts";
+import type { Slot } from "./stream-formats.ts";
+import { bytesOf, foreignEntry } from "./stream-formats.ts";
+import { recordName } from "./stream-model.ts";
+import type { StreamProcess, Target } from "./stream-process.ts";
+import { attempt, isFault } from "./stream-process.ts";
+import { endWrite, oversized, padding, payloadBytesMax } from "./stream-writers.ts";
+
+/** The faults of a writer that has lost its stream. */
+const lostCodes = ["stream-taken", "outcome-unknown", "closed", "unavailable"];
+
+/** Writers that take a stream over without its lock, and so compete with its proxy and with each other. */
+export class DirectWriters {
+  private readonly process: StreamProcess;
+  private sessions = 0;
+
+  constructor(process: StreamProcess) {
+    this.process = process;
+  }
+
+  *writeAny(): Task<void> {
+    const { process } = this;
+    const target = process.pickStream((plan) =>
+      plan.hasDirectWriters === true ? (plan.weight === 0 ? 3 : 1) : 0,
+    );
+    if (target === undefined) return;
+    if (process.draw(2) === 0) yield* this.write(target, process.pick(["close", "close", "die"]));
+    else isFault(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
+  }
+
+  /**
+   * Opens a `StreamWriter` and appends a burst, whose refusals are known exactly.
+   * @param end "close" closes the writer with its records in flight; "die" stops it before it confirms them.
+   * @returns whether a record was acknowledged, and the writer ended as planned.
+   */
+  *write(target: Target, end: "close" | "die"): Task<boolean> {
+    const { process } = this;
+    const { model } = target;
+    const { clock, store, events, run } = process;
+    const ledgers = end === "die" ? process.newLedgers() : process.ledgers;
+    const ports: StreamPorts = { clock, store, events, ledgers };
+    const opening = wait<StreamWriter>((done) =>
+      StreamWriter.open(ports, model.name, run.settings.config, done),
+    );
+    const writer = yield* attempt(model.name, opening);
+    if (isFault(model, writer, model.isEnded ? [...lostCodes, "end-of-stream"] : lostCodes)) {
+      if (end === "die") ledgers.close();
+      return false;
+    }
+    const burst = {
+      name: `${process.name}.d${this.sessions++}`,
+      pending: 0,
+      bytes: 0,
+      acked: 0,
+      txid: -1n,
+      isClosing: false,
+    };
+    let onIdle = (): void => undefined;
+    const append = (n: number): void => {
+      const size = process.draw(20);
+      const text = size === 0 ? "" : `${burst.name}#${n}${padding(process)}`;
+      const payload = size === 1 ? oversized.subarray(process.draw(2)) : bytesOf(text);
+      const txid = process.pickTxid(target);
+      const refusal = burst.isClosing
+        ? "closed"
+        : refusalOf(payload.length, txid, burst, run.settings.config.pendingBytesMax);
+      // Whether the first transaction ids are too low depends on what the takeover found.
+      const isUnsure = txid !== undefined && txid < model.txidMax && refusal !== "txid-too-low";
+      if (isUnsure && n > 0) return;
+      if (refusal === undefined && !isUnsure) {
+        burst.bytes += payload.length;
+        burst.txid = txid ?? burst.txid;
+      }
+      model.submit(text, txid);
+      burst.pending += 1;
+      writer.append(payload, txid, (error, dlsn) => {
+        const code = (error as StreamFault | undefined)?.code;
+        endWrite(process, target, text, error, dlsn);
+        const isLost = refusal === undefined && lostCodes.includes(code ?? "");
+        if (code !== refusal && !isLost && !(isUnsure && code === "txid-too-low"))
+          model.fail(
+            "stream-refusals",
+            `${recordName(text)} ends with ${code}, not ${refusal}`,
+            undefined,
+            text,
+          );
+        if (error === undefined) burst.acked += 1;
+        if (--burst.pending === 0) onIdle();
+      });
+      // An unsure record must not count against the limit of the others.
+      if (isUnsure) burst.isClosing = true;
+    };
+    const count = process.pick([1, 4, 12, 30]);
+    for (let n = 0; n < count && !burst.isClosing; n++) append(n);
+    const idle = wait<void>((done) => {
+      onIdle = () => done(undefined, undefined);
+    });
+    if (end === "die") {
+      yield* idle;
+      ledgers.close();
+      return burst.acked > 0;
+    }
+    const closing = wait<void>((done) => {
+      writer.close(done);
+      burst.isClosing = true;
+      append(count);
+    });
+    if (isFault(model, yield* attempt(model.name, closing), lostCodes)) return false;
+    const newest = model.segments.findLast(({ entries }) =>
+      entries.at(-1)?.some(({ text }) => text.startsWith(`${burst.name}#`)),
+    );
+    if (newest !== undefined && newest.node.summary === undefined)
+      model.fail("segments-are-right", "its writer has closed without completing it", newest.node.sequence);
+    if (burst.pending > 0) yield* idle;
+    return burst.acked > 0;
+  }
+
+  /** Writes a segment as Apache's writer does, with control records, record sets and LZ4, and leaves it open. */
+  private *writeForeign(target: Target): Task<void> {
+    const { process } = this;
+    const { model, plan } = target;
+    const { store, run } = process;
+    const stream = model.name;
+    const end = yield* takeOver(process, stream, yield* store.read(stream));
+    if (end.isEnded) return;
+    const { ledger, segments } = yield* createNextLedger(
+      process,
+      { stream, config: run.settings.config },
+      end,
+    );
+    let txid = [end.lastTxid, model.txidMax].reduce((a, b) => (a > b ? a : b));
+    const segment: Segment = {
+      ledgerId: ledger.ledgerId,
+      sequence: end.nextSequence,
+      firstTxid: txid,
+      completed: undefined,
+      truncation: "active",
+      minActive: { entryId: 0, slot: 0 },
+      startRecords: -1,
+      region: 0,
+    };
+    yield* store.begin(stream, segment, { ...end, segments });
+    const name = `${process.name}.f${this.sessions++}`;
+    let position = 0;
+    const group = (): Slot[] => {
+      if (position > 0) txid += BigInt(process.draw(2));
+      return Array.from({ length: process.pick([1, 1, 2, 5]) }, () => {
+        const text = `${name}#${position++}${padding(process)}${"y".repeat(process.pick([0, 0, 0, 300]))}`;
+        model.submit(text, txid);
+        return { kind: "record", text, txid, position };
+      });
+    };
+    const send = function* (groups: readonly (readonly Slot[])[]): Task<void> {
+      const entry = foreignEntry(groups, process.draw(2) === 0);
+      process.foreignEntries.set(entry, groups.flat());
+      yield* wait<number>((done) => {
+        try {
+          ledger.append(entry, done);
+        } catch (error) {
+          process.clock.soon(() => done(error as Error, -1));
+        }
+      });
+    };
+    for (let entries = process.draw(4); entries > 0; entries--) {
+      yield* send(Array.from({ length: 1 + process.draw(3) }, group));
+      if (process.draw(2) === 0) yield* send([[{ kind: "control", text: "control", txid, position }]]);
+      yield* process.sleep(process.draw(30 * millisecond));
+    }
+    if (plan.isTransient !== true || position === 0 || process.draw(2) === 0) return;
+    const before = process.draw(2) === 0 ? [group()] : [];
+    yield* send([...before, [{ kind: "end", text: "", txid: 2n ** 63n - 1n, position }]]);
+  }
+}
+
+/** Why a writer must refuse a record, given what it has accepted in the same turn. */
+function refusalOf(
+  bytes: number,
+  txid: bigint | undefined,
+  accepted: { readonly bytes: number; readonly txid: bigint },
+  pendingBytesMax: number,
+): string | undefined {
+  if (bytes > payloadBytesMax) return "record-too-large";
+  if (txid !== undefined && txid < accepted.txid) return "txid-too-low";
+  return accepted.bytes + bytes > pendingBytesMax ? "pending-full" : undefined;
+}

@@ -1,0 +1,176 @@
+import { millisecond } from "../../core/base/units.ts";
+import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
+import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import type { Retention } from "../../core/stream/stream-ports.ts";
+import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
+import { dataOf } from "../metadata/outcomes.ts";
+import type { ServiceWorld } from "../service.ts";
+import { checkRemovable, startSegment, updateSegment } from "./segment-rules.ts";
+import type { SegmentNode } from "./stream-formats.ts";
+import { parseSegmentNode, textOf } from "./stream-formats.ts";
+import type { ModelSegment } from "./stream-model.ts";
+import { StreamModel } from "./stream-model.ts";
+import { namespace } from "./stream-settings.ts";
+
+const streamNode = /^\/messaging\/streams\/(.+)\/<default>\/(ledgers|lock|allocation)(?:\/(.+))?$/;
+
+/** The models of all streams. It follows the metadata, and checks every change of a segment or its ledger. */
+export class NamespaceModel {
+  /** The latest stream of each name. */
+  readonly streams: Map<string, StreamModel> = new Map();
+  /** The ledgers that exist. */
+  readonly ledgers: Set<bigint> = new Set();
+  /** Ledgers that another writer looked for before they were created. A race can leak them. */
+  readonly overlooked: Set<bigint> = new Set();
+  /** Called when a lock of a stream is created or deleted. */
+  onLocks: (stream: string) => void = () => undefined;
+  private readonly owners = new Map<
+    bigint,
+    { readonly model: StreamModel; readonly segment: ModelSegment }
+  >();
+  private readonly locks = new Map<string, Map<string, string>>();
+  /** The times that writers' clocks have shown, in milliseconds. */
+  private readonly wallTimes = new Set<number>();
+  private wallMsMax = 0;
+  private readonly world: ServiceWorld;
+  private readonly cluster: LedgerCluster;
+  private readonly retention: Retention;
+
+  constructor(world: ServiceWorld, cluster: LedgerCluster, retention: Retention) {
+    this.world = world;
+    this.cluster = cluster;
+    this.retention = retention;
+    const { ensemble, root } = cluster;
+    ensemble.observe((path) => {
+      const [, stream = "", kind, name] = streamNode.exec(path) ?? [];
+      const model = this.streams.get(stream);
+      if (kind === "lock" && name !== undefined) return this.lockChanged(stream, path);
+      if (kind === "allocation" && model?.isDeleted === true) return this.reservedLate(path);
+      if (kind === "ledgers" && name !== undefined && model !== undefined)
+        return this.segmentChanged(model, name);
+      const id = path.startsWith(`${root}/`)
+        ? ledgerIdOf("hierarchical", path.slice(root.length + 1))
+        : undefined;
+      if (id !== undefined) this.ledgerChanged(id, path);
+    });
+  }
+
+  /** Starts the model of a stream that is about to be created. */
+  add(name: string): StreamModel {
+    const model = new StreamModel(name, this.world, this.streams.get(name));
+    this.streams.set(name, model);
+    return model;
+  }
+
+  ownerOf(ledgerId: bigint): { readonly model: StreamModel; readonly segment: ModelSegment } | undefined {
+    return this.owners.get(ledgerId);
+  }
+
+  /** The text of a znode below a stream's partition. */
+  textAt(stream: string, path: string): string | undefined {
+    return this.read(`${namespace}/${stream}/<default>/${path}`);
+  }
+
+  private read(path: string): string | undefined {
+    const seen = this.cluster.ensemble.view(path);
+    return seen && textOf(dataOf(seen));
+  }
+
+  noteWallTime(ms: number): void {
+    this.wallTimes.add(ms);
+    this.wallMsMax = Math.max(this.wallMsMax, ms);
+  }
+
+  readonly isWallTime = (ms: number): boolean => this.wallTimes.has(ms);
+
+  /** @param nowMs by default, the latest time that any writer has seen. */
+  isExpired({ completedAtMs }: SegmentNode, nowMs: number = this.wallMsMax + 1): boolean {
+    const { span, truncatedOnly } = this.retention;
+    return !truncatedOnly && span !== undefined && (nowMs - completedAtMs) * millisecond > span;
+  }
+
+  /** The addresses of the proxies that have a lock znode, oldest first. */
+  lockHolders(stream: string): readonly string[] {
+    return [...(this.locks.get(stream)?.values() ?? [])];
+  }
+
+  private lockChanged(stream: string, path: string): void {
+    const locks = this.locks.get(stream) ?? new Map<string, string>();
+    this.locks.set(stream, locks);
+    const holder = this.read(path);
+    if (holder === undefined) locks.delete(path);
+    else locks.set(path, holder);
+    this.onLocks(stream);
+  }
+
+  /** A writer that was not stopped reserves a ledger while its stream is being deleted. */
+  private reservedLate(path: string): void {
+    const text = this.read(path) ?? "";
+    if (text !== "" && !this.ledgers.has(BigInt(text))) this.overlooked.add(BigInt(text));
+  }
+
+  private segmentChanged(model: StreamModel, name: string): void {
+    if (model.isDeleted) return;
+    const text = this.textAt(model.name, `ledgers/${name}`);
+    const sequence = Number(name.slice(name.indexOf("_") + 1));
+    if (text === undefined) return this.segmentRemoved(model, name, sequence);
+    const node = parseSegmentNode(text);
+    const expect = (path: string, expected: unknown): void => {
+      const found = this.textAt(model.name, path);
+      if (found !== String(expected))
+        model.fail("segments-are-right", `znode ${path} has "${found}", not "${expected}"`, sequence);
+    };
+    if (node.summary === undefined) {
+      this.owners.set(node.ledgerId, { model, segment: startSegment(model, node) });
+      if (!this.ledgers.has(node.ledgerId))
+        model.fail("segments-are-right", `its ledger ${node.ledgerId} does not exist`, sequence);
+      expect("ledgers", sequence);
+      return expect("allocation", "");
+    }
+    const isNew = sequence > model.lastCompleted;
+    updateSegment(model, node, this.isExpired(node));
+    if (!isNew) return;
+    expect("maxtxid", node.summary.split("/")[1]);
+    expect("ledgers", sequence);
+    if (!this.isWallTime(node.completedAtMs))
+      model.fail(
+        "segments-are-right",
+        `no clock showed its completion time, ${node.completedAtMs}`,
+        sequence,
+      );
+  }
+
+  private segmentRemoved(model: StreamModel, name: string, sequence: number): void {
+    const segment = model.segments[sequence - 1];
+    const completed = name.replace("inprogress", "logrecs");
+    if (segment === undefined || this.textAt(model.name, `ledgers/${completed}`) !== undefined) return;
+    checkRemovable(model, segment, "znode");
+    const { ledgerId, summary } = segment.node;
+    if (this.ledgers.has(ledgerId))
+      model.fail("no-ledger-forgotten", `its znode is deleted before its ledger ${ledgerId}`, sequence);
+    if (summary === undefined) model.segments.pop();
+  }
+
+  private ledgerChanged(ledgerId: bigint, path: string): void {
+    const seen = this.cluster.ensemble.view(path);
+    if (seen === undefined) this.ledgers.delete(ledgerId);
+    else this.ledgers.add(ledgerId);
+    const owner = this.owners.get(ledgerId);
+    if (owner === undefined || owner.model.isDeleted) return;
+    if (seen === undefined) return checkRemovable(owner.model, owner.segment, "ledger");
+    const { state, lastEntryId } = decodeLedgerMetadata(dataOf(seen));
+    if (state === "CLOSED") owner.model.closeLedger(owner.segment, lastEntryId);
+  }
+
+  /** The ledgers that may exist at the end of a run. */
+  expectedLedgers(): ReadonlySet<bigint> {
+    const known = new Set(this.overlooked);
+    for (const model of this.streams.values()) {
+      if (model.isDeleted) continue;
+      for (const { node } of model.segments) known.add(node.ledgerId);
+      const reserved = this.textAt(model.name, "allocation") ?? "";
+      if (reserved !== "") known.add(BigInt(reserved));
+    }
+    return known;
+  }
+}

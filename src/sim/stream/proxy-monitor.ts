@@ -1,0 +1,150 @@
+import type { Micros } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
+import type { StreamFault } from "../../core/stream/fault.ts";
+import type { WriteProxy } from "../../core/stream/write-proxy.ts";
+import { sessionTimeout } from "../ledger/ledger-cluster.ts";
+import { textOf } from "./stream-formats.ts";
+import type { StreamModel } from "./stream-model.ts";
+import { recordName } from "./stream-model.ts";
+import type { StreamProcess } from "./stream-process.ts";
+
+/** How long an undisturbed owner may take for a write. */
+const writeWithin: Micros = 4 * second;
+/** A session reports a lost connection only after the calls that it fails. */
+const verdictDelay: Micros = 50 * millisecond;
+const never = Number.POSITIVE_INFINITY;
+
+interface PendingWrite {
+  readonly model: StreamModel;
+  readonly text: string;
+  readonly since: Micros;
+}
+
+/** Checks the responses of one proxy process: its limits, its use of locks, its progress and its shutdown. */
+export class ProxyMonitor {
+  private readonly process: StreamProcess;
+  private readonly self: string;
+  private readonly calmSince: (proxy: string) => Micros;
+  private readonly pending = new Set<PendingWrite>();
+  /** When it last held the oldest lock of each stream, and last acknowledged a record of it. */
+  private readonly ownedUntil = new Map<string, Micros>();
+  private readonly ackedAt = new Map<StreamModel, Micros>();
+  /** Since when its metadata session has been connected, and whether it has been from the start. */
+  private connectedSince: Micros = 0;
+  private wasDisconnected = false;
+  private isStopping = false;
+
+  /** @param calmSince since when no fault has affected the proxy and the servers that it needs. */
+  constructor(process: StreamProcess, self: string, proxy: WriteProxy, calmSince: (proxy: string) => Micros) {
+    this.process = process;
+    this.self = self;
+    this.calmSince = calmSince;
+    const { world, models, settings } = process.run;
+    process.metadata.onSession((state) => {
+      this.connectedSince = state === "connected" ? world.now() : never;
+      this.wasDisconnected ||= state !== "connected";
+    });
+    process.onTakeover = (model) => this.checkTakeover(model);
+    const write = proxy.write.bind(proxy);
+    proxy.write = (stream, payload, txid, done) => {
+      const model = models.streams.get(stream);
+      if (model === undefined) return write(stream, payload, txid, done);
+      const one = { model, text: textOf(payload), since: world.now() };
+      const ackedAt = this.ackedAt.get(model) ?? -1;
+      let bytes = payload.length;
+      for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;
+      this.pending.add(one);
+      write(stream, payload, txid, (error, written) => {
+        if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
+        const result =
+          error === undefined ? ("dlsn" in written ? "ok" : "a redirect") : (error as StreamFault).code;
+        if (result === "pending-full" && bytes <= settings.config.pendingBytesMax)
+          this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
+        if (error === undefined && "owner" in written && written.owner === self)
+          this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
+        if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
+        if (result === "ok") this.ackedAt.set(model, world.now());
+        else if (!["pending-full", "txid-too-low"].includes(result)) this.ackedAt.delete(model);
+        this.checkProgress(one, ackedAt, result);
+        done(error, written);
+      });
+    };
+  }
+
+  locksChanged(stream: string): void {
+    const { models, world } = this.process.run;
+    if (models.lockHolders(stream)[0] === this.self) this.ownedUntil.set(stream, never);
+    else if (this.ownedUntil.get(stream) === never) this.ownedUntil.set(stream, world.now());
+  }
+
+  /** A proxy takes a stream over only if it has had the oldest lock since the write that makes it do so. */
+  private checkTakeover(model: StreamModel): void {
+    const first = [...this.pending].find((one) => one.model === model);
+    if (first === undefined || this.connectedSince > first.since) return;
+    if ((this.ownedUntil.get(model.name) ?? -1) < first.since)
+      this.fail(first, "owner-holds-the-lock", "causes a takeover without the oldest lock");
+  }
+
+  /** Only the writer of a deleted stream refuses the highest transaction id, until the proxy is notified. */
+  private checkStale(one: PendingWrite): void {
+    const { run, host } = this.process;
+    const createdAt = run.created.get(one.model) ?? never;
+    const calmSince = Math.max(createdAt, this.connectedSince, this.calmSince(host.process.id));
+    if (one.since > calmSince + sessionTimeout)
+      this.fail(one, "stream-refusals", "is refused for the transaction ids of a deleted stream");
+  }
+
+  /** An owner that has acknowledged a record keeps doing so promptly, until a fault or a takeover. */
+  private checkProgress(one: PendingWrite, ackedAt: Micros, result: string): void {
+    const { clock, run, host, name } = this.process;
+    const elapsed = run.world.now() - one.since;
+    const isServed = ["ok", "pending-full", "txid-too-low"].includes(result);
+    if ((isServed && elapsed <= writeWithin) || ackedAt < 0 || one.model.lastWriter !== name) return;
+    clock.at(clock.monotonic() + verdictDelay, () => {
+      if (
+        !this.isStopping &&
+        Math.max(this.connectedSince, this.calmSince(host.process.id)) < ackedAt - second
+      )
+        this.fail(
+          one,
+          "stream-progress",
+          `ends with ${result} after ${elapsed} microseconds without a fault`,
+        );
+    });
+  }
+
+  stopping(): void {
+    this.isStopping = true;
+  }
+
+  /** A proxy that has closed has responded to all writes, and has closed the ledgers of its streams. */
+  closed(): void {
+    // After its session has expired, it no longer waits for the writers that it has released.
+    if (this.wasDisconnected) return;
+    for (const one of this.pending)
+      this.fail(one, "proxy-stops-cleanly", "has no response after the shutdown");
+    for (const ledgerId of this.process.openLedgers) {
+      const owner = this.process.run.models.ownerOf(ledgerId);
+      owner?.model.fail(
+        "proxy-stops-cleanly",
+        `${this.process.name} leaves it open`,
+        owner.segment.node.sequence,
+      );
+    }
+  }
+
+  get waitingFor(): string | undefined {
+    const { name, run } = this.process;
+    for (const { text } of this.pending) return `${name} has not responded to ${recordName(text)}`;
+    // A lost response can leave a lock until the session ends.
+    if (this.wasDisconnected || this.isStopping) return undefined;
+    for (const stream of run.models.streams.keys())
+      if (run.models.lockHolders(stream).lastIndexOf(this.self) > 0)
+        return `${name} keeps a lock of stream ${stream} that it does not use`;
+    return undefined;
+  }
+
+  private fail({ model, text }: PendingWrite, checker: string, what: string): void {
+    model.fail(checker, `${recordName(text)} at ${this.process.name} ${what}`, undefined, text);
+  }
+}

@@ -1,0 +1,178 @@
+import { LogError } from "../../core/base/errors.ts";
+import type { Task } from "../../core/base/task.ts";
+import { wait } from "../../core/base/task.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
+import type { Binding } from "../../core/stream/binding.ts";
+import { createNamespace, findBinding } from "../../core/stream/binding.ts";
+import { StreamFault } from "../../core/stream/fault.ts";
+import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { deleteStream } from "../../core/stream/stream-removal.ts";
+import { StreamStore } from "../../core/stream/stream-store.ts";
+import { StreamWriter } from "../../core/stream/stream-writer.ts";
+import { bytesOf } from "./stream-formats.ts";
+import type { StreamProcess } from "./stream-process.ts";
+import { attempt } from "./stream-process.ts";
+import { namespace, plans } from "./stream-settings.ts";
+
+const binding: Binding = {
+  bkZkServers: "bk:2181",
+  bkLedgersPath: "/ledgers",
+  sanityCheckTxid: true,
+  encodeRegionId: false,
+  bkZkServersForReader: "bk-reader:2181",
+  dlZkServersForWriter: "dl:2181",
+  dlZkServersForReader: "dl-reader:2181",
+  aclRootPath: ".acl",
+  firstSegment: 1,
+  federated: undefined,
+};
+/** A namespace inside ours. Its streams are not ours. */
+const tenant = "tenant";
+/** A stream that has no model, for accidents. */
+const scratch = "restored";
+
+/** Binds the namespace, and creates the one inside it. */
+export function* prepareNamespace(metadata: Metadata): Task<void> {
+  const { path } = parseNamespaceUri(`distributedlog://dl;dl-reader:2181${namespace}`);
+  yield* createNamespace(metadata, path, binding);
+  yield* createNamespace(metadata, `${path}/${tenant}`, binding);
+  yield* new StreamStore(metadata, `${path}/${tenant}`).create("private");
+}
+
+/** The only client that creates and deletes streams. It retries each call until its outcome is known. */
+export class StreamAdmin {
+  private readonly process: StreamProcess;
+  /** What it is doing; undefined between operations. */
+  activity: string | undefined;
+
+  constructor(process: StreamProcess) {
+    this.process = process;
+  }
+
+  *createAll(): Task<void> {
+    for (const { name } of plans) yield* this.create(name);
+    this.activity = undefined;
+  }
+
+  *operate(): Task<void> {
+    const { process } = this;
+    const { name } = process.pick(plans.filter(({ isTransient }) => isTransient));
+    const toggle = (): Task<void> => (this.exists(name) ? this.delete(name) : this.create(name));
+    const refusals = (): Task<void> => this.checkRefusals();
+    yield* process.pick([toggle, toggle, toggle, refusals, () => this.restoreStaleStream()])();
+    if (process.draw(2) === 0) yield* this.list();
+    this.activity = undefined;
+  }
+
+  private exists(name: string): boolean {
+    return this.process.run.models.streams.get(name)?.isDeleted === false;
+  }
+
+  /** @returns the result, and whether an earlier attempt may have had an effect. */
+  private *retried<T>(name: string, action: string, task: () => Task<T>): Task<[T | StreamFault, boolean]> {
+    this.activity = `the administrator ${action} stream ${name}`;
+    this.process.events.emit({ action, about: [`stream ${name}`] });
+    for (let isRetry = false; ; isRetry = true) {
+      const result = yield* attempt(name, task());
+      if (!(result instanceof StreamFault) || result.code !== "unavailable") return [result, isRetry];
+      yield* this.process.sleep(100 * millisecond);
+    }
+  }
+
+  private expect(name: string, what: string, result: unknown, expected: unknown): void {
+    const found = result instanceof StreamFault ? result.code : result;
+    if (JSON.stringify(found) === JSON.stringify(expected)) return;
+    const message = `stream ${name}: ${what} is ${JSON.stringify(found)}, not ${JSON.stringify(expected)}`;
+    const about = [`stream ${name}`];
+    this.process.run.world.fail({
+      checker: "namespace-is-right",
+      kind: "safety",
+      message,
+      explanation: "",
+      about,
+    });
+  }
+
+  private *create(name: string): Task<void> {
+    const { store, run } = this.process;
+    const model = run.models.add(name);
+    const [result, isRetry] = yield* this.retried(name, "creates", () => store.create(name));
+    if (!isRetry) this.expect(name, "the result of its creation", result, true);
+    this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
+    run.created.set(model, run.world.now());
+  }
+
+  private *delete(name: string): Task<void> {
+    const { process } = this;
+    const { models, cluster } = process.run;
+    const model = models.streams.get(name);
+    if (model !== undefined) model.isDeleted = true;
+    const [result, isRetry] = yield* this.retried(name, "deletes", () => deleteStream(process, name));
+    if (!isRetry) this.expect(name, "the result of its deletion", result, undefined);
+    const isLeft = cluster.ensemble.view(`${namespace}/${name}/<default>`) !== undefined;
+    this.expect(name, "the existence of its metadata after its deletion", isLeft, false);
+    const ledgers = (model?.segments ?? [])
+      .map(({ node }) => node.ledgerId)
+      .filter((id) => models.ledgers.has(id));
+    this.expect(name, "the list of its ledgers after its deletion", ledgers.map(String), []);
+  }
+
+  private *list(): Task<void> {
+    const [names] = yield* this.retried("*", "lists", () => this.process.store.listNested());
+    const expected = plans.map(({ name }) => name).filter((name) => this.exists(name));
+    this.expect("*", "the list of streams", names, expected.sort());
+  }
+
+  private *checkRefusals(): Task<void> {
+    const { process } = this;
+    const { store, metadata } = process;
+    const taken = process.pick(["orders", "audit/2026/q1", tenant]);
+    const [again] = yield* this.retried(taken, "creates the existing", () => store.create(taken));
+    this.expect(taken, "the result of creating it again", again, false);
+    const invalid = process.pick(["", ".hidden", "<a", "a b", "a/<default>", "a/../b", "x".repeat(513)]);
+    try {
+      this.expect(invalid, "the result of its creation", yield* store.create(invalid), "bad-configuration");
+    } catch (error) {
+      this.expect(invalid, "its creation's error", (error as LogError).code, "bad-configuration");
+      if (!(error instanceof LogError)) throw error;
+    }
+    const [missing] = yield* this.retried("missing", "deletes", () => deleteStream(process, "missing"));
+    this.expect("missing", "the result of its deletion", missing, "no-such-stream");
+    const [none] = yield* this.retried("*", "lists", () => new StreamStore(metadata, "/nowhere").list());
+    this.expect("*", "the list of a missing namespace", none, "no-such-stream");
+    const [bound] = yield* this.retried("*", "finds the binding of", () =>
+      findBinding(metadata, `${namespace}/audit/x`),
+    );
+    this.expect("*", "the inherited binding", bound, { binding, path: namespace });
+  }
+
+  /**
+   * An accident: a stream is restored from a backup, and its segment is corrupt, or names a ledger whose id now
+   * belongs to another stream. It cannot be written, and its deletion leaves that ledger alone.
+   */
+  private *restoreStaleStream(): Task<void> {
+    const { process } = this;
+    const { store, metadata, run } = process;
+    const ledgerId = run.models.streams.get("orders")?.segments.at(-1)?.node.ledgerId;
+    if (ledgerId === undefined) return;
+    yield* this.retried(scratch, "creates", () => store.create(scratch));
+    const path = `${store.pathOf(scratch)}/ledgers/inprogress_${"1".padStart(18, "0")}`;
+    const stale = `5;${ledgerId};0;1;0;0;-1`;
+    yield* this.retried(scratch, "restores", () =>
+      wait((done) => metadata.create(path, bytesOf(""), "persistent", done)),
+    );
+    for (const text of [process.pick(["5;x", "9;1;0;1", "5;1;0"]), stale]) {
+      yield* this.retried(scratch, "restores", () =>
+        wait((done) => metadata.set(path, bytesOf(text), -1, done)),
+      );
+      const open = (): Task<unknown> =>
+        wait((done) => StreamWriter.open(process, scratch, run.settings.config, done));
+      const [result] = yield* this.retried(scratch, "opens", open);
+      const found = result instanceof StreamFault ? result : "a writer";
+      if (run.models.ledgers.has(ledgerId))
+        this.expect(scratch, "the result of opening it", found, "damaged");
+    }
+    yield* this.delete(scratch);
+  }
+}

@@ -1,0 +1,238 @@
+import type { Task } from "../../core/base/task.ts";
+import { runTask, wait } from "../../core/base/task.ts";
+import type { Micros } from "../../core/base/units.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Clock } from "../../core/io/clock.ts";
+import type { Events } from "../../core/io/events.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
+import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
+import type { Ledgers } from "../../core/ledger/client/ledgers.ts";
+import type { Dlsn } from "../../core/stream/dlsn.ts";
+import { StreamFault, streamFaultOf } from "../../core/stream/fault.ts";
+import type { StreamPorts } from "../../core/stream/stream-ports.ts";
+import { StreamStore } from "../../core/stream/stream-store.ts";
+import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
+import type { ClientHost, MachinePorts } from "../scenario.ts";
+import type { ServiceWorld } from "../service.ts";
+import type { NamespaceModel } from "./namespace-model.ts";
+import type { Slot } from "./stream-formats.ts";
+import { envelopeBytes, parseEntry } from "./stream-formats.ts";
+import type { StreamModel } from "./stream-model.ts";
+import { startOf } from "./stream-model.ts";
+import type { StreamPlan, StreamSettings } from "./stream-settings.ts";
+import { namespace, plans } from "./stream-settings.ts";
+
+/** What the processes of a run share. */
+export interface StreamRun {
+  readonly world: ServiceWorld;
+  readonly cluster: LedgerCluster;
+  readonly models: NamespaceModel;
+  readonly settings: StreamSettings;
+  /** When the creation of each stream was acknowledged. */
+  readonly created: Map<StreamModel, Micros>;
+  isFinished: boolean;
+  acked: number;
+}
+
+export interface Target {
+  readonly plan: StreamPlan;
+  readonly model: StreamModel;
+}
+
+/** A simulated process that uses streams. It reports the entries that it sends to the model. */
+export class StreamProcess implements StreamPorts {
+  readonly run: StreamRun;
+  readonly host: MachinePorts | ClientHost;
+  /** Unique within the run. */
+  readonly name: string;
+  readonly clock: Clock;
+  readonly events: Events;
+  readonly metadata: Metadata;
+  readonly store: StreamStore;
+  readonly ledgers: Ledgers;
+  /** The content of entries that this process has encoded in formats that `parseEntry` does not read. */
+  readonly foreignEntries: WeakMap<Uint8Array, readonly Slot[]> = new WeakMap();
+  /** The ledgers that it writes, and has neither failed to write nor started to close. */
+  readonly openLedgers: Set<bigint> = new Set();
+  onTakeover: (model: StreamModel) => void = () => undefined;
+  private draws = 0;
+
+  constructor(run: StreamRun, host: MachinePorts | ClientHost) {
+    const { clock, process } = host;
+    this.run = run;
+    this.host = host;
+    this.name = `${process.id}.${process.life}`;
+    this.clock = {
+      monotonic: () => clock.monotonic(),
+      at: (deadline, fire) => clock.at(deadline, fire),
+      soon: (fire) => clock.soon(fire),
+      wall: () => {
+        run.models.noteWallTime(Math.floor(clock.wall() / millisecond));
+        return clock.wall();
+      },
+    };
+    this.events = {
+      emit: (event) => {
+        host.events.emit(event);
+        if (event.action !== "starts to take over" && event.action !== "recovers the abandoned") return;
+        const model = run.models.streams.get(event.about.at(-1)?.slice("stream ".length) ?? "");
+        if (model === undefined) return;
+        model.lastWriter = this.name;
+        this.onTakeover(model);
+      },
+    };
+    const metadata = run.cluster.metadata(host);
+    this.metadata = metadata;
+    this.store = new StreamStore(metadata, namespace);
+    this.ledgers = this.observed(run.cluster.ledgers(host, metadata));
+  }
+
+  /** A new ledger client for this process, which can be closed by itself. */
+  newLedgers(): Ledgers {
+    return this.observed(this.run.cluster.ledgers(this.host, this.metadata));
+  }
+
+  private observed(ledgers: Ledgers): Ledgers {
+    const [create, metadataOf] = [ledgers.create.bind(ledgers), ledgers.metadataOf.bind(ledgers)];
+    const { models } = this.run;
+    ledgers.create = (options, done) =>
+      create(options, (error, writer) => {
+        if (error === undefined) this.observeWriter(writer);
+        done(error, writer);
+      });
+    ledgers.metadataOf = function* (ledgerId) {
+      const found = yield* metadataOf(ledgerId);
+      if (found === undefined && models.ownerOf(ledgerId) === undefined) models.overlooked.add(ledgerId);
+      return found;
+    };
+    return ledgers;
+  }
+
+  private observeWriter(writer: LedgerWriter): void {
+    const [append, close] = [writer.append.bind(writer), writer.close.bind(writer)];
+    const { models, settings } = this.run;
+    const { segmentBytesMax, segmentSpan, entryBytesTarget } = settings.config;
+    const { ledgerId } = writer;
+    let [bytes, storedHere] = [0, 0];
+    let startedAt: Micros | undefined;
+    writer.close = (done) => {
+      this.openLedgers.delete(ledgerId);
+      close(done);
+    };
+    writer.append = (entry, done) => {
+      const owner = models.ownerOf(ledgerId);
+      if (owner === undefined) return append(entry, done);
+      const { model, segment } = owner;
+      const foreign = this.foreignEntries.get(entry);
+      const slots = foreign ?? parseEntry(entry);
+      if (startedAt === undefined) this.openLedgers.add(ledgerId);
+      startedAt ??= this.clock.monotonic();
+      const age = this.clock.monotonic() - startedAt;
+      const isTooLarge = slots.length > 1 && entry.length - envelopeBytes > entryBytesTarget;
+      if (foreign === undefined && (bytes >= segmentBytesMax || age >= segmentSpan || isTooLarge)) {
+        const what = `it gets an entry of ${entry.length} bytes after ${bytes} bytes and ${age} microseconds`;
+        model.fail("stream-limits", what, segment.node.sequence);
+      }
+      bytes += entry.length;
+      // The entry carries the last add confirmed to the bookies.
+      const confirms = storedHere;
+      try {
+        append(entry, (error, entryId) => {
+          if (error !== undefined) this.openLedgers.delete(ledgerId);
+          else {
+            storedHere = model.indexOf({ segment: segment.node.sequence, entryId: entryId + 1, slot: 0 });
+            model.stored = Math.max(model.stored, storedHere);
+            model.confirmed = Math.max(model.confirmed, confirms);
+          }
+          done(error, entryId);
+        });
+      } catch (error) {
+        this.openLedgers.delete(ledgerId);
+        throw error;
+      }
+      model.send(segment, slots, models.isWallTime);
+    };
+  }
+
+  /** A seeded integer from 0 to `below` - 1. */
+  draw(below: number): number {
+    return this.host.random.draw("stream", this.draws++) % below;
+  }
+
+  pick<T>(values: readonly T[]): T {
+    return values[this.draw(values.length)] as T;
+  }
+
+  /** One of the streams that exist. @param weightOf how likely each is. */
+  pickStream(weightOf: (plan: StreamPlan) => number = () => 1): Target | undefined {
+    const targets = plans.flatMap((plan) => {
+      const model = this.run.models.streams.get(plan.name);
+      if (model === undefined || model.isDeleted || !this.run.created.has(model)) return [];
+      return Array.from({ length: weightOf(plan) }, () => ({ plan, model }));
+    });
+    return targets.length === 0 ? undefined : this.pick(targets);
+  }
+
+  /** A position at or near one of the latest records, or a boundary of a segment. It may not exist. */
+  pickPosition(model: StreamModel, latest = 60): Dlsn {
+    const dlsn = model.records[model.stored - 1 - this.draw(latest)]?.dlsn ?? startOf(1);
+    const { segment, entryId, slot } = dlsn;
+    const others = [
+      { ...dlsn, slot: slot + 1 },
+      { segment, entryId: entryId + 1, slot: 0 },
+      startOf(segment),
+    ];
+    return this.pick([dlsn, dlsn, dlsn, ...others, startOf(segment + 1), { segment, entryId: 900, slot: 0 }]);
+  }
+
+  /** A transaction id for the next record: often the same as the last, and sometimes too low. */
+  pickTxid({ plan, model }: Target): bigint | undefined {
+    if (plan.hasOwnTxids !== true) return undefined;
+    const { firstTxid } = this.run.settings;
+    const latest = model.txidMax > firstTxid ? model.txidMax : firstTxid;
+    return latest + this.pick([0n, 0n, 0n, 1n, 1n, 1n, 1n, 1n, 2n, 3n, 3n, -1n]);
+  }
+
+  *sleep(span: Micros): Task<void> {
+    const { clock } = this;
+    yield* wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
+  }
+
+  /** Runs a task in the background. An exception fails the run. */
+  spawn(task: Task<unknown>): void {
+    runTask(task, (error) => {
+      if (error !== undefined) throw error;
+    });
+  }
+
+  /** Runs a task again and again until the faults end, after random pauses. */
+  repeat(pauseMax: Micros, task: () => Task<unknown>): void {
+    this.spawn(this.loop(pauseMax, task));
+  }
+
+  private *loop(pauseMax: Micros, task: () => Task<unknown>): Task<void> {
+    for (yield* this.sleep(this.draw(pauseMax)); !this.run.isFinished; yield* this.sleep(this.draw(pauseMax)))
+      yield* task();
+  }
+}
+
+/** Runs a task, and returns its fault instead of throwing it. */
+export function* attempt<T>(stream: string, task: Task<T>): Task<T | StreamFault> {
+  try {
+    return yield* task;
+  } catch (error) {
+    return streamFaultOf(stream, error);
+  }
+}
+
+/** @returns whether the result is a fault. One that failed servers and links do not explain is a violation. */
+export function isFault(
+  model: StreamModel,
+  result: unknown,
+  alsoAllowed: readonly string[] = [],
+): result is StreamFault {
+  if (!(result instanceof StreamFault)) return false;
+  if (result.code !== "unavailable" && !alsoAllowed.includes(result.code))
+    model.fail("stream-refusals", `a call failed with ${result.code}: ${result.message}`);
+  return true;
+}

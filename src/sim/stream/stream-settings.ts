@@ -1,0 +1,64 @@
+import { kibibyte, second } from "../../core/base/units.ts";
+import type { ProxyClientLimits } from "../../core/stream/proxy-client.ts";
+import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
+import type { StreamConfig } from "../../core/stream/stream-ports.ts";
+import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
+import type { ServiceWorld } from "../service.ts";
+
+export const namespace = "/messaging/streams";
+
+/** How the workload uses a stream. */
+export interface StreamPlan {
+  readonly name: string;
+  /** How often clients write to it through proxies, relative to the other streams. */
+  readonly weight: number;
+  /** Clients choose its transaction ids. */
+  readonly hasOwnTxids?: boolean;
+  /** Writers without a lock take it over. */
+  readonly hasDirectWriters?: boolean;
+  /** It is ended, deleted and created again. */
+  readonly isTransient?: boolean;
+}
+
+export const plans: readonly StreamPlan[] = [
+  { name: "orders", weight: 4, hasOwnTxids: true },
+  { name: "clicks", weight: 3, hasDirectWriters: true },
+  { name: "audit/2026/q1", weight: 0, hasOwnTxids: true, hasDirectWriters: true },
+  { name: "jobs", weight: 1, hasDirectWriters: true, isTransient: true },
+  { name: "jobs/eu", weight: 1, hasOwnTxids: true, hasDirectWriters: true, isTransient: true },
+];
+
+export interface StreamSettings {
+  readonly config: StreamConfig & { readonly entryBytesTarget: number };
+  readonly client: ProxyClientLimits;
+  /** The lowest transaction id that clients choose. */
+  readonly firstTxid: bigint;
+}
+
+/** The production limits, scaled down by the seed so that a run reaches them. */
+export function drawSettings({ draw }: ServiceWorld): StreamSettings {
+  const pick = <T>(name: string, values: readonly T[]): T =>
+    values[draw(`stream.${name}`, 0) % values.length] as T;
+  return {
+    config: {
+      ...defaultStreamConfig,
+      writeQuorumSize: pick("writeQuorum", [3, 3, 3, 2]),
+      segmentBytesMax: pick("segmentBytes", [700, 1_500, 4_000]),
+      segmentSpan: pick("segmentSpan", [2, 10]) * second,
+      entryBytesTarget: pick("entryBytes", [80, 200, 64 * kibibyte]),
+      pendingBytesMax: pick("pendingBytes", [600, 4 * kibibyte, 4 * kibibyte]),
+      retention: {
+        span: pick("retention", [undefined, 2 * second, 6 * second]),
+        truncatedOnly: pick("truncatedOnly", [false, false, true]),
+      },
+    },
+    client: {
+      ...defaultProxyClientLimits,
+      pendingBytesMax: pick("clientBytes", [2_000, 16 * kibibyte]),
+      acceptTimeout: pick("acceptTimeout", [3, 8]) * second,
+      responseTimeout: pick("responseTimeout", [2, 5]) * second,
+      connectTimeout: second,
+    },
+    firstTxid: pick("firstTxid", [0n, 2n ** 31n - 50n, 2n ** 32n - 50n, 2n ** 62n]),
+  };
+}
