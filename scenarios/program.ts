@@ -1,53 +1,36 @@
-import { crc32c } from "#core/base/crc32c";
-import { second } from "#core/base/units";
-import type { Application, Command } from "#core/commitlog/application";
+import { kibibyte, millisecond, second } from "#core/base/units";
+import { Documents, drawCommand } from "#sim/program/documents";
+import { DocumentsModel } from "#sim/program/documents-model";
 import { simulateProgram } from "#sim/program/simulate-program";
 import type { Scenario } from "#sim/scenario";
 
-/**
- * Responds to each command with its position and a checksum of all commands so far, so any divergence stays
- * visible.
- */
-class Chain implements Application {
-  private count = 0;
-  private checksum = 0;
-
-  apply({ body }: Command): Uint8Array {
-    this.count += 1;
-    this.checksum = crc32c(body, 0, body.length, this.checksum);
-    return this.encodeState();
-  }
-
-  private encodeState(): Uint8Array {
-    return new TextEncoder().encode(`${this.count} ${this.checksum}`);
-  }
-
-  *snapshot(): Iterator<Uint8Array> {
-    yield this.encodeState();
-  }
-
-  restore(chunks: Iterable<Uint8Array>): void {
-    for (const chunk of chunks) {
-      const [count, checksum] = new TextDecoder().decode(chunk).split(" ");
-      this.count = Number(count);
-      this.checksum = Number(checksum);
-    }
-  }
-}
-
-/**
- * Nodes that run a program crash and are partitioned, and some restart from a snapshot. Every command must
- * always have the same outcome.
- */
-export const program: Scenario = simulateProgram(
+const base = simulateProgram(
   {
-    application: () => new Chain(),
-    command: (draw) => new Uint8Array(20 + draw(80)).fill(draw(256)),
+    application: () => new Documents(),
+    reference: () => new DocumentsModel(),
+    command: drawCommand,
+    wrong: (documents) => documents.query(),
   },
   {
     name: "program",
     summary: "programs apply each command once, with one outcome",
-    duration: 60 * second,
+    duration: 30 * second,
     reaches: ["retry-deduplicated"],
   },
 );
+
+/**
+ * Nodes that run a program crash and are partitioned, and some restart from a snapshot of many chunks. Every
+ * command must always have the outcome that the reference model gives it.
+ */
+export const program: Scenario = {
+  ...base,
+  faults: {
+    ...base.faults,
+    // Frequent and slow enough for commands, checkpoints and snapshots to overlap.
+    "log.keepBytes": { oneIn: 1, low: 24 * kibibyte, high: 256 * kibibyte },
+    "log.checkpointBytes": { oneIn: 2, low: 4 * kibibyte, high: 64 * kibibyte },
+    "disk.slow": [0, 0.1],
+    "disk.syncMax": [1 * millisecond, 10 * millisecond],
+  },
+};

@@ -52,6 +52,7 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
       if (before === undefined) this.map.delete(key);
       else this.replace(key, before.value);
     });
+    this.preserveForRollback(key);
     this.put(key, { order: before?.order ?? this.added, value });
     return this;
   }
@@ -61,7 +62,13 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
     const before = this.map.get(key);
     if (before === undefined) return false;
     this.recordUndo(() => this.put(key, { order: this.added, value: before.value }));
+    this.preserveForRollback(key);
     return this.map.delete(key);
+  }
+
+  /** A rollback stores the old object again, and a later command may edit it, so a snapshot needs a copy. */
+  private preserveForRollback(key: string): void {
+    this.map.beforeEdit(key, deepCopy);
   }
 
   private recordUndo(undo: () => void): void {

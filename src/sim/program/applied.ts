@@ -2,6 +2,7 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { sameBytes } from "../../core/base/bytes.ts";
 import type { Application, Command } from "../../core/commitlog/application.ts";
 import type { Report } from "../checker/checker.ts";
+import type { ReferenceCheck } from "./reference-check.ts";
 
 /** A command that some node has applied, and its first outcome. */
 export interface AppliedCommand {
@@ -24,8 +25,10 @@ export class AppliedCommands<P extends Application> {
   readonly byIndex: Map<number, AppliedCommand> = new Map();
   readonly running: Map<NodeId, Running<P>> = new Map();
   private readonly report: Report;
+  private readonly reference: ReferenceCheck | undefined;
 
-  constructor(report: Report) {
+  constructor(report: Report, reference?: ReferenceCheck) {
+    this.reference = reference;
     this.report = report;
   }
 
@@ -33,13 +36,30 @@ export class AppliedCommands<P extends Application> {
   watch(node: NodeId, program: P): Application {
     const running: Running<P> = { program, lastIndex: -1 };
     this.running.set(node, running);
+    let isWriting = false;
+    const overlap = (): void =>
+      this.fail("one-snapshot-at-a-time", `${node} starts a second snapshot during the first`, "");
+    function* exclusive(chunks: Generator<Uint8Array, void>): Generator<Uint8Array, void> {
+      if (isWriting) overlap();
+      isWriting = true;
+      try {
+        yield* chunks;
+      } finally {
+        isWriting = false;
+      }
+    }
     return {
       apply: (command) => {
         const outcome = this.applyAndCheck(node, program, command);
         running.lastIndex = command.index;
         return outcome;
       },
-      snapshot: () => withIndex(running),
+      whyNotAppendable: (body) => {
+        const why = program.whyNotAppendable?.(body);
+        this.reference?.checkAppendable(body, why);
+        return why;
+      },
+      snapshot: () => exclusive(withIndex(running)),
       restore: (chunks) => {
         const [head = new Uint8Array(0), ...own] = chunks;
         running.lastIndex = Number(new TextDecoder().decode(head));
@@ -59,8 +79,10 @@ export class AppliedCommands<P extends Application> {
       throw error;
     }
     const first = this.byIndex.get(command.index);
-    if (first === undefined) this.byIndex.set(command.index, { body, outcome, by });
-    else if (!sameBytes(first.outcome, outcome)) {
+    if (first === undefined) {
+      this.byIndex.set(command.index, { body, outcome, by });
+      this.reference?.apply({ ...command, body }, outcome);
+    } else if (!sameBytes(first.outcome, outcome)) {
       const earlier = first.by === by ? " before its restart" : "";
       const details = `${first.by} returned ${textOf(first.outcome)}${earlier}, and ${by} returned ${textOf(outcome)}`;
       this.fail(

@@ -8,13 +8,17 @@ import { clientConfig } from "../../core/client/client-config.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { noOutcome } from "../../core/commitlog/application.ts";
 import type { CommandOf } from "../../core/program/codec.ts";
-import { encodeCommand } from "../../core/program/codec.ts";
+import { decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
+import { Refusal } from "../../core/program/json-outcome.ts";
+import { Program } from "../../core/program/program.ts";
 import { coreNode } from "../log/core-node.ts";
 import type { ClientHost, Scenario } from "../scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../service.ts";
 import { noWorkload } from "../workload/loads.ts";
 import { AppliedCommands, textOf } from "./applied.ts";
 import { droppingResponses } from "./dropped-responses.ts";
+import type { ProgramReference } from "./reference-check.ts";
+import { ReferenceCheck } from "./reference-check.ts";
 
 const group: GroupId = groupId("program");
 const clients = 4;
@@ -32,6 +36,8 @@ export interface ProgramPlan<P extends Application> {
   readonly command: (draw: (below: number) => number) => CommandOf<P>;
   /** Returns what is wrong with the state, or undefined. Called repeatedly on every node. */
   readonly wrong?: (program: P) => string | undefined;
+  /** Creates a model whose outcomes the program must match. Its snapshots are then tested continuously, too. */
+  readonly reference?: () => ProgramReference;
 }
 
 /**
@@ -95,7 +101,10 @@ class ProgramService<P extends Application> implements SimService {
   constructor(world: ServiceWorld, plan: ProgramPlan<P>) {
     this.world = world;
     this.plan = plan;
-    this.applied = new AppliedCommands<P>(world);
+    this.applied = new AppliedCommands<P>(
+      world,
+      plan.reference && new ReferenceCheck(plan.reference(), plan.application, world),
+    );
     this.roles = {
       node: {
         groups: [group],
@@ -130,12 +139,12 @@ class ProgramService<P extends Application> implements SimService {
       };
       if (reads) return this.read(client, node, onDone);
       for (let left = open; left > 0; left--)
-        this.propose(client, encodeCommand(example, this.plan.command(draw)), onDone);
+        this.propose(client, example, encodeCommand(example, this.plan.command(draw)), onDone);
     };
     next();
   }
 
-  private propose(client: Client, body: Uint8Array, onDone: () => void): void {
+  private propose(client: Client, example: P, body: Uint8Array, onDone: () => void): void {
     const key = body.join();
     const proposals = this.proposals.get(key) ?? { acked: 0, uncertain: 0 };
     this.proposals.set(key, proposals);
@@ -143,6 +152,7 @@ class ProgramService<P extends Application> implements SimService {
       if (error === undefined) {
         proposals.acked += 1;
         this.details(indexes[0] as number, body, outcomes?.[0] ?? noOutcome);
+        if (example instanceof Program) this.checkDecoded(example, outcomes?.[0] ?? noOutcome);
       } else if ((error as LogError).code === "outcome-unknown") proposals.uncertain += 1;
       onDone();
     });
@@ -165,6 +175,19 @@ class ProgramService<P extends Application> implements SimService {
       `a client received the wrong outcome for command ${index}`,
       `${textOf(body)}: ${details}`,
     );
+  }
+
+  /** A client of a `Program` receives the command's result, or its refusal as an exception. */
+  private checkDecoded(example: Program<unknown, unknown>, outcome: Uint8Array): void {
+    if (example.decode !== Program.prototype.decode) return;
+    let decoded: unknown;
+    try {
+      decoded = { ok: decodeOutcome(example, outcome) };
+    } catch (error) {
+      decoded = { refused: error instanceof Refusal ? error.message : undefined };
+    }
+    if (JSON.stringify(decoded) !== new TextDecoder().decode(outcome))
+      this.fail("first-outcome", `a client decodes ${textOf(outcome)} as ${JSON.stringify(decoded)}`, "");
   }
 
   /** A read on any node reflects every command that was acknowledged before it. */
