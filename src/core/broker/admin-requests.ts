@@ -4,7 +4,6 @@ import type { ConsumeQueue } from "./consume-queue.ts";
 import type { BrokerContext } from "./context.ts";
 import type { Topic } from "./entries.ts";
 import { toJson } from "./entries.ts";
-import { responseBytesMax } from "./limits.ts";
 import { readable } from "./long-properties.ts";
 import { decodeMessage, propertiesOf } from "./message.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
@@ -144,6 +143,7 @@ export class AdminRequests {
       from: Number(beginTimestamp) || 0,
       to: Number(endTimestamp) || Number.MAX_SAFE_INTEGER,
     });
+    const { responseBytesMax } = state.capacity;
     const found: Uint8Array[] = [];
     let bytes = 0;
     const finish = (): void =>

@@ -1,6 +1,8 @@
 import { concatBytes, putU64 } from "../base/bytes.ts";
 import type { Application, Command } from "../commitlog/application.ts";
 import { noOutcome, snapshotChunkBytesMax } from "../commitlog/application.ts";
+import type { Capacity } from "./capacity.ts";
+import { defaultCapacity } from "./capacity.ts";
 import { defaultTopic, permissions, retryTopicOf } from "./codes.ts";
 import { ConsumeQueue, queueKey, queueOfKey } from "./consume-queue.ts";
 import type { Receipt, Take } from "./deliveries.ts";
@@ -16,14 +18,11 @@ import {
   toJson,
   topicWithDefaults,
 } from "./entries.ts";
-import { checkEnqueued } from "./invariants.ts";
+import { checkEnqueued, checkRestored } from "./invariants.ts";
 import type { ImportedState } from "./legacy-import.ts";
-import { positionsMax, topicsMax, topicTableBytesMax } from "./limits.ts";
 import { decodeMessage } from "./message.ts";
 import { Schedule } from "./schedule.ts";
 
-/** Messages per snapshot chunk. */
-const chunkMessages = 10_000;
 /** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
 const emptyQueue = new ConsumeQueue();
@@ -59,7 +58,8 @@ export class BrokerState implements Application {
   private topicNameBytes = defaultTopic.length;
   private readonly queues = new Map<string, ConsumeQueue>();
   private readonly offsets = new Map<string, number>();
-  readonly deliveries: Deliveries = new Deliveries();
+  readonly capacity: Capacity;
+  readonly deliveries: Deliveries;
   readonly delayed: Schedule = new Schedule();
   /** Messages before this commit log offset have expired from the queues. */
   expired = 0;
@@ -75,7 +75,9 @@ export class BrokerState implements Application {
   /** Called with the commit log offset before which nothing will be read again. */
   forgotten: (commitLogOffset: number) => void = () => undefined;
 
-  constructor(firstCommitLogOffset = 0) {
+  constructor(firstCommitLogOffset = 0, capacity: Capacity = defaultCapacity) {
+    this.capacity = capacity;
+    this.deliveries = new Deliveries(capacity);
     this.firstCommitLogOffset = firstCommitLogOffset;
   }
 
@@ -152,6 +154,7 @@ export class BrokerState implements Application {
    * never does.
    */
   admitsTopic(name: string): boolean {
+    const { topicsMax, topicTableBytesMax } = this.capacity;
     const { size } = this.topics;
     const tableBytes = size * registeredTopicBytes + 2 * this.topicNameBytes;
     return this.topics.has(name) || (size < topicsMax && tableBytes < topicTableBytesMax);
@@ -159,6 +162,7 @@ export class BrokerState implements Application {
 
   /** As `admitsTopic`, for a consumer offset. */
   admitsPosition({ group, topic, queue }: ConsumerOffset): boolean {
+    const { positionsMax } = this.capacity;
     return this.offsets.size < positionsMax || this.consumed(group, topic, queue) !== undefined;
   }
 
@@ -233,6 +237,7 @@ export class BrokerState implements Application {
   }
 
   snapshot(): Iterator<Uint8Array> {
+    const { chunkMessages } = this.capacity;
     const queues = [...this.queues];
     const head: SnapshotHead = {
       version: 1,
@@ -268,6 +273,7 @@ export class BrokerState implements Application {
       at += queue.load(first, endOffset - first, bytes.subarray(at));
       this.queues.set(key, queue);
     }
+    checkRestored({ read: at, total: bytes.length });
     this.topicsChanged();
   }
 }

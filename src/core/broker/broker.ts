@@ -2,6 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { AdminRequests } from "./admin-requests.ts";
 import type { BrokerState } from "./broker-state.ts";
@@ -17,6 +18,7 @@ import { GroupLog } from "./group-log.ts";
 import { releaseBytesMax } from "./limits.ts";
 import type { Host } from "./message.ts";
 import { decodeMessage } from "./message.ts";
+import { aboutBrokerGroup } from "./objects.ts";
 import { Pops, receiptOf } from "./pops.ts";
 import { Pulls } from "./pulls.ts";
 import { QueueLocks } from "./queue-locks.ts";
@@ -37,6 +39,7 @@ export interface BrokerOptions {
   /** The commit log that the group imported from a legacy master. */
   readonly old?: LegacyLog | undefined;
   readonly clock: Clock;
+  readonly events?: Events | undefined;
   readonly state: BrokerState;
   /** The longest delay of a message. The log must retain the message for that long. */
   readonly delayMsMax: number;
@@ -92,7 +95,7 @@ export class Broker {
     this.pulls = new Pulls(this.context);
     this.pops = new Pops(this.context, this.sends);
     this.consumers = new ConsumerGroups(this.context);
-    this.locks = new QueueLocks(clock);
+    this.locks = new QueueLocks(clock, options.events);
     this.delayedDelivery = new DelayedDelivery(this.context);
     this.adminRequests = new AdminRequests(this.context);
     state.arrived = (topic, queue) => {
@@ -142,7 +145,13 @@ export class Broker {
     return { taken: this.sends.rate.text, deliveryRate: this.deliveryRate.text };
   }
 
+  private emitHandOver(action: string): void {
+    const { events, name } = this.options;
+    events?.emit({ action, about: [aboutBrokerGroup(name)], values: { term: this.term }, isHandOver: true });
+  }
+
   private stepDown(): void {
+    if (this.isServing) this.emitHandOver("stops serving");
     this.isServing = false;
     this.delayedDelivery.stop();
     this.pulls.close();
@@ -168,6 +177,7 @@ export class Broker {
       this.pops.open();
       this.delayedDelivery.start();
       changed();
+      this.emitHandOver("starts serving");
     });
   }
 

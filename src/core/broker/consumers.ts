@@ -6,7 +6,8 @@ import { isGroupName, requests, responseCodes, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import type { ConsumerOffset } from "./entries.ts";
 import { offsetsEntry, toJson } from "./entries.ts";
-import { expressionBytesMax, positionsMax } from "./limits.ts";
+import { expressionBytesMax } from "./limits.ts";
+import { aboutConsumerGroup } from "./objects.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import { encodeCommand, noBody } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
@@ -88,6 +89,7 @@ export class ConsumerGroups {
     const groups = new Map(consumerDataSet.map((one) => [one.groupName, one]));
     this.clients.set(connection, { id: clientID, groups });
     for (const group of groups.keys()) if (!before.has(group)) this.notifyRebalance(group);
+    for (const group of before.keys()) if (!groups.has(group)) this.notifyRebalance(group);
     return { fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
   }
 
@@ -135,6 +137,7 @@ export class ConsumerGroups {
 
   /** Notifies the group's consumers to rebalance the queues. */
   private notifyRebalance(consumerGroup: string): void {
+    this.context.events?.emit({ action: "rebalances", about: [aboutConsumerGroup(consumerGroup)] });
     const code = requests.notifyConsumerIdsChanged;
     const notice = {
       code,
@@ -174,7 +177,7 @@ export class ConsumerGroups {
     if (!state.admitsPosition(position))
       return reply({
         code: responseCodes.forbidden,
-        remark: `this broker group stores at most ${positionsMax} consumer offsets; delete unused topics`,
+        remark: `this broker group stores at most ${state.capacity.positionsMax} consumer offsets; delete unused topics`,
       });
     this.pendingCommits.push({ position, reply });
     if (this.pendingCommits.length === 1)

@@ -1,4 +1,5 @@
 import type { Clock } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { BrokerState } from "./broker-state.ts";
 import { responseCodes } from "./codes.ts";
 import type { GroupLog } from "./group-log.ts";
@@ -21,6 +22,7 @@ export const tooManyTopics: RemotingResponse = refuse(
 /** State shared by the parts of a broker. */
 export interface BrokerContext {
   readonly clock: Clock;
+  readonly events?: Events | undefined;
   /** The replicated state as of the last applied entry. It changes only through entries of `log`. */
   readonly state: BrokerState;
   readonly log: GroupLog;

@@ -6,6 +6,7 @@ import type { BrokerContext } from "./context.ts";
 import { expireEntry, messageEntry, noteFor } from "./entries.ts";
 import { asDelivered } from "./legacy-import.ts";
 import { decodeMessage, encodeMessage, messageId, propertiesOf } from "./message.ts";
+import { aboutMessage } from "./objects.ts";
 
 /** Bounds on the interval between checks for due messages. Within them, the earliest due time decides. */
 const pollIntervalMin: Micros = 50 * millisecond;
@@ -64,6 +65,7 @@ export class DelayedDelivery {
     const now = Math.floor(clock.wall() / millisecond);
     const commitLogOffsets = state.delayed.due(now, countMax);
     if (commitLogOffsets.length === 0) return;
+    this.context.events?.emit({ action: "releases", about: commitLogOffsets.map(aboutMessage) });
     this.isBusy = true;
     log.read(commitLogOffsets, releaseBytesMax, (messages) => {
       for (const commitLogOffset of commitLogOffsets.slice(messages.length))

@@ -1,4 +1,4 @@
-import { checkDeliveries } from "./invariants.ts";
+import { checkDeliveries, checkTaken } from "./invariants.ts";
 
 /** A message in flight to one consumer. It is invisible to other consumers until a deadline. */
 export interface Delivery {
@@ -51,7 +51,12 @@ type Saved = readonly (readonly [string, { readonly next: number[]; readonly ope
 /** A consumer group with this many unacknowledged messages gets no new ones. */
 export const inFlightMax = 10_000;
 /** The most messages that one take skips because their tags do not match. */
-const skippedMax = 100_000;
+export const skippedMax = 100_000;
+
+interface TakeLimits {
+  readonly inFlightMax: number;
+  readonly skippedMax: number;
+}
 
 const keyOf = ({ queue, offset }: { readonly queue: number; readonly offset: number }): string =>
   `${queue}:${offset}`;
@@ -64,6 +69,11 @@ const heldKey = ({ queue, order }: { readonly queue: number; readonly order?: nu
  */
 export class Deliveries {
   private readonly groups = new Map<string, Progress>();
+  private readonly limits: TakeLimits;
+
+  constructor(limits: TakeLimits = { inFlightMax, skippedMax }) {
+    this.limits = limits;
+  }
 
   private progress(group: string, topic: string): Progress {
     const key = `${group}@${topic}`;
@@ -120,6 +130,7 @@ export class Deliveries {
       progress.open.set(keyOf(one), redelivery);
       taken.push(redelivery);
     }
+    const { inFlightMax, skippedMax } = this.limits;
     let skipped = 0;
     const tags = take.tags && new Set(take.tags);
     for (const [queue, queued] of queues.entries()) {
@@ -140,6 +151,7 @@ export class Deliveries {
       }
       progress.next[queue] = offset;
     }
+    checkTaken(taken, countMax);
     checkDeliveries({ inFlight: progress.open.size, lockedGroups: progress.held.size });
     return taken;
   }
@@ -149,6 +161,7 @@ export class Deliveries {
     const known = this.groups.get(`${group}@${topic}`);
     if (known === undefined) return queues.some(({ first, end }) => end > first);
     for (const { until } of known.open.values()) if (until <= now) return true;
+    const { inFlightMax } = this.limits;
     if (known.open.size >= inFlightMax) return false;
     return queues.some((queued, queue) => {
       const next = Math.max(known.next[queue] ?? 0, queued.first);

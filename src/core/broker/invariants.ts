@@ -13,6 +13,10 @@ interface Queue extends Offsets {
 export function checkEnqueued(queue: Queue, offset: number, commitLogOffset: number): void {
   assert(queue.end === offset + 1, "queue offsets have no gaps");
   assert(queue.at(offset)?.commitLogOffset === commitLogOffset, "a message is found at its queue offset");
+  assert(
+    (queue.at(offset - 1)?.commitLogOffset ?? -1) < commitLogOffset,
+    "a queue holds its messages in log order",
+  );
 }
 
 /** Called after old messages are dropped. Consumers store offsets, so the remaining messages keep theirs. */
@@ -24,4 +28,39 @@ export function checkExpired(queue: Offsets, before: Offsets): void {
 /** Called after a take. A message group that stayed locked without a message in flight would never be delivered again. */
 export function checkDeliveries(counts: { readonly inFlight: number; readonly lockedGroups: number }): void {
   assert(counts.lockedGroups <= counts.inFlight, "a message group is locked only by a message in flight");
+}
+
+/** Called with the messages of one take. */
+export function checkTaken(
+  taken: readonly { readonly queue: number; readonly offset: number }[],
+  countMax: number,
+): void {
+  // Earlier versions logged fractional counts, for which a take returns every message that is due again.
+  assert(
+    taken.length <= countMax || !Number.isInteger(countMax),
+    "a take returns at most the requested count",
+  );
+  const distinct = new Set(taken.map(({ queue, offset }) => `${queue}:${offset}`));
+  assert(distinct.size === taken.length, "a take returns a message at most once");
+}
+
+/** Called after a snapshot is restored, with its sizes in bytes. */
+export function checkRestored(bytes: { readonly read: number; readonly total: number }): void {
+  assert(bytes.read === bytes.total, "a snapshot holds exactly the queues that its header lists");
+}
+
+/** Called before a pull is answered. @param next where the consumer continues. */
+export function checkPulled(pull: { readonly offset: number }, next: number, messages: number): void {
+  assert(
+    messages === 0 || next >= pull.offset + messages,
+    "a consumer continues after the messages it pulled",
+  );
+}
+
+/** Called after a registration, with the group's registered brokers. */
+export function checkRegistered(brokers: readonly { readonly id: number }[]): void {
+  assert(
+    brokers.filter(({ id }) => id === 0).length <= 1,
+    "a name server lists at most one leader of a group",
+  );
 }

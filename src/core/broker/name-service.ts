@@ -1,7 +1,10 @@
 import { mebibyte } from "../base/units.ts";
+import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { requests, responseCodes } from "./codes.ts";
+import { checkRegistered } from "./invariants.ts";
 import { queueIdMax } from "./limits.ts";
+import { aboutBrokerGroup } from "./objects.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse } from "./remoting-server.ts";
 import { RemotingConnection, refuse } from "./remoting-server.ts";
@@ -55,6 +58,11 @@ export class NameService {
   private readonly topics = new Map<string, ReadonlyMap<string, TopicConfig>>();
   /** The size of the registration that brought each group's topics. */
   private readonly tableBytes = new Map<string, number>();
+  private readonly events: Events | undefined;
+
+  constructor(events?: Events) {
+    this.events = events;
+  }
 
   /** How many brokers, groups and group leaders are registered. */
   get counts(): { readonly brokers: number; readonly groups: number; readonly leaders: number } {
@@ -75,6 +83,13 @@ export class NameService {
   }
 
   private forget(address: string): void {
+    const known = this.brokers.get(address);
+    if (known !== undefined)
+      this.events?.emit({
+        action: "drops a broker of",
+        about: [aboutBrokerGroup(known.name)],
+        values: { address },
+      });
     const name = this.brokers.get(address)?.name ?? "";
     this.brokers.delete(address);
     // A group that restarts with empty directories starts again at the first term.
@@ -122,6 +137,12 @@ export class NameService {
         responseCodes.systemError,
         `this name server is full: it holds ${brokersMax} brokers and ${tablesBytesMax} bytes of topics`,
       );
+    if (this.brokers.get(address)?.id !== id)
+      this.events?.emit({
+        action: "receives a new registration for",
+        about: [aboutBrokerGroup(name)],
+        values: { address, id, term },
+      });
     if (id === 0) {
       if (term < (this.terms.get(name) ?? 0))
         return { code: responseCodes.systemError, remark: "another broker has been elected since" };
@@ -133,6 +154,7 @@ export class NameService {
       this.tableBytes.set(name, body.length);
     }
     this.brokers.set(address, { cluster, name, id, address, connection });
+    if (id === 0) checkRegistered([...this.brokers.values()].filter((broker) => broker.name === name));
     return {};
   }
 

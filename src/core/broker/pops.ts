@@ -11,8 +11,8 @@ import type { Delivery, Receipt } from "./deliveries.ts";
 import { receiptEntry, takeEntry, takenOf } from "./entries.ts";
 import type { Filter } from "./filter.ts";
 import { filterOf, matches } from "./filter.ts";
-import { responseBytesMax } from "./limits.ts";
 import { decodeMessage, withOffsets } from "./message.ts";
+import { aboutSubscription } from "./objects.ts";
 import { PopSizes } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
@@ -170,6 +170,13 @@ export class Pops {
   private read(one: PendingPop, taken: readonly Delivery[]): void {
     const { state, log } = this.context;
     const { group, topic } = one;
+    const { responseBytesMax } = state.capacity;
+    if (taken.length > 0)
+      this.context.events?.emit({
+        action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
+        about: [aboutSubscription(group, topic)],
+        values: { receipts: taken.map(receiptText).join(" "), invisibleMs: one.invisibleMs },
+      });
     const commitLogOffsets = taken.map(
       ({ queue, offset }) => state.queue(topic, queue).at(offset)?.commitLogOffset ?? -1,
     );

@@ -9,6 +9,7 @@ import type { BrokerContext } from "./context.ts";
 import { notLeader } from "./context.ts";
 import type { Filter } from "./filter.ts";
 import { filterOf, matches } from "./filter.ts";
+import { checkPulled } from "./invariants.ts";
 import { readable } from "./long-properties.ts";
 import type { Fields } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
@@ -163,6 +164,7 @@ export class Pulls {
   }
 
   private found(pull: Pull, next: number, messages: readonly Uint8Array[]): RemotingResponse {
+    checkPulled(pull, next, messages.length);
     const fields = this.offsetFields(pull, next);
     this.context.deliveryRate.add(messages.length);
     if (messages.length > 0) return { remark: "FOUND", fields, body: concatBytes(messages) };

@@ -1,9 +1,11 @@
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import { requests } from "./codes.ts";
 import { toJson } from "./entries.ts";
 import { queueIdMax } from "./limits.ts";
+import { aboutLock } from "./objects.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse } from "./remoting-server.ts";
 import { name } from "./request-rules.ts";
@@ -33,8 +35,10 @@ const lockTime: Micros = 60 * second;
 export class QueueLocks {
   private readonly clock: Clock;
   private readonly locks = new Map<string, Lock>();
+  private readonly events: Events | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, events?: Events) {
+    this.events = events;
     this.clock = clock;
   }
 
@@ -42,6 +46,7 @@ export class QueueLocks {
   handle({ code, body }: RemotingCommand): RemotingResponse {
     const { consumerGroup = "", clientId: client = "", mqSet = [] } = jsonBody(body, requestShape);
     const now = this.clock.monotonic();
+    if (this.events !== undefined) this.emitExpired(this.events, now);
     for (const [key, { until }] of this.locks) if (until <= now) this.locks.delete(key);
     const lockOKMQSet = mqSet.filter(({ topic, queueId }) => {
       const key = `${consumerGroup}@${topic}@${queueId}`;
@@ -53,6 +58,11 @@ export class QueueLocks {
       return isFree;
     });
     return code === requests.unlockQueues ? {} : { body: toJson({ lockOKMQSet }) };
+  }
+
+  private emitExpired(events: Events, now: Micros): void {
+    for (const [key, { client, until }] of this.locks)
+      if (now >= until) events.emit({ action: "expires", about: [aboutLock(key)], values: { client } });
   }
 
   clear(): void {

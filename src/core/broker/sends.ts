@@ -29,12 +29,12 @@ import {
 } from "./limits.ts";
 import type { Host, NewMessage, StoredMessage } from "./message.ts";
 import { decodeMessage, encodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
+import { aboutMessage, aboutTopic } from "./objects.ts";
 import { Rate } from "./rate.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { outcomeUnknown, refuse } from "./remoting-server.ts";
 import { groupName, shortSendNames } from "./request-rules.ts";
-import { delayedMax } from "./schedule.ts";
 import { InvalidRequest, text } from "./shapes.ts";
 
 type SendFields = { readonly [name in keyof typeof shortSendNames]: string };
@@ -49,7 +49,7 @@ function fieldsOf({ code, fields }: RemotingCommand): SendFields {
 }
 
 const propertiesShape = text(propertiesBytesMax);
-const tooManyDelayed = refuse(responseCodes.notServing, `${delayedMax} messages are already delayed`);
+const tooManyDelayed = refuse(responseCodes.notServing, "the limit of delayed messages has been reached");
 
 interface Part {
   readonly flag: number;
@@ -155,6 +155,7 @@ export class Sends {
 
   /** Refuses transactional messages, and delayed ones once their limit is reached. */
   private refusalOf(properties: ReadonlyMap<string, string>, sysFlag: number): RemotingResponse | undefined {
+    const { delayedMax } = this.context.state.capacity;
     if ((sysFlag & sysFlags.transaction) !== 0 || properties.get(propertyNames.transaction) === "true")
       return refuse(
         responseCodes.forbidden,
@@ -217,6 +218,7 @@ export class Sends {
 
   /** A consumer failed to process a message. */
   sendBack({ fields }: RemotingCommand, reply: Reply): void {
+    const { delayedMax } = this.context.state.capacity;
     const { offset = "-1", delayLevel = "0", maxReconsumeTimes } = fields;
     const group = groupName(fields["group"], "header.group");
     const max = maxReconsumeTimes === undefined ? retriesMax : Number(maxReconsumeTimes);
@@ -273,6 +275,11 @@ export class Sends {
     // Only a message from a legacy master or an earlier version can be this large.
     if (entry.length > entryBodyBytesMax)
       return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);
+    this.context.events?.emit({
+      action: note.due === undefined ? "creates a dead letter from" : "schedules a retry of",
+      about: [aboutMessage(message.commitLogOffset), aboutTopic(topic)],
+      values: { retries: next.reconsumed },
+    });
     this.context.log.append([entry], (refusal, [applied]) => {
       if (refusal !== undefined) return done(refusal);
       if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));

@@ -1,9 +1,11 @@
 import type { NodeId } from "../base/brand.ts";
 import type { Clock } from "../io/clock.ts";
+import type { Events } from "../io/events.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { Broker } from "./broker.ts";
 import { BrokerState } from "./broker-state.ts";
+import type { Capacity } from "./capacity.ts";
 import type { BrokerGroup, LegacyLog } from "./group-log.ts";
 import { Registration } from "./registration.ts";
 import type { Fields } from "./remoting.ts";
@@ -21,6 +23,8 @@ export interface BrokerServiceOptions {
   /** The commit log that the group imported from a legacy master. The caller must also import its state. */
   readonly old?: LegacyLog | undefined;
   readonly clock: Clock;
+  readonly events?: Events | undefined;
+  readonly capacity?: Capacity | undefined;
   readonly wires: WireNetwork;
   /** The longest delay of a message. The log must retain the message for that long. */
   readonly delayMsMax: number;
@@ -44,7 +48,7 @@ export class BrokerService {
 
   constructor(options: BrokerServiceOptions) {
     this.options = options;
-    this.state = new BrokerState(options.old?.end);
+    this.state = new BrokerState(options.old?.end, options.capacity);
     const [ip = "", port] = options.address.split(":");
     this.broker = new Broker({
       ...options,
