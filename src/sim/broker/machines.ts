@@ -6,64 +6,97 @@ import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
-import type { MachineAddress } from "../scenario.ts";
-import type { Role } from "../service.ts";
+import type { Role, ServiceWorld } from "../service.ts";
+import { groupName } from "./describe.ts";
+import { Dice } from "./dice.ts";
+import type { ImportedLog } from "./legacy/import.ts";
+import { BrokerMonitor } from "./monitor/broker-monitor.ts";
+import { Link } from "./monitor/link.ts";
+import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
+import { clusterName } from "./monitor/registrations.ts";
+import type { History } from "./monitor/replica.ts";
+import { failureReporter } from "./monitor/violations.ts";
+import type { Setup } from "./setup.ts";
+import { fastClock } from "./setup.ts";
 
-export const groupName = "brokers";
 const group = groupId(groupName);
-const connectionsMax = 100;
+const connectionsMax = 1_000;
 
 /** The address of another service on a node's machine. */
 export const servicePort = (address: Address, port: number): Address => address.replace(/:\d+$/, `:${port}`);
 export const brokerPort = 30_911;
 export const namePort = 9_876;
 
-export interface RunningBroker extends Pick<BrokerService, "broker" | "state"> {
-  readonly group: BrokerGroup;
-  /** Retention is disabled on its log. */
-  readonly keepsAll: boolean;
+export interface BrokerRun {
+  readonly world: ServiceWorld;
+  readonly setup: Setup;
+  readonly history: History;
+  readonly imported: ImportedLog | undefined;
+  /** The monitor of each machine's latest process. */
+  readonly brokers: Map<string, BrokerMonitor>;
+  readonly nameServers: Map<string, NameServerMonitor>;
 }
 
-/**
- * Brokers, each with the node of their group, as they run in production. @param running receives each
- * broker's latest process.
- */
-export function brokers(names: readonly MachineAddress[], running: Map<string, RunningBroker>): Role {
+/** Brokers, each with the node of their group, as they run in production. A monitor wraps their ports. */
+export function brokerRole({ world, setup, history, imported, brokers }: BrokerRun): Role {
+  const dice = new Dice(world, "ports");
   return {
     groups: [group],
     createNode: (spec, ports) => {
-      const { clock, wire } = ports;
-      const network = new InProcessNetwork(spec.address, clock, ports.network);
-      const service = new BrokerService({
-        self: spec.node,
-        cluster: "simulated",
-        name: groupName,
+      const clock = fastClock(ports.clock, setup.speed, world);
+      const shared = {
         address: servicePort(spec.address, brokerPort),
-        nameServices: names.map(({ address }) => servicePort(address, namePort)),
-        group: () => node.groups.get(group),
-        clock,
-        wires: wire,
-        delayMsMax: 60_000,
+        delayMsMax: setup.delayMsMax,
         releaseBytesMax: simulatedLimits.batchBytesMax,
+      };
+      const old = imported?.logOn(clock);
+      const monitor = new BrokerMonitor({
+        ...shared,
+        history,
+        fail: failureReporter(world, spec.node),
+        node: spec.node,
+        followerId: 1 + spec.peers.findIndex(({ node }) => node === spec.node),
+        clock: ports.clock,
+        brokerClock: clock,
+        group: () => node.groups.get(group),
+        legacyStart: () => old?.retainedFrom(0) ?? 0,
+        isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
+        isReadFailing: () => setup.hasReadErrors && dice.oneIn(150),
+      });
+      const service: BrokerService = new BrokerService({
+        ...shared,
+        self: spec.node,
+        cluster: clusterName,
+        name: groupName,
+        nameServices: (world.machines["names"] ?? []).map(({ address }) => servicePort(address, namePort)),
+        group: (): BrokerGroup | undefined => {
+          const raft = node.groups.get(group);
+          return raft && monitor.log.wrap(raft);
+        },
+        old: old && monitor.log.wrapLegacy(old),
+        clock,
+        wires: monitor.wrap(ports.wire),
+        events: ports.events,
+        capacity: setup.capacity,
         warn: () => undefined,
         connectionsMax,
-        about: () => ({}),
+        about: () => ({ messages: String(service.broker.messages), rate: service.broker.rates.taken }),
       });
-      const node = coreNode(spec, { ...ports, network }, () => service.state);
+      if (imported !== undefined) service.state.restore(imported.snapshot);
+      const replica = monitor.attach(service);
+      replica.compare();
+      const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
+      const node = coreNode(spec, { ...ports, network }, () => replica);
       return {
         start: (done) =>
           node.start((error) => {
             if (error !== undefined) return done(error);
-            const { broker, state } = service;
-            running.set(spec.node, {
-              broker,
-              state,
-              group: node.groups.get(group) as BrokerGroup,
-              keepsAll: spec.keepBytes === 0,
-            });
+            brokers.set(spec.node, monitor);
+            monitor.start();
             service.start(done);
           }),
         stop: (done) => {
+          monitor.stop();
           service.stop();
           node.stop(done);
         },
@@ -74,23 +107,26 @@ export function brokers(names: readonly MachineAddress[], running: Map<string, R
 }
 
 /** Name servers. They persist nothing. */
-export const nameServices: Role = {
-  createNode: ({ address }, { clock, wire }) => {
-    let listener: Listener | undefined;
-    return {
-      start: (done) => {
-        const names = new NameService();
-        const options = {
-          address: servicePort(address, namePort),
-          protocol: remotingProtocol,
-          connectionsMax,
-        };
-        listener = wire.listen(options, (connection) => names.accept(connection), done);
-      },
-      stop: (done) => {
-        listener?.close();
-        clock.soon(done);
-      },
-    };
-  },
-};
+export function nameServerRole({ world, nameServers }: BrokerRun): Role {
+  return {
+    createNode: ({ node, address }, { clock, wire, events }) => {
+      let listener: Listener | undefined;
+      return {
+        start: (done) => {
+          const service = new NameService(events);
+          const monitor = new NameServerMonitor(service, clock, failureReporter(world, node));
+          nameServers.set(node, monitor);
+          listener = wire.listen(
+            { address: servicePort(address, namePort), protocol: remotingProtocol, connectionsMax },
+            (connection) => new Link(monitor, connection, (tapped) => service.accept(tapped)).events,
+            done,
+          );
+        },
+        stop: (done) => {
+          listener?.close();
+          clock.soon(done);
+        },
+      };
+    },
+  };
+}

@@ -146,6 +146,46 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A node whose disk has failed acknowledges nothing more.",
   },
+  "broker-response": {
+    subject: "service",
+    sentence: "Every response of a broker equals the reference model's.",
+  },
+  "broker-entry": {
+    subject: "service",
+    sentence: "A broker appends exactly the entries that its requests and timers call for.",
+  },
+  "broker-state": {
+    subject: "service",
+    sentence: "Every broker has the state of the reference model after each entry.",
+  },
+  "broker-snapshot": {
+    subject: "service",
+    sentence: "A broker's state is the same after a snapshot is restored.",
+  },
+  "broker-leadership": {
+    subject: "service",
+    sentence: "A broker serves only as the leader, after it has applied all earlier entries.",
+  },
+  "broker-registration": {
+    subject: "service",
+    sentence: "A broker keeps its registration at every name server up to date.",
+  },
+  "broker-progress": {
+    subject: "service",
+    sentence: "A broker responds, releases delayed messages and expires old ones without needless delay.",
+  },
+  "broker-availability": {
+    subject: "service",
+    sentence: "A broker group serves its clients while no fault affects it.",
+  },
+  "rebalance-notification": {
+    subject: "service",
+    sentence: "The members of a consumer group are notified when one joins or leaves.",
+  },
+  "name-server-response": {
+    subject: "service",
+    sentence: "A name server's routes follow from the registrations of connected brokers.",
+  },
   "read-only": { subject: "entries", sentence: "A read-only node accepts no appends." },
   reserve: { subject: "entries", sentence: "A disk's reserved space is used only for internal entries." },
   "session-order": {

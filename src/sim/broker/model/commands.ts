@@ -1,0 +1,62 @@
+import { getU16 } from "../../../core/base/bytes.ts";
+import type { Receipt, Take } from "../../../core/broker/deliveries.ts";
+import type { ConsumerOffset, MessageNote, Topic } from "../../../core/broker/entries.ts";
+import { parse } from "./frames.ts";
+import type { Message } from "./messages.ts";
+import { hash, readMessage } from "./messages.ts";
+
+/** An entry of a broker group's log. */
+export type Command =
+  | { readonly kind: "barrier" }
+  | { readonly kind: "message"; readonly note: MessageNote; readonly message: Message }
+  | { readonly kind: "topic"; readonly topic: Topic }
+  | { readonly kind: "offsets"; readonly offsets: readonly ConsumerOffset[] }
+  | { readonly kind: "take"; readonly take: Take }
+  | { readonly kind: "receipt"; readonly receipt: Receipt & { readonly until?: number } }
+  | { readonly kind: "deleteTopic"; readonly name: string }
+  | { readonly kind: "expire"; readonly before: number };
+
+export function readCommand(body: Uint8Array): Command {
+  const content = body.subarray(1);
+  switch (body[0]) {
+    case 1: {
+      const start = 3 + getU16(body, 1);
+      return {
+        kind: "message",
+        note: parse(body.subarray(3, start)),
+        message: readMessage(body.slice(start)),
+      };
+    }
+    case 2:
+      return { kind: "topic", topic: parse(content) };
+    case 3:
+      return { kind: "offsets", offsets: parse(content) };
+    case 4:
+      return { kind: "take", take: parse(content) };
+    case 5:
+      return { kind: "receipt", receipt: parse(content) };
+    case 6:
+      return { kind: "deleteTopic", name: parse(content) };
+    case 7:
+      return { kind: "expire", before: parse(content) };
+    default:
+      return { kind: "barrier" };
+  }
+}
+
+/** The entry that stores a message. */
+export function messageCommand(message: Message, note: MessageNote): Command & { readonly kind: "message" } {
+  const [tag, order] = [hash(message.properties["TAGS"]), hash(message.properties["__SHARDINGKEY"])];
+  return {
+    kind: "message",
+    note: { ...(tag !== 0 && { tag }), ...(order !== 0 && { order }), ...note },
+    message: { ...message, queueOffset: 0, commitLogOffset: 0 },
+  };
+}
+
+export const plainTopic = (name: string, queues: number): Topic => ({
+  name,
+  readQueues: queues,
+  writeQueues: queues,
+  permission: 6,
+});

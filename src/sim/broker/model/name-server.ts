@@ -1,0 +1,137 @@
+import { requests } from "../../../core/broker/codes.ts";
+import type { Frame } from "./frames.ts";
+import { parse } from "./frames.ts";
+import type { Expected } from "./responses.ts";
+
+interface Queues {
+  readonly readQueueNums: number;
+  readonly writeQueueNums: number;
+  readonly perm: number;
+  readonly topicSysFlag?: number;
+}
+
+export interface RegistrationBody {
+  readonly topicConfigSerializeWrapper: {
+    readonly topicConfigTable: { readonly [topic: string]: Queues };
+    readonly dataVersion?: { readonly stateVersion: number };
+  };
+}
+
+interface Member {
+  readonly cluster: string;
+  readonly name: string;
+  readonly id: number;
+  readonly address: string;
+  readonly connection: object;
+}
+
+/** The reference model of a name server. */
+export class NameServerModel {
+  private readonly members = new Map<string, Member>();
+  private readonly terms = new Map<string, number>();
+  private readonly tables = new Map<string, ReadonlyMap<string, Queues>>();
+
+  get counts(): object {
+    const all = [...this.members.values()];
+    return {
+      brokers: all.length,
+      groups: this.groupNames().length,
+      leaders: all.filter(({ id }) => id === 0).length,
+    };
+  }
+
+  leaderOf(name: string): string | undefined {
+    return this.membersOf(name).find(({ id }) => id === 0)?.address;
+  }
+
+  closed(connection: object): void {
+    for (const one of this.members.values()) if (one.connection === connection) this.drop(one.address);
+  }
+
+  handle(connection: object, request: Frame): Expected {
+    const { topic = "", cluster, brokerAddr = "" } = request.fields;
+    const topicsOf = (names: Iterable<string>): Expected => ({
+      code: 0,
+      json: {
+        topicList: [...new Set([...names].flatMap((name) => [...(this.tables.get(name)?.keys() ?? [])]))],
+      },
+    });
+    switch (request.code) {
+      case requests.registerBroker:
+        return this.register(connection, request);
+      case requests.unregisterBroker:
+        this.drop(brokerAddr);
+        return { code: 0 };
+      case requests.getClusterInfo:
+        return this.clusterInfo();
+      case requests.getRouteOfTopic:
+        return this.route(topic);
+      case requests.getAllTopics:
+        return topicsOf(this.tables.keys());
+      case requests.getTopicsByCluster:
+        return topicsOf(this.groupNames().filter((name) => this.describe(name).cluster === cluster));
+      case requests.deleteTopicInNameService:
+        return { code: 0 };
+      default:
+        return { code: 3 };
+    }
+  }
+
+  private groupNames(): readonly string[] {
+    return [...new Set([...this.members.values()].map(({ name }) => name))];
+  }
+
+  private membersOf(name: string): readonly Member[] {
+    return [...this.members.values()].filter((one) => one.name === name).sort((a, b) => a.id - b.id);
+  }
+
+  private drop(address: string): void {
+    const name = this.members.get(address)?.name ?? "";
+    this.members.delete(address);
+    if (this.membersOf(name).length === 0) this.terms.delete(name);
+  }
+
+  private register(connection: object, { fields, body }: Frame): Expected {
+    const { brokerName: name = "", brokerAddr: address = "", clusterName: cluster = "" } = fields;
+    const id = Number(fields["brokerId"]);
+    if (id === 0) {
+      const { topicConfigTable, dataVersion } = parse<RegistrationBody>(body).topicConfigSerializeWrapper;
+      const term = dataVersion?.stateVersion ?? 0;
+      if (term < (this.terms.get(name) ?? 0)) return { code: 1 };
+      const previous = this.leaderOf(name);
+      if (previous !== undefined && previous !== address) this.members.delete(previous);
+      this.terms.set(name, term);
+      const valid = Object.entries(topicConfigTable).filter(([, one]) => Number.isInteger(one.readQueueNums));
+      this.tables.set(name, new Map(valid));
+    }
+    this.members.set(address, { cluster, name, id, address, connection });
+    return { code: 0 };
+  }
+
+  private describe(brokerName: string) {
+    const members = this.membersOf(brokerName);
+    const brokerAddrs = Object.fromEntries(members.map(({ id, address }) => [id, address]));
+    return { brokerAddrs, brokerName, cluster: members[0]?.cluster ?? "", enableActingMaster: false };
+  }
+
+  private clusterInfo(): Expected {
+    const groups = this.groupNames().map((name) => this.describe(name));
+    const clusterAddrTable: { [cluster: string]: readonly string[] } = {};
+    for (const { cluster, brokerName } of groups)
+      clusterAddrTable[cluster] = [...(clusterAddrTable[cluster] ?? []), brokerName];
+    const brokerAddrTable = Object.fromEntries(groups.map((one) => [one.brokerName, one]));
+    return { code: 0, json: { brokerAddrTable, clusterAddrTable } };
+  }
+
+  private route(topic: string): Expected {
+    const queueDatas = [...this.tables].flatMap(([brokerName, table]) => {
+      const queues = table.get(topic);
+      if (queues === undefined || this.membersOf(brokerName).length === 0) return [];
+      const { perm, readQueueNums, writeQueueNums, topicSysFlag = 0 } = queues;
+      return [{ brokerName, perm, readQueueNums, writeQueueNums, topicSysFlag }];
+    });
+    if (queueDatas.length === 0) return { code: 17 };
+    const brokerDatas = queueDatas.map(({ brokerName }) => this.describe(brokerName));
+    return { code: 0, json: { brokerDatas, queueDatas, filterServerTable: {} } };
+  }
+}

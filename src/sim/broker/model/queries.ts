@@ -1,0 +1,114 @@
+import { requests } from "../../../core/broker/codes.ts";
+import type { Topic } from "../../../core/broker/entries.ts";
+import type { Frame } from "./frames.ts";
+import { parse } from "./frames.ts";
+import type { Expected } from "./responses.ts";
+import { noTopic, offsetResponse } from "./responses.ts";
+import type { Queue, Queued, StateModel } from "./state.ts";
+import { retained } from "./state.ts";
+
+/** The offset of the first retained message that satisfies `test`, or else the queue's end. */
+export function firstOffset(queue: Queue, test: (one: Queued) => boolean): number {
+  const found = retained(queue).findIndex(test);
+  return found < 0 ? queue.all.length : queue.first + found;
+}
+
+const timeAt = ({ first, all }: Queue, offset: number): number =>
+  offset < first ? 0 : (all[offset]?.time ?? 0);
+
+const configOf = ({ name, readQueues, writeQueues, permission }: Topic): object => ({
+  topicName: name,
+  readQueueNums: readQueues,
+  writeQueueNums: writeQueues,
+  perm: permission,
+  topicFilterType: "SINGLE_TAG",
+  topicSysFlag: 0,
+  order: false,
+  attributes: {},
+});
+
+function progressOf(state: StateModel, group: string, queue: Queue): object {
+  const { topic, id, first, all } = queue;
+  const subscription = state.subscription(group, topic);
+  const pullOffset = subscription?.next[id] ?? state.committed(group, topic, id) ?? first;
+  const open = (subscription?.open ?? []).filter((one) => one.queue === id);
+  const consumerOffset = open.reduce((least, { offset }) => Math.min(least, offset), pullOffset);
+  return {
+    brokerOffset: all.length,
+    consumerOffset,
+    pullOffset,
+    lastTimestamp: timeAt(queue, consumerOffset - 1),
+  };
+}
+
+/** The response to a request that only looks at the state. Undefined for other requests. */
+export function query(
+  state: StateModel,
+  brokerName: string,
+  { code, fields, body }: Frame,
+): Expected | undefined {
+  const {
+    topic = "",
+    queueId = "0",
+    timestamp = "0",
+    group: named = "",
+    consumerGroup: group = named,
+  } = fields;
+  const queue = state.queue(topic, Number(queueId));
+  const known = state.topics.get(topic);
+  const readers = () => [...state.offsets.values(), ...state.subscriptions.values()];
+  const topicsOfGroup = () =>
+    [...new Set(readers().flatMap((one) => (one.group === group ? [one.topic] : [])))].filter((name) =>
+      state.topics.has(name),
+    );
+  const table = (queues: readonly Queue[], row: (one: Queue) => object): object =>
+    Object.fromEntries(
+      queues.map((one) => [JSON.stringify({ brokerName, queueId: one.id, topic: one.topic }), row(one)]),
+    );
+  switch (code) {
+    case requests.getMaxOffset:
+      return offsetResponse(queue.all.length);
+    case requests.getMinOffset:
+      return offsetResponse(queue.first);
+    case requests.searchOffsetByTime:
+      return offsetResponse(firstOffset(queue, ({ time }) => time >= Number(timestamp)));
+    case requests.getTopicConfig:
+      return known === undefined ? noTopic : { code: 0, json: configOf(known) };
+    case requests.getAllTopicConfig: {
+      const topicConfigTable = Object.fromEntries(
+        [...state.topics].map(([name, one]) => [name, configOf(one)]),
+      );
+      return { code: 0, json: { topicConfigTable } };
+    }
+    case requests.getGroupsOfTopic: {
+      const groupList = [...new Set(readers().flatMap((one) => (one.topic === topic ? [one.group] : [])))];
+      return { code: 0, json: { groupList } };
+    }
+    case requests.getTopicsOfGroup:
+      return { code: 0, json: { topicList: topicsOfGroup() } };
+    case requests.getTopicStats: {
+      const offsetTable = table(state.readQueues(topic), (one) => ({
+        minOffset: one.first,
+        maxOffset: one.all.length,
+        lastUpdateTimestamp: timeAt(one, one.all.length - 1),
+      }));
+      return known === undefined ? noTopic : { code: 0, json: { offsetTable, topicPutTps: 0 } };
+    }
+    case requests.getConsumeStats: {
+      const topics = topicsOfGroup().filter((name) => topic === "" || name === topic);
+      const queues = topics.flatMap((name) => state.readQueues(name));
+      return {
+        code: 0,
+        json: { consumeTps: 0, offsetTable: table(queues, (one) => progressOf(state, group, one)) },
+      };
+    }
+    case requests.createConsumerGroup: {
+      const { consumeEnable, retryMaxTimes } = parse<{ consumeEnable?: boolean; retryMaxTimes?: number }>(
+        body,
+      );
+      return { code: consumeEnable === false || (retryMaxTimes ?? 16) !== 16 ? 1 : 0 };
+    }
+    default:
+      return undefined;
+  }
+}

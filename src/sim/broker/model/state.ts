@@ -1,0 +1,223 @@
+import type { Capacity } from "../../../core/broker/capacity.ts";
+import type { Delivery, Receipt, Take } from "../../../core/broker/deliveries.ts";
+import type { ConsumerOffset, MessageNote, Topic } from "../../../core/broker/entries.ts";
+import type { Command } from "./commands.ts";
+import { plainTopic } from "./commands.ts";
+import type { Message } from "./messages.ts";
+import { hash } from "./messages.ts";
+
+export interface Queued {
+  /** With both of its offsets. */
+  readonly message: Message;
+  /** Its store time, or its predecessor's if that is later. */
+  readonly time: number;
+  readonly tag: number;
+  readonly order: number;
+}
+
+export interface Queue {
+  readonly topic: string;
+  readonly id: number;
+  first: number;
+  /** By queue offset, including expired messages. */
+  readonly all: Queued[];
+}
+
+/** A pop consumer group's progress on a topic. */
+export interface Subscription {
+  readonly group: string;
+  readonly topic: string;
+  readonly next: number[];
+  /** In the order of their first delivery. */
+  open: Delivery[];
+}
+
+/** A queue offset, a rejection, a take's deliveries, or whether a receipt was valid. */
+export type Outcome = number | "no-topic" | "stale" | readonly Delivery[] | boolean | undefined;
+
+export const retained = ({ first, all }: Queue): readonly Queued[] => all.slice(first);
+
+/** The reference model of a broker group's replicated state. It favors plain lists over speed. */
+export class StateModel {
+  readonly topics: Map<string, Topic> = new Map([["TBW102", { ...plainTopic("TBW102", 8), permission: 7 }]]);
+  readonly queues: Map<string, Queue> = new Map();
+  readonly offsets: Map<string, ConsumerOffset> = new Map();
+  readonly subscriptions: Map<string, Subscription> = new Map();
+  /** Due times by commit log offset. */
+  readonly delayed: Map<number, number> = new Map();
+  expired = 0;
+  private readonly deletions = new Map<string, number>();
+  private readonly capacity: Capacity;
+
+  constructor(capacity: Capacity) {
+    this.capacity = capacity;
+  }
+
+  queue(topic: string, id: number): Queue {
+    return this.queues.get(`${topic}/${id}`) ?? { topic, id, first: 0, all: [] };
+  }
+
+  readQueues(topic: string): readonly Queue[] {
+    return Array.from({ length: this.topics.get(topic)?.readQueues ?? 0 }, (_, id) => this.queue(topic, id));
+  }
+
+  committed(group: string, topic: string, queue: number): number | undefined {
+    return this.offsets.get(`${group}/${topic}/${queue}`)?.offset;
+  }
+
+  subscription(group: string, topic: string): Subscription | undefined {
+    return this.subscriptions.get(`${group}/${topic}`);
+  }
+
+  /** How often a topic has been deleted. */
+  generation(topic: string): number {
+    return this.deletions.get(topic) ?? 0;
+  }
+
+  admitsTopic(name: string): boolean {
+    if (this.topics.has(name)) return true;
+    const tableBytes = [...this.topics.keys()].reduce((sum, { length }) => sum + 90 + 2 * length, 0);
+    return this.topics.size < this.capacity.topicsMax && tableBytes < this.capacity.topicTableBytesMax;
+  }
+
+  apply(commitLogOffset: number, command: Command): Outcome {
+    switch (command.kind) {
+      case "message":
+        return this.store({ ...command.message, commitLogOffset }, command.note);
+      case "take":
+        return this.take(command.take);
+      case "receipt":
+        return this.settle(command.receipt, command.receipt.until);
+      case "topic":
+        return void this.topics.set(command.topic.name, command.topic);
+      case "offsets":
+        return void this.commit(command.offsets);
+      case "deleteTopic":
+        return void this.deleteTopic(command.name);
+      case "expire":
+        return void this.expire(command.before);
+      case "barrier":
+        return undefined;
+    }
+  }
+
+  commit(offsets: readonly ConsumerOffset[]): void {
+    for (const one of offsets)
+      if (this.topics.has(one.topic)) this.offsets.set(`${one.group}/${one.topic}/${one.queue}`, one);
+  }
+
+  private deleteTopic(name: string): void {
+    this.topics.delete(name);
+    this.deletions.set(name, this.generation(name) + 1);
+    for (const table of [this.queues, this.offsets, this.subscriptions])
+      for (const [key, { topic }] of table) if (topic === name) table.delete(key);
+  }
+
+  private expire(before: number): void {
+    this.expired = before;
+    for (const queue of this.queues.values())
+      while ((queue.all[queue.first]?.message.commitLogOffset ?? before) < before) queue.first += 1;
+    for (const at of this.delayed.keys()) if (at < before) this.delayed.delete(at);
+  }
+
+  private store(message: Message, { queues, due, released, settles }: MessageNote): Outcome {
+    if (released !== undefined && !this.delayed.delete(released)) return "stale";
+    if (!this.topics.has(message.topic)) {
+      if (queues === undefined) return "no-topic";
+      this.topics.set(message.topic, plainTopic(message.topic, queues));
+    }
+    if (settles !== undefined && !this.settle(settles, undefined)) return "stale";
+    if (due === undefined) return this.enqueue(message);
+    this.delayed.set(message.commitLogOffset, due);
+    return 0;
+  }
+
+  /** @returns the message's queue offset. */
+  enqueue(message: Message): number {
+    const queue = this.queue(message.topic, message.queue);
+    this.queues.set(`${queue.topic}/${queue.id}`, queue);
+    const queueOffset = queue.all.length;
+    const previous = queueOffset > queue.first ? queue.all.at(-1) : undefined;
+    queue.all.push({
+      message: { ...message, queueOffset },
+      time: Math.max(message.storedAt, previous?.time ?? 0),
+      tag: hash(message.properties["TAGS"]),
+      order: hash(message.properties["__SHARDINGKEY"]),
+    });
+    return queueOffset;
+  }
+
+  /** A group's first pop starts at its committed offsets. */
+  subscribe(group: string, topic: string): Subscription {
+    const subscription = this.subscription(group, topic) ?? {
+      group,
+      topic,
+      next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
+      open: [],
+    };
+    this.subscriptions.set(`${group}/${topic}`, subscription);
+    return subscription;
+  }
+
+  private take(take: Take): readonly Delivery[] {
+    const retryTopic = `%RETRY%${take.group}`;
+    if (!this.topics.has(retryTopic)) this.topics.set(retryTopic, plainTopic(retryTopic, 1));
+    return this.deliver(this.subscribe(take.group, take.topic), take);
+  }
+
+  /** Whether a pop without a filter would receive a message. */
+  canDeliver(group: string, topic: string, now: number): boolean {
+    const { next, open } = this.subscription(group, topic) ?? {
+      next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
+      open: [],
+    };
+    const copy = { group, topic, next: [...next], open: [...open] };
+    return this.deliver(copy, { group, topic, now, countMax: 1, invisibleMs: 0 }).length > 0;
+  }
+
+  private deliver(
+    subscription: Subscription,
+    { countMax, now, invisibleMs, tags }: Take,
+  ): readonly Delivery[] {
+    const queues = this.readQueues(subscription.topic);
+    const until = now + invisibleMs;
+    const taken: Delivery[] = [];
+    subscription.open = subscription.open.flatMap((one) => {
+      if (taken.length >= countMax || one.until > now) return [one];
+      if (one.offset < (queues[one.queue]?.first ?? 0)) return [];
+      taken.push({ ...one, attempt: one.attempt + 1, until });
+      return taken.slice(-1);
+    });
+    const { open, next } = subscription;
+    let skipsLeft = this.capacity.skippedMax;
+    for (const { id, first, all } of queues) {
+      let offset = Math.max(first, next[id] ?? 0);
+      for (; taken.length < countMax && open.length < this.capacity.inFlightMax && skipsLeft > 0; offset++) {
+        const queued = all[offset];
+        if (queued === undefined) break;
+        const { tag, order } = queued;
+        if (tags?.includes(tag) === false) skipsLeft -= 1;
+        else if (open.some((one) => one.queue === id && one.order === order)) break;
+        else {
+          const delivery = { queue: id, offset, attempt: 1, until, ...(order !== 0 && { order }) };
+          open.push(delivery);
+          taken.push(delivery);
+        }
+      }
+      next[id] = offset;
+    }
+    return taken;
+  }
+
+  /** Acknowledges a delivery or, with `until`, changes its deadline. @returns false for a stale receipt. */
+  private settle({ group, topic, queue, offset, attempt }: Receipt, until: number | undefined): boolean {
+    const open = this.subscription(group, topic)?.open ?? [];
+    const at = open.findIndex(
+      (one) => one.queue === queue && one.offset === offset && one.attempt === attempt,
+    );
+    const one = open[at];
+    if (one === undefined) return false;
+    open.splice(at, 1, ...(until === undefined ? [] : [{ ...one, until }]));
+    return true;
+  }
+}

@@ -1,0 +1,347 @@
+import { required } from "../../../core/base/assert.ts";
+import { LogError } from "../../../core/base/errors.ts";
+import { millisecond } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/codes.ts";
+import type { BrokerGroup } from "../../../core/broker/group-log.ts";
+import type { BrokerService } from "../../../core/broker/service.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import type { WireNetwork } from "../../../core/io/wire.ts";
+import { aboutGroup, groupName } from "../describe.ts";
+import type { Command } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import type { Frame } from "../model/frames.ts";
+import { parse } from "../model/frames.ts";
+import { query } from "../model/queries.ts";
+import { forbidden, notServing, success } from "../model/responses.ts";
+import { ConsumerModel } from "./consumers.ts";
+import type { MonitorContext } from "./context.ts";
+import { afterWrite, receiptResponse } from "./context.ts";
+import type { Expectation, ServerModel } from "./link.ts";
+import { Link } from "./link.ts";
+import type { AppendResult, Write } from "./log-tap.ts";
+import { LogTap } from "./log-tap.ts";
+import { PopModel } from "./pops.ts";
+import { expectPull, expectSearch, expectView } from "./reads.ts";
+import { RegistrationModel } from "./registrations.ts";
+import { Replica } from "./replica.ts";
+import { expectSendBack, receiptIn } from "./retries.ts";
+import { SendModel } from "./sends.ts";
+import { TimerModel } from "./timers.ts";
+import type { Fail } from "./violations.ts";
+
+export interface MonitorOptions
+  extends Pick<MonitorContext, "history" | "fail" | "address" | "delayMsMax" | "releaseBytesMax"> {
+  readonly node: string;
+  readonly followerId: number;
+  /** The process's clock, and the faster one of the broker. */
+  readonly clock: Clock;
+  readonly brokerClock: Clock;
+  readonly group: () => BrokerGroup | undefined;
+  /** The commit log offset before which a legacy master's messages have expired. */
+  readonly legacyStart: () => number;
+  readonly isBufferFull: () => boolean;
+  readonly isReadFailing: () => boolean;
+}
+
+/** Waiting is measured in ticks of the process's own clock, so that a pause counts as one tick. */
+const tickInterval = 50 * millisecond;
+/** A leader whose barrier failed tries again after a second. */
+const unreadyTicksMax = 25;
+const followerRequests: readonly number[] = [
+  requests.getBrokerRuntimeInfo,
+  requests.heartBeat,
+  requests.unregisterClient,
+  requests.getConsumerListByGroup,
+  requests.getConsumerConnections,
+];
+
+/** Observes one broker process at its ports, and compares everything that it does with the model. */
+export class BrokerMonitor implements ServerModel {
+  readonly checker = "broker-response";
+  readonly fail: Fail;
+  readonly clock: Clock;
+  readonly log: LogTap;
+  readonly isBufferFull: () => boolean;
+  private readonly options: MonitorOptions;
+  private readonly context: MonitorContext;
+  private readonly sends: SendModel;
+  private readonly consumers: ConsumerModel;
+  private readonly timers: TimerModel;
+  private readonly registrations: RegistrationModel;
+  private readonly pops = new Map<string, PopModel>();
+  private readonly links = new Set<Link>();
+  private attached: { readonly service: BrokerService; readonly replica: Replica } | undefined;
+  private wasServing = false;
+  private isStopped = false;
+  private stepDowns = 0;
+  private barriers = 0;
+  private failedBarriers = 0;
+  /** The term of the barrier whose result the broker is handling. */
+  private barrierTerm: number | undefined;
+  private term = 0;
+  private unreadyTicks = 0;
+  private logStart = 0;
+
+  constructor(options: MonitorOptions) {
+    const { history, fail, brokerClock, isReadFailing } = options;
+    this.options = options;
+    this.fail = fail;
+    this.clock = options.clock;
+    this.isBufferFull = options.isBufferFull;
+    this.log = new LogTap(history, fail, {
+      unannounced: (commands) => this.unannounced(commands),
+      appended: () => {
+        this.isServing();
+        this.barrierTerm = undefined;
+      },
+      isReadFailing,
+    });
+    this.context = {
+      ...options,
+      log: this.log,
+      state: () => this.replica.model,
+      applied: () => this.replica.applied,
+      isServing: () => this.isServing(),
+      stepDowns: () => {
+        this.isServing();
+        return this.stepDowns;
+      },
+      isConfirming: () => this.barriers > 0,
+      failedBarriers: () => this.failedBarriers,
+      nowMs: () => Math.floor(brokerClock.wall() / millisecond),
+      monotonic: () => brokerClock.monotonic(),
+    };
+    this.sends = new SendModel(this.context);
+    this.consumers = new ConsumerModel(this.context);
+    this.timers = new TimerModel(this.context);
+    this.registrations = new RegistrationModel(this.context, () => ({
+      id: this.isServing() ? 0 : options.followerId,
+      term: this.term,
+    }));
+  }
+
+  get replica(): Replica {
+    return required(this.attached, "a monitor is attached before its broker starts").replica;
+  }
+
+  /** @returns the state machine to give to the broker's Raft node. */
+  attach(service: BrokerService): Replica {
+    const replica = new Replica(service.state, this.options.history, this.fail, () => {
+      if (this.isServing() && !this.leads())
+        this.fail(
+          "broker-leadership",
+          [aboutGroup],
+          "the broker keeps serving after it has lost its leadership",
+        );
+    });
+    this.attached = { service, replica };
+    return replica;
+  }
+
+  wrap(wires: WireNetwork): WireNetwork {
+    return this.registrations.wrap({
+      connect: (address, protocol, events) => wires.connect(address, protocol, events),
+      listen: (options, accept, done) =>
+        wires.listen(
+          options,
+          (wire) => {
+            const link = new Link(this, wire, (tapped) =>
+              required(accept(tapped), "a broker accepts every connection"),
+            );
+            this.links.add(link);
+            return link.events;
+          },
+          done,
+        ),
+    });
+  }
+
+  start(): void {
+    if (this.isStopped) return;
+    this.tick();
+    this.clock.at(this.clock.monotonic() + tickInterval, () => this.start());
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  private leads(): boolean {
+    return this.options.group()?.leader === this.options.node;
+  }
+
+  /** Reads the broker's readiness, and follows its changes. */
+  isServing(): boolean {
+    const isServing = this.attached?.service.broker.isLeaderReady === true;
+    if (isServing === this.wasServing) return isServing;
+    this.wasServing = isServing;
+    if (isServing) {
+      if (this.barrierTerm === undefined || !this.leads())
+        this.fail(
+          "broker-leadership",
+          [aboutGroup],
+          "the broker serves before it has committed an entry as the leader",
+        );
+      this.term = this.barrierTerm ?? 0;
+    } else {
+      if (this.leads() && !this.isStopped)
+        this.fail("broker-leadership", [aboutGroup], "the leader stops serving");
+      this.stepDowns += 1;
+      for (const part of [this.consumers, ...this.pops.values()]) part.steppedDown();
+    }
+    return isServing;
+  }
+
+  private tick(): void {
+    const { history, group, legacyStart } = this.options;
+    const isUnready = !this.isServing() && this.leads() && this.barriers === 0;
+    this.unreadyTicks = isUnready ? this.unreadyTicks + 1 : 0;
+    if (this.unreadyTicks > unreadyTicksMax)
+      this.fail("broker-progress", [aboutGroup], "the leader does not start serving");
+    for (const part of [...this.links, ...this.pops.values(), this.consumers, this.registrations])
+      part.tick();
+    const { expired } = this.replica.model;
+    this.timers.tick(expired < history.base ? legacyStart() : this.logStart);
+    if (this.wasServing && expired >= history.base && this.logStart <= expired)
+      group()?.get(expired - history.base, false, (error) => {
+        if (error instanceof LogError && error.firstIndex !== undefined)
+          this.logStart = history.base + error.firstIndex;
+      });
+  }
+
+  private popsOf({ group, topic }: { readonly group: string; readonly topic: string }): PopModel {
+    const model = this.pops.get(`${group}/${topic}`) ?? new PopModel(this.context, group, topic);
+    this.pops.set(`${group}/${topic}`, model);
+    return model;
+  }
+
+  private unannounced(commands: readonly Command[]): ((result: AppendResult) => void) | string {
+    const [first] = commands;
+    switch (first?.kind) {
+      case "barrier":
+        this.barriers += 1;
+        return (result) => {
+          const { entries, base } = this.options.history;
+          this.barriers -= 1;
+          if ("failure" in result) this.failedBarriers += 1;
+          else this.barrierTerm = entries.get((result.stored[0]?.commitLogOffset ?? 0) - base)?.term;
+          this.unreadyTicks = 0;
+        };
+      case "expire":
+        return this.timers.expire(first.before);
+      case "offsets":
+        return this.consumers.explain(first.offsets);
+      case "take":
+        return this.popsOf(first.take).proposed(commands);
+      case "receipt":
+        return this.popsOf(first.receipt).proposed(commands);
+      case "message": {
+        if (first.note.released !== undefined) return this.timers.release(commands);
+        if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
+        const expected = [...this.log.deferred]
+          .map((write) => write.commands(commands))
+          .findLast(([one]) => one?.kind === "message");
+        return (expected && difference("entries", commands, expected)) ?? "no request calls for the message";
+      }
+      default:
+        return `no request calls for an entry of the kind ${first?.kind}`;
+    }
+  }
+
+  refusesAll(code: number): boolean {
+    return !this.isServing() && !followerRequests.includes(code);
+  }
+
+  notified(link: Link, notice: Frame): void {
+    this.consumers.notified(link, notice);
+  }
+
+  closed(link: Link): void {
+    this.links.delete(link);
+    this.consumers.register(link);
+  }
+
+  handled(about: readonly string[]): void {
+    this.consumers.checkNotified();
+    for (const write of this.log.immediate.splice(0))
+      this.fail(
+        "broker-entry",
+        about,
+        `the request's entry (${write.commands([])[0]?.kind}) is not appended`,
+      );
+  }
+
+  private write(command: Command): Write {
+    const write = { commands: () => [command] };
+    this.log.immediate.push(write);
+    return write;
+  }
+
+  expect(link: Link, request: Frame): Expectation {
+    const { context, consumers } = this;
+    const { code, fields } = request;
+    const { topic = "", consumerGroup: group = "" } = fields;
+    if (this.refusesAll(code)) return notServing;
+    switch (code) {
+      case requests.getBrokerRuntimeInfo:
+        return { code: 0, json: { table: this.sends.statistics } };
+      case requests.heartBeat:
+        return consumers.heartbeat(link, parse(request.body));
+      case requests.unregisterClient:
+        consumers.register(link);
+        return success;
+      case requests.getConsumerListByGroup:
+        return consumers.list(group);
+      case requests.getConsumerConnections:
+        return consumers.connections(group);
+      case requests.lockQueues:
+      case requests.unlockQueues:
+        return consumers.lock(request);
+      case requests.updateConsumerOffset:
+        return consumers.commit(fields);
+      case requests.queryConsumerOffset:
+        return consumers.queryOffset(fields);
+      case requests.sendMessage:
+      case requests.sendMessageV2:
+      case requests.sendBatch:
+        return this.sends.expect(link, request);
+      case requests.sendMessageBack:
+        return expectSendBack(context, fields);
+      case requests.endTransaction:
+        return forbidden;
+      case requests.pullMessage:
+      case requests.litePullMessage:
+        return expectPull(context, fields, consumers.subscription(group, topic));
+      case requests.viewMessageById:
+        return expectView(context, Number(fields["offset"]));
+      case requests.queryMessage:
+        return expectSearch(context, fields);
+      case requests.popMessage:
+        return this.popsOf({ group, topic }).expect(fields);
+      case requests.ackMessage:
+        return afterWrite(this.write({ kind: "receipt", receipt: receiptIn(fields) }), receiptResponse);
+      case requests.changeInvisibleTime: {
+        const receipt = { ...receiptIn(fields), until: context.nowMs() + Number(fields["invisibleTime"]) };
+        return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
+      }
+      case requests.createTopic: {
+        const { readQueueNums = "8", writeQueueNums = "8", perm = "6" } = fields;
+        const created = {
+          name: topic,
+          readQueues: Number(readQueueNums),
+          writeQueues: Number(writeQueueNums),
+          permission: Number(perm),
+        };
+        return context.state().admitsTopic(topic)
+          ? afterWrite(this.write({ kind: "topic", topic: created }))
+          : forbidden;
+      }
+      case requests.deleteTopicInBroker:
+        return topic === "TBW102"
+          ? { code: 1 }
+          : afterWrite(this.write({ kind: "deleteTopic", name: topic }));
+      default:
+        return query(context.state(), groupName, request) ?? { code: 3 };
+    }
+  }
+}

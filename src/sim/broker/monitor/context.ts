@@ -1,0 +1,71 @@
+import type { Micros } from "../../../core/base/units.ts";
+import type { Expected } from "../model/responses.ts";
+import { mismatch, outcomeUnknown, staleReceipt, success } from "../model/responses.ts";
+import type { StateModel } from "../model/state.ts";
+import type { Pending } from "./link.ts";
+import type { LogTap, Stored, Write } from "./log-tap.ts";
+import type { History } from "./replica.ts";
+import type { Fail } from "./violations.ts";
+
+/** What the parts of one broker's monitor share. */
+export interface MonitorContext {
+  readonly history: History;
+  readonly log: LogTap;
+  readonly fail: Fail;
+  /** The broker's address for clients. */
+  readonly address: string;
+  readonly delayMsMax: number;
+  readonly releaseBytesMax: number;
+  /** The model's state after the entries that this broker has applied. */
+  state(): StateModel;
+  applied(): number;
+  isServing(): boolean;
+  /** The number of times that the broker has stopped serving. */
+  stepDowns(): number;
+  /** Whether the broker is waiting for a barrier entry. */
+  isConfirming(): boolean;
+  /** The number of barrier entries that failed. */
+  failedBarriers(): number;
+  /** The broker's clocks. */
+  nowMs(): number;
+  monotonic(): Micros;
+}
+
+/** Expects the response that follows from the result of an append. */
+export function afterWrite(
+  write: Write,
+  respond: (stored: readonly Stored[]) => Expected = () => success,
+): Pending {
+  return {
+    check: (response) => {
+      const { result } = write;
+      if (result === undefined)
+        return `code ${response.code} was sent before the request's entry was committed`;
+      return mismatch(response, "failure" in result ? result.failure : respond(result.stored));
+    },
+    mayWait: () => write.result === undefined,
+  };
+}
+
+/** The response to an entry that presents a receipt. */
+export function receiptResponse([entry]: readonly Stored[]): Expected {
+  if (entry?.isReported !== true) return outcomeUnknown;
+  return entry.outcome === false || entry.outcome === "stale" ? staleReceipt : success;
+}
+
+/**
+ * Expects a response that reflects every entry that was applied anywhere when the request arrived.
+ * @param respond computes it from the state at the time of the response.
+ */
+export function afterConfirmation(context: MonitorContext, code: number, respond: () => Expected): Pending {
+  const [latest, failed] = [context.history.last, context.failedBarriers()];
+  return {
+    check: (response, isLate) => {
+      if (response.code === 14 && context.failedBarriers() > failed) return undefined;
+      if (context.applied() <= latest)
+        return `code ${response.code} was sent without a confirmation of leadership`;
+      return isLate && response.code === code ? undefined : mismatch(response, respond());
+    },
+    mayWait: () => context.isConfirming(),
+  };
+}

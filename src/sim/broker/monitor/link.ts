@@ -1,0 +1,211 @@
+import { millisecond } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/codes.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import type { AcceptedEvents, Permission, WireConnection } from "../../../core/io/wire.ts";
+import { aboutGroup, objectsOfRequest, requestName } from "../describe.ts";
+import type { Frame } from "../model/frames.ts";
+import { oneWayFlag, readFrame, responseFlag } from "../model/frames.ts";
+import type { Expected } from "../model/responses.ts";
+import { forbidden, mismatch } from "../model/responses.ts";
+import type { Fail } from "./violations.ts";
+
+/** What the model expects of a request that is not answered at once. */
+export interface Pending {
+  /**
+   * @param isLate the connection was blocked meanwhile, so the response may reflect an earlier state.
+   * @returns what is wrong with the response.
+   */
+  check(response: Frame, isLate: boolean): string | undefined;
+  /** Whether the request has a reason to wait, such as an append in flight. Called once per tick. */
+  mayWait(): boolean;
+  /** The connection closed before the response was sent. */
+  abandoned?(): void;
+}
+
+export type Expectation = Expected | Pending;
+
+/** The model of a server, as its connections see it. */
+export interface ServerModel {
+  readonly checker: "broker-response" | "name-server-response";
+  readonly fail: Fail;
+  readonly clock: Clock;
+  /** Called for a valid request, before the server sees it. */
+  expect(link: Link, request: Frame): Expectation;
+  /** Whether the server may refuse an invalid request with this code before it validates the request. */
+  refusesAll(code: number): boolean;
+  notified(link: Link, notice: Frame): void;
+  /** Called before the server learns that the connection has closed. */
+  closed(link: Link): void;
+  /** Called after the server has handled a request or a close. */
+  handled(about: readonly string[]): void;
+  /** Whether the send buffer should be full for the next response. */
+  isBufferFull(): boolean;
+}
+
+interface Exchange {
+  readonly request: Frame;
+  readonly expectation: Expectation;
+  isLate: boolean;
+  idleTicks: number;
+}
+
+/** Longer than the slowest polling interval of a request. */
+const idleTicksMax = 5;
+const fullBufferTime = 20 * millisecond;
+const adminRequests: readonly number[] = [
+  requests.createTopic,
+  requests.deleteTopicInBroker,
+  requests.createConsumerGroup,
+  requests.deleteTopicInNameService,
+];
+const appendRequests: readonly number[] = [
+  requests.sendMessage,
+  requests.sendMessageV2,
+  requests.sendBatch,
+  requests.endTransaction,
+];
+
+function permissionFor(code: number): Permission {
+  if (code === requests.registerBroker || code === requests.unregisterBroker) return "node";
+  return adminRequests.includes(code) ? "admin" : appendRequests.includes(code) ? "append" : "read";
+}
+
+const permits = (role: string, needs: Permission): boolean =>
+  role === "admin" || role === needs || (role === "append" && needs === "read");
+
+/**
+ * Sits between a server and one of its connections, and compares each response with the model's. Two header
+ * fields are meant for it: `role` stands for the client's certificate, and `invalid` is the code with which
+ * a deliberately invalid request must be refused.
+ */
+export class Link {
+  readonly host: string;
+  readonly port: number;
+  private readonly model: ServerModel;
+  private readonly server: AcceptedEvents;
+  private readonly exchanges = new Map<number, Exchange>();
+  private role = "admin";
+  private isBlocked = false;
+  private isOpen = true;
+
+  constructor(
+    model: ServerModel,
+    wire: WireConnection,
+    accept: (connection: WireConnection) => AcceptedEvents,
+  ) {
+    this.model = model;
+    this.host = wire.remote.host;
+    this.port = wire.remote.port;
+    this.server = accept({
+      remote: wire.remote,
+      get queuedBytes() {
+        return wire.queuedBytes;
+      },
+      send: (bytes) => this.send(wire, bytes),
+      close: () => wire.close(),
+      pause: () => wire.pause(),
+      resume: () => wire.resume(),
+      report: (error) => wire.report(error),
+      refusal: (needs) => (permits(this.role, needs) ? undefined : `the role ${this.role} lacks ${needs}`),
+    });
+  }
+
+  get events(): AcceptedEvents {
+    return {
+      frame: (bytes) => this.receive(bytes),
+      drained: () => this.drained(),
+      ended: () => this.close(() => this.server.ended()),
+      closed: (reason) => this.close(() => this.server.closed(reason)),
+    };
+  }
+
+  tick(): void {
+    for (const exchange of this.exchanges.values()) {
+      const { expectation, request } = exchange;
+      const mayWait = ("check" in expectation && expectation.mayWait()) || this.isBlocked;
+      exchange.idleTicks = mayWait ? 0 : exchange.idleTicks + 1;
+      if (exchange.idleTicks > idleTicksMax)
+        this.model.fail(
+          "broker-progress",
+          objectsOfRequest(request),
+          `${requestName(request.code)} gets no response, although it has nothing to wait for`,
+        );
+    }
+  }
+
+  private drained(): void {
+    this.isBlocked = false;
+    if (this.isOpen) this.server.drained();
+  }
+
+  private close(notify: () => void): void {
+    this.isOpen = false;
+    for (const { expectation } of this.exchanges.values())
+      if ("check" in expectation) expectation.abandoned?.();
+    this.exchanges.clear();
+    this.model.closed(this);
+    notify();
+    this.model.handled([aboutGroup]);
+  }
+
+  private receive(bytes: Uint8Array): void {
+    const request = readFrame(bytes);
+    if (request === undefined) return this.close(() => this.server.frame(bytes));
+    if ((request.flag & responseFlag) !== 0) return this.server.frame(bytes);
+    if (this.isBlocked && [...this.exchanges.values()].some(({ isLate }) => isLate))
+      this.model.fail(
+        this.model.checker,
+        [aboutGroup],
+        "a request is read while responses wait for buffer space",
+      );
+    this.role = request.fields["role"] ?? "admin";
+    const expectation = this.expectationOf(request);
+    if ((request.flag & oneWayFlag) === 0)
+      this.exchanges.set(request.opaque, { request, expectation, isLate: false, idleTicks: 0 });
+    this.server.frame(bytes);
+    this.model.handled(objectsOfRequest(request));
+  }
+
+  private expectationOf(request: Frame): Expectation {
+    const { invalid } = request.fields;
+    if (invalid === undefined)
+      return permits(this.role, permissionFor(request.code)) ? this.model.expect(this, request) : forbidden;
+    const isRefusedAnyway = this.model.refusesAll(request.code);
+    return {
+      check: (response) =>
+        isRefusedAnyway && response.code === 14 ? undefined : mismatch(response, { code: Number(invalid) }),
+      mayWait: () => false,
+    };
+  }
+
+  private send(wire: WireConnection, bytes: Uint8Array): boolean {
+    const { model } = this;
+    const frame = readFrame(bytes);
+    if (frame !== undefined && (frame.flag & responseFlag) === 0) {
+      model.notified(this, frame);
+      return wire.send(bytes);
+    }
+    const exchange = this.exchanges.get(frame?.opaque ?? -1);
+    if (frame === undefined || exchange === undefined) {
+      model.fail(model.checker, [aboutGroup], `the response ${frame?.opaque} belongs to no pending request`);
+      return true;
+    }
+    const isFull = model.isBufferFull();
+    if (isFull) model.clock.at(model.clock.monotonic() + fullBufferTime, () => this.drained());
+    if (isFull || !wire.send(bytes)) {
+      this.isBlocked = true;
+      for (const one of this.exchanges.values()) one.isLate = true;
+      return false;
+    }
+    this.exchanges.delete(frame.opaque);
+    const { request, expectation, isLate } = exchange;
+    const problem = "check" in expectation ? expectation.check(frame, isLate) : mismatch(frame, expectation);
+    if (problem !== undefined)
+      model.fail(
+        model.checker,
+        objectsOfRequest(request),
+        `in the response to ${requestName(request.code)}, ${problem}`,
+      );
+    return true;
+  }
+}

@@ -1,0 +1,187 @@
+import { LogError } from "../../../core/base/errors.ts";
+import type { BrokerGroup, LegacyLog } from "../../../core/broker/group-log.ts";
+import { commandsMax } from "../../../core/commitlog/limits.ts";
+import { objectsOfCommand } from "../describe.ts";
+import type { Command } from "../model/commands.ts";
+import { readCommand } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import type { Expected } from "../model/responses.ts";
+import { notServing, outcomeUnknown } from "../model/responses.ts";
+import type { Outcome } from "../model/state.ts";
+import type { History } from "./replica.ts";
+import type { Fail } from "./violations.ts";
+
+export interface Stored {
+  readonly commitLogOffset: number;
+  readonly outcome: Outcome;
+  /** Whether the log reported the outcome to the broker. */
+  readonly isReported: boolean;
+}
+
+/** The stored entries of an append, or the response that its failure calls for. */
+export type AppendResult = { readonly stored: readonly Stored[] } | { readonly failure: Expected };
+
+/** An append that a request calls for. */
+export interface Write {
+  /** The entries, as of now. @param actual lets the model adopt a choice that is up to the broker. */
+  commands(actual: readonly Command[]): readonly Command[];
+  settled?(result: AppendResult): void;
+  isProposed?: boolean;
+  result?: AppendResult;
+}
+
+export interface LogObserver {
+  /**
+   * Called for an append that no request has announced.
+   * @returns what to do with its result, or why there should be no such append.
+   */
+  unannounced(commands: readonly Command[]): ((result: AppendResult) => void) | string;
+  /** Called after the broker has handled the result of an append. */
+  appended(result: AppendResult): void;
+  isReadFailing(): boolean;
+}
+
+/** Sits between a broker and its log. Every append must have a reason, and its result is recorded. */
+export class LogTap {
+  reads = 0;
+  /** Counts failed reads. */
+  failures = 0;
+  /** For each commit log offset, the value of `failures` after its last failed read. */
+  readonly failedAt: Map<number, number> = new Map();
+  /** The highest commit log offset at which the log has reported that it starts. */
+  start = 0;
+  /** Appends that must happen in this turn, in this order. */
+  readonly immediate: Write[] = [];
+  /** Appends that follow a read. */
+  readonly deferred: Set<Write> = new Set();
+  private readonly history: History;
+  private readonly fail: Fail;
+  private readonly observer: LogObserver;
+
+  constructor(history: History, fail: Fail, observer: LogObserver) {
+    this.history = history;
+    this.fail = fail;
+    this.observer = observer;
+  }
+
+  hasFailedSince(failures: number, commitLogOffset: number): boolean {
+    return (this.failedAt.get(commitLogOffset) ?? 0) > failures;
+  }
+
+  /** Announces `count` entries. The log takes a limited number in one append, so they may need several. */
+  expectInParts(whole: Write, count: number): void {
+    const parts: Write[] = [];
+    const settled = (): void => {
+      // After a synchronous refusal, the remaining parts are not appended.
+      if (parts.some(({ isProposed }) => isProposed !== true)) this.immediate.length = 0;
+      const results = parts.filter(({ isProposed }) => isProposed).map(({ result }) => result);
+      if (results.includes(undefined)) return;
+      const failures = results.flatMap((one) => (one !== undefined && "failure" in one ? [one.failure] : []));
+      const stored = results.flatMap((one) => (one !== undefined && "stored" in one ? one.stored : []));
+      const failure =
+        stored.length > 0 || failures.includes(outcomeUnknown) ? outcomeUnknown : failures.at(-1);
+      whole.result = failures.length === 0 || failure === undefined ? { stored } : { failure };
+      whole.settled?.(whole.result);
+    };
+    for (let from = 0; from < count; from += commandsMax)
+      parts.push({ commands: (actual) => whole.commands(actual).slice(from, from + commandsMax), settled });
+    this.immediate.push(...parts);
+  }
+
+  wrap(group: BrokerGroup): BrokerGroup {
+    const { base } = this.history;
+    return {
+      get leader() {
+        return group.leader;
+      },
+      termAt: (index) => group.termAt(index),
+      append: (batch, done) => {
+        const commands = batch.bodies.map(readCommand);
+        const settled = this.proposed(commands);
+        group.append(batch, (error, appended) => {
+          const result =
+            error === undefined ? this.stored(batch.bodies, appended) : { failure: failureOf(error) };
+          settled(result);
+          done(error, appended);
+          this.observer.appended(result);
+        });
+      },
+      get: (index, linearizable, done) => {
+        this.reads += 1;
+        group.get(index, linearizable, (real, entry) => {
+          const error =
+            real ??
+            (this.observer.isReadFailing() ? new LogError("unavailable", "injected read error") : undefined);
+          if (error instanceof LogError && error.firstIndex !== undefined)
+            this.start = Math.max(this.start, base + error.firstIndex);
+          this.endRead(base + index, error === undefined);
+          done(error, entry);
+        });
+      },
+    };
+  }
+
+  wrapLegacy(log: LegacyLog): LegacyLog {
+    return {
+      end: log.end,
+      read: (commitLogOffset, done) => {
+        this.reads += 1;
+        log.read(commitLogOffset, (message) => {
+          this.endRead(commitLogOffset, message !== undefined);
+          done(message);
+        });
+      },
+      retainedFrom: (now) => {
+        const kept = log.retainedFrom(now);
+        this.start = Math.max(this.start, kept);
+        return kept;
+      },
+    };
+  }
+
+  private endRead(commitLogOffset: number, isRead: boolean): void {
+    this.reads -= 1;
+    if (!isRead) this.failedAt.set(commitLogOffset, ++this.failures);
+  }
+
+  private proposed(commands: readonly Command[]): (result: AppendResult) => void {
+    const differs = (write: Write) => difference("entries", commands, write.commands(commands));
+    const write = this.immediate.shift() ?? [...this.deferred].find((one) => differs(one) === undefined);
+    const reason = write === undefined ? this.observer.unannounced(commands) : differs(write);
+    if (typeof reason === "function") return reason;
+    if (write === undefined || reason !== undefined) {
+      this.fail("broker-entry", commands.slice(0, 1).flatMap(objectsOfCommand), `in an append, ${reason}`);
+      return () => undefined;
+    }
+    this.deferred.delete(write);
+    write.isProposed = true;
+    return (result) => {
+      write.result = result;
+      write.settled?.(result);
+    };
+  }
+
+  private stored(
+    bodies: readonly Uint8Array[],
+    { indexes, outcomes }: { readonly indexes: readonly number[]; readonly outcomes?: readonly unknown[] },
+  ): AppendResult {
+    const stored = bodies.map((body, at) => {
+      const index = indexes[at] ?? -1;
+      const entry = this.history.entries.get(index);
+      const problem = difference(`entry ${index}`, entry?.body, body);
+      if (problem !== undefined)
+        this.fail("broker-entry", objectsOfCommand(readCommand(body)), `after an append, ${problem}`);
+      return {
+        commitLogOffset: this.history.base + index,
+        outcome: entry?.outcome,
+        isReported: outcomes?.[at] !== undefined,
+      };
+    });
+    return { stored };
+  }
+}
+
+function failureOf(error: Error): Expected {
+  if (!(error instanceof LogError) || error.retry === "unknown") return outcomeUnknown;
+  return error.code.endsWith("-too-large") ? { code: 13 } : notServing;
+}

@@ -1,0 +1,48 @@
+import type { NameService } from "../../../core/broker/name-service.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import { aboutGroup } from "../describe.ts";
+import { difference } from "../model/difference.ts";
+import type { Frame } from "../model/frames.ts";
+import { NameServerModel } from "../model/name-server.ts";
+import type { Expectation, Link, ServerModel } from "./link.ts";
+import type { Fail } from "./violations.ts";
+
+/** Compares one name server process with the model. */
+export class NameServerMonitor implements ServerModel {
+  readonly checker = "name-server-response";
+  readonly fail: Fail;
+  readonly clock: Clock;
+  readonly model: NameServerModel = new NameServerModel();
+  private readonly service: NameService;
+
+  constructor(service: NameService, clock: Clock, fail: Fail) {
+    this.service = service;
+    this.clock = clock;
+    this.fail = fail;
+  }
+
+  expect(link: Link, request: Frame): Expectation {
+    return this.model.handle(link, request);
+  }
+
+  refusesAll(): boolean {
+    return false;
+  }
+
+  isBufferFull(): boolean {
+    return false;
+  }
+
+  notified(): void {
+    this.fail(this.checker, [aboutGroup], "a name server sends a request");
+  }
+
+  closed(link: Link): void {
+    this.model.closed(link);
+  }
+
+  handled(about: readonly string[]): void {
+    const problem = difference("registered", this.service.counts, this.model.counts);
+    if (problem !== undefined) this.fail(this.checker, about, problem);
+  }
+}

@@ -1,0 +1,250 @@
+import { millisecond } from "../../../core/base/units.ts";
+import type { Delivery, Receipt, Take } from "../../../core/broker/deliveries.ts";
+import type { Command } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import type { Fields, Frame } from "../model/frames.ts";
+import type { Message, TagFilter } from "../model/messages.ts";
+import { countThatFits, hash, selects, tagFilter } from "../model/messages.ts";
+import type { Expected } from "../model/responses.ts";
+import { forbidden, mismatch, mismatchAll, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
+import type { MonitorContext } from "./context.ts";
+import type { Expectation } from "./link.ts";
+import type { AppendResult } from "./log-tap.ts";
+import { copyCommand } from "./retries.ts";
+
+interface Pop {
+  readonly countMax: number;
+  readonly invisibleMs: number;
+  readonly filter: TagFilter;
+  /** The responses to the failed appends that may have been made for it. */
+  readonly failures: Expected[];
+  /** Whether an append may have been made for it. */
+  hasAppended: boolean;
+  /** Counts down once its connection has closed. */
+  ticksLeft?: number;
+}
+
+/** A delivery that the log has granted to this broker, and that no consumer has received yet. */
+interface Grant {
+  readonly message: Message | undefined;
+  readonly invisibleMs: number;
+  /** The receipts that were granted together with it. */
+  readonly batch: readonly string[];
+  readonly failures: number;
+}
+
+const attemptsMax = 17;
+const receiptText = ({ queue, offset, attempt }: Omit<Receipt, "group" | "topic">): string =>
+  `${queue}:${offset}:${attempt}`;
+
+/** The model of one broker's pop requests for one consumer group and topic. */
+export class PopModel {
+  private readonly context: MonitorContext;
+  private readonly group: string;
+  private readonly topic: string;
+  private readonly pops = new Set<Pop>();
+  private readonly grants = new Map<string, Grant>();
+  /** Grants that did not fit into a response. They must be delivered before anything is taken again. */
+  private readonly surplus = new Set<string>();
+  private appends = 0;
+  private appendsInFlight = 0;
+
+  constructor(context: MonitorContext, group: string, topic: string) {
+    this.context = context;
+    this.group = group;
+    this.topic = topic;
+  }
+
+  steppedDown(): void {
+    this.surplus.clear();
+  }
+
+  tick(): void {
+    for (const pop of this.pops)
+      if (pop.ticksLeft !== undefined && pop.ticksLeft-- === 0 && !pop.hasAppended) this.pops.delete(pop);
+  }
+
+  expect({ maxMsgNums, invisibleTime, pollTime, exp, expType }: Fields): Expectation {
+    const { context, group, topic } = this;
+    const filter = tagFilter(exp, expType);
+    if (!context.state().topics.has(topic)) return noTopic;
+    if (filter === undefined) return { code: 13 };
+    if (!context.state().admitsTopic(`%RETRY%${group}`)) return forbidden;
+    const countMax = Math.max(1, Math.min(32, Number(maxMsgNums) || 1));
+    const pop: Pop = {
+      countMax,
+      invisibleMs: Number(invisibleTime),
+      filter,
+      failures: [],
+      hasAppended: false,
+    };
+    this.pops.add(pop);
+    const deadline = context.monotonic() + Math.min(60_000, Number(pollTime) || 0) * millisecond;
+    const stepDowns = context.stepDowns();
+    const isEmpty = (): boolean => !context.state().canDeliver(group, topic, context.nowMs());
+    let { appends } = this;
+    return {
+      check: (response, isLate) => {
+        this.pops.delete(pop);
+        if (response.code === 0) return this.checkDelivered(pop, response, isLate);
+        if (response.code !== 19)
+          return mismatchAll(response, [
+            ...pop.failures,
+            ...(context.stepDowns() > stepDowns ? [notServing] : []),
+          ]);
+        if (context.monotonic() < deadline) return "no message is reported before the poll time has ended";
+        return isLate || isEmpty() ? undefined : "no message is reported, but one is available";
+      },
+      mayWait: () => {
+        const isActive = this.appendsInFlight > 0 || appends !== this.appends || context.log.reads > 0;
+        appends = this.appends;
+        return isActive || (context.isServing() && context.monotonic() < deadline && isEmpty());
+      },
+      abandoned: () => {
+        pop.ticksLeft = 1;
+      },
+    };
+  }
+
+  private checkDelivered(pop: Pop, response: Frame, isLate: boolean): string | undefined {
+    const { log, history } = this.context;
+    const { receipts: text = "" } = response.fields;
+    const receipts = text.split(" ");
+    const batch = this.grants.get(receipts[0] ?? "")?.batch ?? [];
+    const messages: Message[] = [];
+    for (const receipt of receipts) {
+      const { message, invisibleMs } = this.grants.get(receipt) ?? {};
+      this.grants.delete(receipt);
+      if (message === undefined || !batch.includes(receipt))
+        return `the receipt ${receipt} was not granted, or was delivered before`;
+      if (invisibleMs !== pop.invisibleMs)
+        return `${receipt} is invisible for ${invisibleMs} ms instead of ${pop.invisibleMs}`;
+      if (!selects(pop.filter, message)) return `${receipt} does not match the filter`;
+      if (
+        Number(receipt.split(":")[2]) > attemptsMax &&
+        !isLate &&
+        this.context.state().admitsTopic(`%DLQ%${this.group}`)
+      )
+        return `${receipt} should be a dead letter`;
+      messages.push(message);
+    }
+    if (messages.length > pop.countMax)
+      return `there are ${messages.length} messages, but at most ${pop.countMax} were requested`;
+    if (countThatFits(messages, history.capacity.responseBytesMax) < messages.length)
+      return "the messages exceed the size limit";
+    const withheld = batch.find((receipt) => {
+      const grant = this.grants.get(receipt);
+      return (
+        grant?.batch === batch &&
+        grant.message !== undefined &&
+        !log.hasFailedSince(grant.failures, grant.message.commitLogOffset)
+      );
+    });
+    if (withheld !== undefined) return `${withheld} was taken, but is neither delivered nor given back`;
+    const inOrder = batch.filter((receipt) => receipts.includes(receipt)).join(" ");
+    return mismatch(response, { code: 0, fields: { receipts: inOrder }, messages });
+  }
+
+  /** As `LogObserver.unannounced`. */
+  proposed(commands: readonly Command[]): ((result: AppendResult) => void) | string {
+    const [first] = commands;
+    if (first?.kind === "take") return this.take(first.take);
+    if (first?.kind === "message" && first.note.settles !== undefined)
+      return this.deadLetter(first, first.note.settles);
+    const receipts = commands.flatMap((one) => (one.kind === "receipt" ? [one.receipt] : []));
+    const [receipt] = receipts;
+    if (receipt === undefined) return "no request calls for the entry";
+    const text = receiptText(receipt);
+    const grant = this.grants.get(text);
+    if (grant === undefined) return this.claimSurplus(receipts);
+    this.grants.delete(text);
+    const { message, invisibleMs, batch } = grant;
+    if (receipt.until === undefined) {
+      const isUnwanted = [...this.pops].some(
+        (pop) => pop.invisibleMs === invisibleMs && message !== undefined && !selects(pop.filter, message),
+      );
+      return isUnwanted ? () => undefined : `${text} is acknowledged, but no consumer has received it`;
+    }
+    if (batch[0] === text) return `${text} is given back, but the first message always fits`;
+    if (this.context.isServing()) this.surplus.add(text);
+    return (
+      difference(`the deadline of the surplus ${text}`, receipt.until, this.context.nowMs()) ??
+      (() => undefined)
+    );
+  }
+
+  private deadLetter(command: Command, settles: Receipt): (() => void) | string {
+    const text = receiptText(settles);
+    const message = this.grants.get(text)?.message;
+    this.grants.delete(text);
+    if (message === undefined || settles.attempt <= attemptsMax)
+      return `${text} becomes a dead letter, but is not out of attempts`;
+    const expected = copyCommand(this.context, message, `%DLQ%${this.group}`, { settles });
+    return difference("dead letter", command, expected) ?? (() => undefined);
+  }
+
+  private take(take: Take): ((result: AppendResult) => void) | string {
+    const [waiting] = this.surplus;
+    if (waiting !== undefined)
+      return `a take would count another attempt for ${waiting}, which no consumer has received`;
+    const pops = [...this.pops].filter(
+      ({ countMax, invisibleMs, filter }) =>
+        take.countMax >= 1 &&
+        take.countMax <= countMax &&
+        take.invisibleMs === invisibleMs &&
+        difference("tags", take.tags, filter === "all" ? undefined : filter.map(hash)) === undefined,
+    );
+    if (pops.length === 0 || take.now !== this.context.nowMs())
+      return `no pending pop calls for ${JSON.stringify(take)}`;
+    return this.track(pops, (result) => {
+      if (!("stored" in result)) return;
+      if (result.stored[0]?.isReported === true)
+        this.grant(result.stored[0].outcome as readonly Delivery[], take.invisibleMs);
+      else for (const { failures } of pops) failures.push(outcomeUnknown);
+    });
+  }
+
+  private claimSurplus(
+    receipts: readonly (Receipt & { readonly until?: number })[],
+  ): ((result: AppendResult) => void) | string {
+    const invisibleMs = (receipts[0]?.until ?? Number.NaN) - this.context.nowMs();
+    const pops = [...this.pops].filter(
+      (pop) => pop.invisibleMs === invisibleMs && pop.countMax >= receipts.length,
+    );
+    if (pops.length === 0 || !receipts.every((one) => this.surplus.delete(receiptText(one))))
+      return `no request calls for ${JSON.stringify(receipts[0])}`;
+    return this.track(pops, (result) => {
+      if ("stored" in result)
+        this.grant(
+          receipts.filter((_, at) => result.stored[at]?.isReported && result.stored[at].outcome),
+          invisibleMs,
+        );
+      else if (this.context.isServing()) for (const one of receipts) this.surplus.add(receiptText(one));
+    });
+  }
+
+  private track(
+    pops: readonly Pop[],
+    settled: (result: AppendResult) => void,
+  ): (result: AppendResult) => void {
+    for (const pop of pops) pop.hasAppended = true;
+    this.appends += 1;
+    this.appendsInFlight += 1;
+    return (result) => {
+      this.appends += 1;
+      this.appendsInFlight -= 1;
+      if ("failure" in result) for (const { failures } of pops) failures.push(result.failure);
+      settled(result);
+    };
+  }
+
+  private grant(deliveries: readonly Omit<Delivery, "until">[], invisibleMs: number): void {
+    const { context } = this;
+    const batch = deliveries.map(receiptText);
+    for (const one of deliveries) {
+      const { first, all } = context.state().queue(this.topic, one.queue);
+      const message = one.offset < first ? undefined : all[one.offset]?.message;
+      this.grants.set(receiptText(one), { message, invisibleMs, batch, failures: context.log.failures });
+    }
+  }
+}

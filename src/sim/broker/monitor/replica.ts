@@ -1,0 +1,226 @@
+import { required } from "../../../core/base/assert.ts";
+import { getU32, getU64 } from "../../../core/base/bytes.ts";
+import type { BrokerState } from "../../../core/broker/broker-state.ts";
+import type { Capacity } from "../../../core/broker/capacity.ts";
+import type { ConsumerOffset } from "../../../core/broker/entries.ts";
+import { aboutMessage, aboutQueue, aboutSubscription, aboutTopic } from "../../../core/broker/objects.ts";
+import type { Application, Command as Entry } from "../../../core/commitlog/application.ts";
+import { snapshotChunkBytesMax } from "../../../core/commitlog/application.ts";
+import { aboutGroup, objectsOfCommand } from "../describe.ts";
+import type { Command } from "../model/commands.ts";
+import { readCommand } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import { parse, u32 } from "../model/frames.ts";
+import type { Message } from "../model/messages.ts";
+import type { Outcome, StateModel } from "../model/state.ts";
+import { retained } from "../model/state.ts";
+import type { Fail } from "./violations.ts";
+
+export interface Committed {
+  readonly term: number;
+  readonly body: Uint8Array;
+  readonly command: Command;
+  readonly outcome: Outcome;
+}
+
+/** What the monitors of all brokers of a run share. */
+export interface History {
+  readonly capacity: Capacity;
+  /** The commit log offset of index 0. */
+  readonly base: number;
+  /** The applied entries, by index, in log order. */
+  readonly entries: Map<number, Committed>;
+  /** The highest index that any broker has applied. */
+  last: number;
+  /** By commit log offset. */
+  readonly messages: Map<number, Message>;
+  /** The unique keys of the messages whose sends were refused. */
+  readonly refused: Set<string>;
+  initialModel(): StateModel;
+  /** A state that only receives snapshots. */
+  readonly spare: BrokerState;
+}
+
+/** Entries between two comparisons of the whole state, and between the start and end of a trial snapshot. */
+const compareEvery = 150;
+const snapshotSpan = 25;
+
+type View = { [object: string]: object };
+
+function addOffsets(view: View, offsets: Iterable<ConsumerOffset>): void {
+  for (const { group, topic, queue, offset } of offsets) {
+    const object = aboutSubscription(group, topic);
+    view[object] = { ...view[object], [`offset ${queue}`]: offset };
+  }
+}
+
+function viewOfModel(model: StateModel): View {
+  const oldest = [...model.queues.values()].flatMap(({ first, all }) => all[first]?.time ?? []);
+  const view: View = {
+    [aboutGroup]: {
+      expired: model.expired,
+      oldestAt: oldest.length > 0 ? Math.min(...oldest) : undefined,
+      admitsTopics: model.admitsTopic(""),
+    },
+  };
+  for (const [name, topic] of model.topics) view[aboutTopic(name)] = topic;
+  for (const queue of model.queues.values())
+    view[aboutQueue(queue.topic, queue.id)] = {
+      first: queue.first,
+      messages: retained(queue).map(({ message, time, tag, order }) => ({
+        commitLogOffset: message.commitLogOffset,
+        storedAt: time,
+        tag,
+        order,
+      })),
+    };
+  for (const { group, topic, next, open } of model.subscriptions.values())
+    if (model.topics.has(topic)) view[aboutSubscription(group, topic)] = { next, open };
+  addOffsets(view, model.offsets.values());
+  for (const [at, due] of model.delayed) view[aboutMessage(at)] = { due };
+  return view;
+}
+
+function viewOfState(state: BrokerState, model: StateModel): View {
+  const view: View = {
+    [aboutGroup]: { expired: state.expired, oldestAt: state.oldestAt, admitsTopics: state.admitsTopic("") },
+  };
+  for (const [name, topic] of state.topics) {
+    view[aboutTopic(name)] = topic;
+    for (const { group, next, open } of state.deliveries.ofTopic(name))
+      view[aboutSubscription(group, name)] = { next, open };
+  }
+  for (const { topic, id } of model.queues.values()) {
+    const queue = state.queue(topic, id);
+    const messages = Array.from({ length: queue.end - queue.first }, (_, at) => queue.at(queue.first + at));
+    view[aboutQueue(topic, id)] = { first: queue.first, messages };
+  }
+  addOffsets(view, state.positions());
+  for (const [at, due] of state.delayed.save()) view[aboutMessage(at)] = { due };
+  return view;
+}
+
+function readOutcome({ kind }: Command, bytes: Uint8Array): Outcome {
+  if (kind === "take") return parse(bytes);
+  if (kind === "receipt") return bytes[0] === 1;
+  if (kind !== "message") return undefined;
+  return bytes.length === 8 ? getU64(bytes, 0) : bytes[0] === 1 ? "no-topic" : "stale";
+}
+
+/** Runs the model beside one broker's state machine, and compares the two. */
+export class Replica implements Application {
+  model: StateModel;
+  /** The index of the last applied entry. */
+  applied = -1;
+  private readonly state: BrokerState;
+  private readonly history: History;
+  private readonly fail: Fail;
+  private readonly afterRoleChange: () => void;
+  private count = 0;
+  /** A snapshot that is read only after further entries have been applied. */
+  private trial: { readonly chunks: Iterator<Uint8Array>; readonly since: number[] } | undefined;
+
+  constructor(state: BrokerState, history: History, fail: Fail, afterRoleChange: () => void) {
+    this.state = state;
+    this.history = history;
+    this.fail = fail;
+    this.afterRoleChange = afterRoleChange;
+    this.model = history.initialModel();
+  }
+
+  apply(entry: Entry): Uint8Array {
+    const { history } = this;
+    const { index, term, body } = entry;
+    const known = history.entries.get(index);
+    const command = known?.command ?? readCommand(body);
+    const outcome = this.model.apply(history.base + index, command);
+    if (known === undefined) this.record(index, { term, body: body.slice(), command, outcome });
+    this.applied = index;
+    const bytes = this.state.apply(entry);
+    this.checkOutcome("broker-state", index, bytes);
+    this.count += 1;
+    if (this.trial?.since.push(index) === snapshotSpan) this.finishTrial(this.trial);
+    if (this.count % compareEvery === 0 && known === undefined) {
+      this.compare();
+      this.trial = { chunks: this.state.snapshot(), since: [] };
+    }
+    return bytes;
+  }
+
+  private record(index: number, committed: Committed): void {
+    const { history } = this;
+    const { command } = committed;
+    history.entries.set(index, committed);
+    history.last = index;
+    if (command.kind !== "message") return;
+    const commitLogOffset = history.base + index;
+    history.messages.set(commitLogOffset, { ...command.message, commitLogOffset });
+    if (history.refused.has(command.message.properties["UNIQ_KEY"] ?? ""))
+      this.fail(
+        "broker-entry",
+        objectsOfCommand(command),
+        `entry ${index} stores a message that was refused`,
+      );
+  }
+
+  private committed(index: number): Committed {
+    return required(this.history.entries.get(index), "an applied entry is in the history");
+  }
+
+  private checkOutcome(checker: "broker-state" | "broker-snapshot", index: number, bytes: Uint8Array): void {
+    const { command, outcome } = this.committed(index);
+    const problem = difference("outcome", readOutcome(command, bytes), outcome);
+    if (problem !== undefined)
+      this.fail(checker, objectsOfCommand(command), `at entry ${index} (${command.kind}), ${problem}`);
+  }
+
+  private finishTrial({ chunks, since }: NonNullable<Replica["trial"]>): void {
+    const { spare } = this.history;
+    const parts = [...{ [Symbol.iterator]: () => chunks }];
+    if (parts.some(({ length }) => length > snapshotChunkBytesMax))
+      this.fail("broker-snapshot", [aboutGroup], "a chunk of a snapshot is too large");
+    spare.restore(parts);
+    for (const index of since)
+      this.checkOutcome("broker-snapshot", index, spare.apply({ index, ...this.committed(index) }));
+    this.compare();
+    this.compare(spare, "broker-snapshot");
+    this.trial = undefined;
+  }
+
+  compare(
+    state: BrokerState = this.state,
+    checker: "broker-state" | "broker-snapshot" = "broker-state",
+  ): void {
+    const [actual, expected] = [viewOfState(state, this.model), viewOfModel(this.model)];
+    for (const object of Object.keys({ ...expected, ...actual })) {
+      const problem = difference("state", actual[object], expected[object]);
+      if (problem !== undefined)
+        return this.fail(checker, [object], `after entry ${this.applied}, ${problem}`);
+    }
+  }
+
+  /** The first chunk holds the number of applied entries, from which `restore` rebuilds the model. */
+  snapshot(): Iterator<Uint8Array> {
+    const [head, chunks] = [u32(this.applied + 1), this.state.snapshot()];
+    return (function* () {
+      yield head;
+      yield* { [Symbol.iterator]: () => chunks };
+    })();
+  }
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    const [head, ...parts] = [...chunks];
+    this.applied = getU32(required(head, "a snapshot has a first chunk"), 0) - 1;
+    this.trial = undefined;
+    this.model = this.history.initialModel();
+    for (const [index, { command }] of this.history.entries)
+      if (index <= this.applied) this.model.apply(this.history.base + index, command);
+    this.state.restore(parts);
+    this.compare(this.state, "broker-snapshot");
+  }
+
+  roleChanged(): void {
+    this.state.roleChanged();
+    this.afterRoleChange();
+  }
+}

@@ -1,0 +1,91 @@
+import type { Receipt } from "../../../core/broker/deliveries.ts";
+import type { MessageNote } from "../../../core/broker/entries.ts";
+import type { Command } from "../model/commands.ts";
+import { messageCommand } from "../model/commands.ts";
+import { levelMs } from "../model/delays.ts";
+import type { Fields } from "../model/frames.ts";
+import type { Message } from "../model/messages.ts";
+import { messageIdOf, withProperties } from "../model/messages.ts";
+import type { Expected } from "../model/responses.ts";
+import { forbidden, mismatch, notServing, staleReceipt } from "../model/responses.ts";
+import type { MonitorContext } from "./context.ts";
+import { afterWrite, receiptResponse } from "./context.ts";
+import type { Pending } from "./link.ts";
+import type { Write } from "./log-tap.ts";
+
+export function receiptIn({ consumerGroup: group = "", topic = "", extraInfo = "" }: Fields): Receipt {
+  const [queue = 0, offset = 0, attempt = 0] = extraInfo.split(":").map(Number);
+  return { group, topic, queue, offset, attempt };
+}
+
+/** The entry that copies a message to a retry or dead-letter topic. */
+export function copyCommand(
+  context: MonitorContext,
+  message: Message,
+  topic: string,
+  note: MessageNote,
+): Command {
+  const { DELAY: _, ...kept } = message.properties;
+  const origin = {
+    RETRY_TOPIC: message.topic,
+    ORIGIN_MESSAGE_ID: messageIdOf(message.storeHost, message.commitLogOffset),
+  };
+  const copy = {
+    ...withProperties(message, { ...origin, ...kept }),
+    topic,
+    queue: 0,
+    reconsumed: message.reconsumed + 1,
+  };
+  return messageCommand(
+    { ...copy, storedAt: context.nowMs(), storeHost: context.address },
+    { queues: 1, ...note },
+  );
+}
+
+/** A consumer sends a message back: by its commit log offset or, to the dead-letter queue, by its receipt. */
+export function expectSendBack(context: MonitorContext, fields: Fields): Pending {
+  const { log, history } = context;
+  const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(fields);
+  const commitLogOffset = receipt === undefined ? Number(fields["offset"]) : locate(context, receipt);
+  const { failures } = log;
+  const missing = receipt === undefined ? { code: 1 } : staleReceipt;
+  const plan = (): Command | Expected => {
+    const [state, message] = [context.state(), history.messages.get(commitLogOffset)];
+    if (message === undefined) return missing;
+    const level = Number(fields["delayLevel"] ?? 0);
+    const isDead =
+      receipt !== undefined || level < 0 || message.reconsumed >= Number(fields["maxReconsumeTimes"] ?? 16);
+    const topic = `${isDead ? "%DLQ%" : "%RETRY%"}${receipt?.group ?? fields["group"]}`;
+    if (!isDead && state.delayed.size >= history.capacity.delayedMax) return notServing;
+    if (!state.admitsTopic(topic)) return forbidden;
+    const due = context.nowMs() + levelMs(level > 0 ? level : 3 + message.reconsumed);
+    return copyCommand(
+      context,
+      message,
+      topic,
+      receipt !== undefined ? { settles: receipt } : isDead ? {} : { due },
+    );
+  };
+  const write: Write = { commands: () => [plan()].filter((one) => "kind" in one) };
+  log.deferred.add(write);
+  const written = afterWrite(write, receiptResponse);
+  return {
+    check: (response, isLate) => {
+      if (write.isProposed === true) return written.check(response, isLate);
+      log.deferred.delete(write);
+      if (log.hasFailedSince(failures, commitLogOffset) && mismatch(response, missing) === undefined)
+        return undefined;
+      if (isLate && [notServing.code, forbidden.code].includes(response.code)) return undefined;
+      const planned = plan();
+      return "kind" in planned
+        ? `code ${response.code} was sent, but the message was not copied`
+        : mismatch(response, planned);
+    },
+    mayWait: () => (write.isProposed === true ? written.mayWait() : log.reads > 0),
+  };
+}
+
+function locate(context: MonitorContext, { topic, queue, offset }: Receipt): number {
+  const { first, all } = context.state().queue(topic, queue);
+  return offset < first ? -1 : (all[offset]?.message.commitLogOffset ?? -1);
+}

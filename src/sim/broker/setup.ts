@@ -1,0 +1,51 @@
+import { kibibyte } from "../../core/base/units.ts";
+import type { Capacity } from "../../core/broker/capacity.ts";
+import { defaultCapacity } from "../../core/broker/capacity.ts";
+import type { Clock } from "../../core/io/clock.ts";
+import type { WorkloadWorld } from "../scenario.ts";
+import type { Dice } from "./dice.ts";
+
+/** What the seed decides about a run of brokers. */
+export interface Setup {
+  /** How much faster the clocks of brokers and clients run than Raft's, so that locks expire and retries come due. */
+  readonly speed: number;
+  readonly capacity: Capacity;
+  readonly delayMsMax: number;
+  /** The format of the commit log that the group imports, if any. */
+  readonly legacy: "plain" | "dledger" | undefined;
+  /** Whether some reads of messages fail, and whether send buffers fill up at random. */
+  readonly hasReadErrors: boolean;
+  readonly hasSlowReaders: boolean;
+}
+
+export function drawSetup(dice: Dice): Setup {
+  const scaled = (name: keyof Capacity, oneIn: number, low: number, span: number): number =>
+    dice.oneIn(oneIn) ? low + dice.below(span) : defaultCapacity[name];
+  return {
+    speed: dice.pick([1, 4, 10, 10]),
+    capacity: {
+      topicsMax: scaled("topicsMax", 5, 14, 8),
+      topicTableBytesMax: scaled("topicTableBytesMax", 5, 1_600, 800),
+      positionsMax: scaled("positionsMax", 3, 15, 30),
+      delayedMax: scaled("delayedMax", 3, 10, 40),
+      inFlightMax: scaled("inFlightMax", 2, 3, 20),
+      skippedMax: scaled("skippedMax", 2, 1, 8),
+      responseBytesMax: dice.pick([8, 16, 48]) * kibibyte,
+      chunkMessages: scaled("chunkMessages", 1, 3, 40),
+    },
+    delayMsMax: dice.pick([30_000, 600_000, 7_200_000]),
+    legacy: dice.pick([undefined, undefined, "plain", "dledger"]),
+    hasReadErrors: dice.oneIn(2),
+    hasSlowReaders: dice.oneIn(2),
+  };
+}
+
+/** A clock that runs `speed` times as fast. The wall clocks of different machines stay as close as they were. */
+export function fastClock(clock: Clock, speed: number, world: Pick<WorkloadWorld, "now">): Clock {
+  return {
+    monotonic: () => clock.monotonic() * speed,
+    wall: () => clock.wall() + (speed - 1) * world.now(),
+    at: (deadline, fire) => clock.at(Math.ceil(deadline / speed), fire),
+    soon: (fire) => clock.soon(fire),
+  };
+}

@@ -1,0 +1,21 @@
+import type { Dice } from "../dice.ts";
+
+/** Topics that are never deleted: a busy one, one with large messages, and one that is mostly idle. */
+export const mainTopic = "orders";
+export const bulkTopic = "bulk";
+export const quietTopic = "quiet";
+/** Topics that come and go. Their names are a prefix and a suffix of another topic's, and the name of a group. */
+export const passingTopics = ["order", "ders", "pull-a"] as const;
+export const pullGroups = ["pull-a", "pull-b"] as const;
+export const popGroups = ["pop-a", "a", "failing"] as const;
+
+/** The last two tags have the same hash. */
+export const tags = [undefined, "A", "A", "B", "AB", "plumless", "buckeroo"] as const;
+export const expressions = ["*", "*", "", "A", " A || B ", "plumless", "buckeroo||AB||A"] as const;
+
+export const anyGroup = (dice: Dice): string => dice.pick([...pullGroups, ...popGroups]);
+export const copyTopic = (dice: Dice): string => `${dice.pick(["%RETRY%", "%DLQ%"])}${anyGroup(dice)}`;
+export const anyTopic = (dice: Dice): string =>
+  dice.oneIn(6)
+    ? copyTopic(dice)
+    : dice.pick([mainTopic, mainTopic, mainTopic, bulkTopic, quietTopic, ...passingTopics]);
