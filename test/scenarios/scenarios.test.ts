@@ -11,7 +11,7 @@ import { projectRoot } from "../support/sources.ts";
 const quick = ["kill-leader", "metadata", "ledger", "stream-failover", "broker-failover"];
 
 describe("the scenarios", () => {
-  it("each have a file, a unique name and a README row, declare their required situations, and run for 60 seconds by default", () => {
+  it("each have a file, a unique name and a README row, declare their required situations, and run for 60 seconds, or less for a service", () => {
     const readme = fs.readFileSync(path.join(projectRoot, "scenarios/README.md"), "utf8");
     const files = fs.readdirSync(path.join(projectRoot, "scenarios"));
     const names = scenarios.map((scenario) => scenario.name);
@@ -21,7 +21,8 @@ describe("the scenarios", () => {
       expect(files, name).to.include(`${name}.ts`);
       const row = readme.split("\n").find((line) => line.startsWith(`| \`${name}\` |`)) ?? "";
       expect(row, name).to.contain(`| ${sizes.join(", ")} |`);
-      expect(duration, name).to.equal(60 * second);
+      if (nodes.length > 0) expect(duration, name).to.equal(60 * second);
+      else expect(duration, name).to.be.within(10 * second, 60 * second);
       // Rare situations apply only to the log.
       if (nodes.length === 0) continue;
       expect(reaches, `${name}: rare situations that it is for`).to.not.have.length(0);
