@@ -95,7 +95,8 @@ export class EntryStream {
       this.fetchId <= last &&
       this.fetchId < this.nextId + ahead &&
       (this.fetchedBytes < this.limits.readAheadBytesMax || this.fetchId === this.nextId) &&
-      this.failed.size === 0 &&
+      // A failed read stops the read-ahead, but the entries before it must still be delivered.
+      (this.failed.size === 0 || (this.fetchId === this.nextId && !this.failed.has(this.nextId))) &&
       !this.isStopped &&
       !this.reader.isEnded
     ) {
