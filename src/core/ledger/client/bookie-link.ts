@@ -66,6 +66,11 @@ export class BookieLink {
     this.resolve = resolve;
   }
 
+  /** Changes whenever the connection does. */
+  get connection(): number {
+    return this.generation;
+  }
+
   /** @param onResponse is called once, asynchronously. */
   sendRequest(
     request: OutgoingRequest,

@@ -103,6 +103,11 @@ export class Bookies {
     });
   }
 
+  /** Identifies the current connection to a bookie. On another one, the bookie may have restarted. */
+  connectionTo(bookie: BookieId): number | undefined {
+    return this.links.get(bookie)?.connection;
+  }
+
   /** Avoids the bookie for a while, if there are alternatives. */
   suspect(bookie: BookieId): void {
     this.suspectedAt.set(bookie, this.ports.clock.monotonic());

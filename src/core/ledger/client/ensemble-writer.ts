@@ -16,7 +16,7 @@ import { encodePart } from "../protocol/frames.ts";
 import { deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Bookies } from "./bookies.ts";
-import { forceAt } from "./force.ts";
+import { forceAt, hasEntries, UnsyncedEntries } from "./force.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { entrySpaceBytes, portableRequestBytes } from "./limits.ts";
 import type { Quorums } from "./schedule.ts";
@@ -57,6 +57,7 @@ interface Slot {
   readonly bookie: BookieId;
   failed: boolean;
   failedAt: Micros;
+  readonly unsynced: UnsyncedEntries;
 }
 
 interface PendingEntry {
@@ -93,6 +94,8 @@ export class EnsembleWriter {
   private readonly entries = new NumberMap<PendingEntry>();
   private readonly space = new SlabAllocator(entrySpaceBytes);
   private last: number;
+  /** With deferred sync: the last entry that a force has made durable. */
+  private lastForced = -1;
   private bytes = 0;
   /**
    * Nothing is acknowledged during an ensemble change, because the first entry of the new ensemble is already
@@ -189,6 +192,8 @@ export class EnsembleWriter {
     const { clock, limits } = this.ports;
     switch (response?.status) {
       case "EOK":
+        if (this.options.deferredSync)
+          slot.unsynced.acknowledged(entry.entryId, this.ports.bookies.connectionTo(slot.bookie));
         entry.acked |= position;
         entry.outstanding &= ~position;
         this.acknowledge();
@@ -398,7 +403,26 @@ export class EnsembleWriter {
     yield* wait<void>((onResult) => this.whenSettled(upTo, onResult));
     const slots = this.slots.filter(({ failed }) => !failed);
     yield* wait<void>((onResult) => forceAt(this.ports, ledgerId, slots, onResult));
+    for (const slot of slots) yield* this.dropIfRestarted(slot, upTo);
+    this.lastForced = Math.max(this.lastForced, upTo);
     return upTo;
+  }
+
+  /**
+   * A bookie that has restarted confirms a force although it may have lost unsynced entries. It then counts as
+   * failed. @throws LedgerFault if no ack quorum remains.
+   */
+  private *dropIfRestarted(slot: Slot, upTo: number): Task<void> {
+    const { ledgerId, quorums } = this.options;
+    const last = Math.min(upTo, slot.unsynced.lastAtRisk(this.ports.bookies.connectionTo(slot.bookie)));
+    const index = this.slots.indexOf(slot);
+    const atRisk: number[] = [];
+    for (let entryId = this.lastForced + 1; entryId <= last; entryId++)
+      if (positionInWriteSet(quorums, entryId, index) >= 0) atRisk.push(entryId);
+    if (atRisk.length === 0 || (yield* hasEntries(this.ports, ledgerId, slot.bookie, atRisk))) return;
+    this.dropSlot(index, slot);
+    this.startChange();
+    if (this.failure !== undefined) throw this.failure;
   }
 
   /** Stops the writer with this error. Unacknowledged entries may or may not be in the ledger. */
@@ -421,7 +445,7 @@ export class EnsembleWriter {
 }
 
 function slotOf(bookie: BookieId): Slot {
-  return { bookie, failed: false, failedAt: 0 };
+  return { bookie, failed: false, failedAt: 0, unsynced: new UnsyncedEntries() };
 }
 
 function countBits(mask: number): number {

@@ -1,6 +1,9 @@
-import type { Done } from "../../base/task.ts";
+import type { Done, Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { decodeAvailability } from "../protocol/availability.ts";
+import type { BookieResponse } from "../protocol/response.ts";
 import type { ClientContext } from "./context.ts";
 
 /**
@@ -24,4 +27,42 @@ export function forceAt(
       else if (left === 0) done(undefined, undefined);
     });
   }
+}
+
+/**
+ * The entries that one bookie has acknowledged without a sync. A force covers only those of the bookie's
+ * current process, and a new connection is the only sign of a restart.
+ */
+export class UnsyncedEntries {
+  private connection: number | undefined;
+  private last = -1;
+  private lastOnEarlierConnection = -1;
+
+  acknowledged(entryId: number, connection: number | undefined): void {
+    this.lastAtRisk(connection);
+    this.last = Math.max(this.last, entryId);
+  }
+
+  /** The last entry that was acknowledged on another connection than this one; -1 for none. */
+  lastAtRisk(connection: number | undefined): number {
+    if (connection !== this.connection) this.lastOnEarlierConnection = this.last;
+    this.connection = connection;
+    return this.lastOnEarlierConnection;
+  }
+}
+
+/** Whether a bookie lists all of these entries as durable. */
+export function* hasEntries(
+  { bookies, limits }: Pick<ClientContext, "bookies" | "limits">,
+  ledgerId: bigint,
+  bookie: BookieId,
+  entryIds: readonly number[],
+): Task<boolean> {
+  const response = yield* wait<BookieResponse | undefined>((done) =>
+    bookies.sendRequest(bookie, { type: "list-entries", ledgerId }, limits.readTimeout, (found) =>
+      done(undefined, found),
+    ),
+  );
+  if (response?.type !== "list-entries" || response.availability === undefined) return false;
+  return entryIds.every(decodeAvailability(response.availability));
 }
