@@ -10,7 +10,7 @@ import { machineFails } from "./support/machine-fails.ts";
 export const ledgerFailover: Scenario = ledgerScenario({
   name: "ledger-failover",
   summary: "writers resume while other clients recover their ledgers",
-  roles: { bookie: [3, 4, 5], writer: 4, reader: 5 },
+  roles: { bookie: [3, 4, 5], writer: 3, reader: 3 },
   faults: {
     "process.powerLoss": [0, 0.5],
     "process.downMax": [200 * millisecond, 3 * second],

@@ -1,200 +1,197 @@
+import { sameBytes } from "../../core/base/bytes.ts";
 import type { Bookie } from "../../core/ledger/bookie/bookie.ts";
 import type { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import type { EntryStore } from "../../core/ledger/bookie/entry-store.ts";
-import { decodeAvailability } from "../../core/ledger/protocol/availability.ts";
-import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
-import { deferredSync } from "../../core/ledger/protocol/request.ts";
-import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
+import { ledgerName } from "../../core/ledger/events.ts";
+import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import type { ZnodeView } from "../../core/metadata/znode.ts";
+import { dataOf } from "../metadata/outcomes.ts";
+import type { ServiceWorld } from "../service.ts";
+import { BookieModel } from "./bookie-model.ts";
+import { isFence } from "./bookie-refusals.ts";
+import type { LedgerBounds } from "./bookie-state.ts";
+import { never } from "./bookie-state.ts";
+
+/** After a restart, this many of the newest entries of each ledger are read back. They are the most likely to be lost. */
+const checkedEntriesMax = 3;
 
 /**
- * After a restart, at least this many of the newest entries that a bookie acknowledged or served are checked.
- * The newest are the most likely to be lost.
- */
-const entriesMax = 32;
-
-export interface BookieMonitorPorts {
-  /** Whether the ledger still has metadata. Bookies drop a deleted ledger. */
-  exists(ledgerId: bigint): boolean;
-  fail(checker: string, message: string): void;
-}
-
-interface EntryRef {
-  readonly ledgerId: bigint;
-  readonly entryId: number;
-}
-
-/**
- * Records one bookie's responses across restarts, and checks that no crash undoes them: a fence that it
- * confirmed, or an entry that it acknowledged or served.
+ * Follows one bookie across restarts and disks. It owns the bookie's model, and checks what responses do not
+ * show: that a write is synced before it is confirmed, that a restart restores the model's lower bounds, and
+ * that only deleted ledgers are garbage-collected.
  */
 export class BookieMonitor {
-  private readonly ports: BookieMonitorPorts;
-  private readonly fenced = new Set<bigint>();
-  private exposed: EntryRef[] = [];
-  /** All entries that it acknowledged, by ledger. */
-  private readonly stored = new Map<bigint, Set<number>>();
-  /** The entries that it has stored since it last lost its disk. */
-  private present = this.stored;
+  model: BookieModel = this.newModel();
   /** It has lost its disk, and has not served since. */
   isLost = false;
+  /** It has had a reason to distrust its metadata, so an operator may have accepted a restore. */
+  mayBeRestored = false;
+  /** Orphans that an operator has told it to keep. */
+  kept: readonly bigint[] = [];
+  private readonly world: ServiceWorld;
+  private readonly id: BookieId;
+  private readonly znodeOf: (ledgerId: bigint) => ZnodeView | undefined;
+  /** The models of the disks that it has lost. */
+  private readonly former: BookieModel[] = [];
 
-  constructor(ports: BookieMonitorPorts) {
-    this.ports = ports;
+  constructor(world: ServiceWorld, id: BookieId, znodeOf: (ledgerId: bigint) => ZnodeView | undefined) {
+    this.world = world;
+    this.id = id;
+    this.znodeOf = znodeOf;
   }
 
-  /** Whether it has acknowledged the entry. */
+  private newModel(): BookieModel {
+    return new BookieModel((ledgerId) => {
+      const znode = this.znodeOf(ledgerId);
+      if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
+      return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
+    });
+  }
+
+  /** Whether it has ever stored the entry durably. */
   has(ledgerId: bigint, entryId: number): boolean {
-    return this.stored.get(ledgerId)?.has(entryId) === true;
+    const isIn = (model: BookieModel): boolean => model.ledgers.get(ledgerId)?.isDurable(entryId) === true;
+    return isIn(this.model) || this.former.some(isIn);
   }
 
   /** Whether it still has the entry. */
   holds(ledgerId: bigint, entryId: number): boolean {
-    return !this.isLost && this.present.get(ledgerId)?.has(entryId) === true;
+    return this.model.ledgers.get(ledgerId)?.isDurable(entryId) === true;
   }
 
   /** The disk was wiped, so the bookie's earlier responses no longer bind it. */
   lostDisk(): void {
     this.isLost = true;
-    this.fenced.clear();
-    this.exposed = [];
-    this.present = new Map();
+    this.kept = [];
+    this.former.push(this.model);
+    this.model = this.newModel();
   }
 
   /** The bookie is about to serve, again or for the first time. */
-  started({ bookie, entries }: BookieNode): void {
+  started(node: BookieNode): void {
+    const { bookie, entries } = node;
     if (bookie === undefined || entries === undefined) return;
     this.isLost = false;
-    this.checkFences(entries);
-    this.checkEntries(entries);
-    this.interceptRequests(bookie, entries);
-    this.watchDeletions(bookie);
+    this.model.restarted();
+    for (const [ledgerId, bounds] of this.model.ledgers)
+      if (!bounds.isCollected) this.checkRecovered(entries, ledgerId, bounds, checkedEntriesMax);
+    this.checkSyncs(bookie, entries);
+    this.watchDeletions(node, bookie);
   }
 
-  private watchDeletions(bookie: Bookie): void {
+  /** Reads back every entry that the bookie must have. */
+  checkEntries(store: EntryStore): void {
+    for (const [ledgerId, bounds] of this.model.ledgers)
+      if (!bounds.isCollected) this.checkRecovered(store, ledgerId, bounds, never);
+  }
+
+  private checkRecovered(
+    store: EntryStore,
+    ledgerId: bigint,
+    bounds: LedgerBounds,
+    entriesMax: number,
+  ): void {
+    const { key, fencedAt, lastEntryId, lac, lacBody } = bounds.durable;
+    const state = store.ledgers.get(ledgerId);
+    const lost = (checker: string, what: string): void =>
+      this.fail(checker, `has lost ${what} of ledger ${ledgerId}`, ledgerId);
+    if (fencedAt < never && state?.fenced !== true) lost("fence-stays", "the fence");
+    if (key !== undefined && (state === undefined || !sameBytes(state.masterKey, key)))
+      lost("master-key", "the master key");
+    if (state === undefined) return;
+    if (state.lastEntryId < lastEntryId) lost("stored-entry-stays", `entry ${lastEntryId}`);
+    if (state.lac < lac || state.lac > bounds.possible.lac)
+      lost("bookie-lac", `the last add confirmed ${lac}`);
+    const { explicitLac = new Uint8Array(0) } = state;
+    if (bounds.lacBodies.findLastIndex((one) => sameBytes(one, explicitLac)) < lacBody)
+      lost("bookie-lac", "the explicit LAC");
+    for (const entryId of [...bounds.entries.keys()].slice(-entriesMax)) {
+      const versions = bounds.entries.get(entryId) ?? [];
+      const oldest = versions.findLastIndex(({ isDurable }) => isDurable);
+      if (oldest < 0) continue;
+      store.read(ledgerId, entryId, (error, body) => {
+        const isIntact =
+          body !== undefined && versions.slice(oldest).some((one) => sameBytes(one.body, body));
+        if (error === undefined && !isIntact && !bounds.isCollected)
+          lost("stored-entry-stays", `entry ${entryId}`);
+      });
+    }
+  }
+
+  private watchDeletions(node: BookieNode, bookie: Bookie): void {
     const forget = bookie.forget.bind(bookie);
     bookie.forget = (ledgerId) => {
-      if (this.ports.exists(ledgerId))
-        this.ports.fail(
-          "deletes-only-on-proof",
-          `it deleted ledger ${ledgerId}, whose metadata still exists`,
-        );
+      const fail = (why: string): void =>
+        this.fail("deletes-only-on-proof", `deletes ledger ${ledgerId}, although ${why}`, ledgerId);
+      if (this.znodeOf(ledgerId) !== undefined) fail("its metadata exists");
+      if (node.metadataProblem !== undefined) fail("the metadata is not verified");
+      if (this.kept.includes(ledgerId)) fail("an operator chose to keep it");
+      this.model.boundsOf(ledgerId).isCollected = true;
       forget(ledgerId);
     };
   }
 
-  private checkFences({ ledgers }: EntryStore): void {
-    for (const ledgerId of this.fenced)
-      if (!this.ports.exists(ledgerId)) this.fenced.delete(ledgerId);
-      else if (ledgers.get(ledgerId)?.fenced !== true)
-        this.ports.fail(
-          "fence-stays",
-          `it confirmed that ledger ${ledgerId} is fenced, but has lost the fence`,
-        );
-  }
-
-  private checkEntries(entries: EntryStore): void {
-    for (const { ledgerId, entryId } of this.exposed)
-      entries.read(ledgerId, entryId, (error, body) => {
-        if (error === undefined && body === undefined && this.ports.exists(ledgerId))
-          this.ports.fail(
-            "stored-entry-stays",
-            `it acknowledged or served entry ${entryId} of ledger ${ledgerId}, but has lost it`,
-          );
-      });
-  }
-
-  private interceptRequests(bookie: Bookie, { journal, ledgers }: EntryStore): void {
-    const handle = bookie.handle.bind(bookie);
-    /** The journal index of each fence since the last restart. */
-    const fences = new Map<bigint, number>();
-    /** The same for entries, by ledger and entry id. */
-    const entries = new Map<string, number>();
-    bookie.handle = (request, answer, reads) => {
-      if (!("ledgerId" in request)) return handle(request, answer, reads);
-      const { ledgerId } = request;
-      const isFence = request.type === "read" && request.flag === "FENCE_LEDGER";
-      // A bookie drops the fence of a deleted ledger too, and a writer that is unaware of the deletion may
-      // recreate it.
-      const wasFenced = this.fenced.has(ledgerId) && this.ports.exists(ledgerId);
-      const isNew = isFence && ledgers.get(ledgerId)?.fenced !== true;
-      const entry = "entryId" in request ? `${ledgerId}:${request.entryId}` : "";
-      const known = isFence ? fences.get(ledgerId) : entries.get(entry);
-      const before = journal.lastIndex;
-      /** While a request is being handled, its record is the last one in the journal. */
-      let written: number | undefined;
+  /** A crash reveals a premature response only if it comes before the sync, so watch the journal itself. */
+  private checkSyncs(bookie: Bookie, store: EntryStore): void {
+    const { journal } = store;
+    /** The journal index of the first write of each entry, and of each fence, since the restart. */
+    const indexes = new Map<string, number>();
+    const [add, fence, handle] = [store.add.bind(store), store.fence.bind(store), bookie.handle.bind(bookie)];
+    const written = (key: string, index: number): number => {
+      if (!indexes.has(key)) indexes.set(key, journal.lastIndex);
+      return index;
+    };
+    store.fence = (ledger) => written(`${ledger.id} fence`, fence(ledger));
+    let adding = "";
+    store.add = (ledger, entry) => written(adding, add(ledger, entry));
+    bookie.handle = (request, respond, reads) => {
+      if (!("ledgerId" in request)) return handle(request, respond, reads);
+      const { ledgerId, type } = request;
+      const entry = "entryId" in request ? `${ledgerId} ${request.entryId}` : "";
+      const arrivedAt = journal.lastIndex;
+      // An entry that an entry log holds is durable, whatever is written later.
+      adding = type === "add" && !this.holds(ledgerId, request.entryId) ? entry : "";
       handle(
         request,
         (response) => {
-          const index = isNew || request.type === "add" ? (written ?? journal.lastIndex) : known;
-          this.checkResponse(request, response, wasFenced, (index ?? -1) <= journal.durable);
-          answer(response);
+          const isDeferred = type === "add" && ((request.writeFlags ?? 0) & 1) !== 0;
+          const needed = [isFence(request) ? indexes.get(`${ledgerId} fence`) : undefined];
+          if (response.status === "EOK" && !isDeferred) {
+            if (type === "read" && entry !== "") needed.push(indexes.get(entry));
+            if (type === "add" || type === "write-lac") needed.push(arrivedAt + 1);
+            if (type === "force") needed.push(arrivedAt);
+          }
+          const isConfirmed = response.status === "EOK" || response.status === "ENOENTRY";
+          if (
+            isConfirmed &&
+            needed.some((index = -1) => index > journal.durable) &&
+            !this.isCollected(ledgerId)
+          )
+            this.fail(
+              "told-once-synced",
+              `answers a ${type} of ledger ${ledgerId} before the sync`,
+              ledgerId,
+            );
+          respond(response);
         },
         reads,
       );
-      written = journal.lastIndex;
-      if (isNew) fences.set(ledgerId, written);
-      if (request.type === "add" && written > before) entries.set(entry, written);
+      adding = "";
     };
   }
 
-  /**
-   * @param wasFenced the bookie had confirmed the fence before the request arrived.
-   * @param isSynced the record that the request wrote or read is durable.
-   */
-  private checkResponse(
-    request: BookieRequest,
-    response: BookieResponse,
-    wasFenced: boolean,
-    isSynced: boolean,
-  ): void {
-    const { status } = response;
-    if (request.type === "read" && response.type === "read") {
-      const { ledgerId, flag } = request;
-      if (flag === "FENCE_LEDGER" && (status === "EOK" || status === "ENOENTRY")) {
-        this.fenced.add(ledgerId);
-        if (!isSynced)
-          this.ports.fail(
-            "told-once-synced",
-            `it confirmed the fence of ledger ${ledgerId} before syncing it`,
-          );
-      }
-      if (request.entryId < 0 || response.body === undefined) return;
-      if (!isSynced)
-        this.ports.fail(
-          "told-once-synced",
-          `it served entry ${request.entryId} of ledger ${ledgerId} before syncing it`,
-        );
-      this.recordExposed(request);
-    }
-    if (response.type === "list-entries" && response.availability !== undefined)
-      this.listed(response.ledgerId, decodeAvailability(response.availability));
-    if (request.type !== "add" || status !== "EOK") return;
-    const { ledgerId, entryId, flag, writeFlags = 0 } = request;
-    if (wasFenced && flag !== "RECOVERY_ADD")
-      this.ports.fail(
-        "fenced-takes-nothing",
-        `it accepted entry ${entryId} of ledger ${ledgerId}, which is fenced`,
-      );
-    for (const known of new Set([this.stored, this.present]))
-      known.set(ledgerId, (known.get(ledgerId) ?? new Set<number>()).add(entryId));
-    if ((writeFlags & deferredSync) !== 0) return;
-    if (!isSynced)
-      this.ports.fail(
-        "told-once-synced",
-        `it acknowledged entry ${entryId} of ledger ${ledgerId} before syncing it`,
-      );
-    this.recordExposed(request);
+  private isCollected(ledgerId: bigint): boolean {
+    return this.model.ledgers.get(ledgerId)?.isCollected === true;
   }
 
-  /** A copy can reach the disk although a crash prevented its acknowledgement. */
-  private listed(ledgerId: bigint, has: (entryId: number) => boolean): void {
-    const present = this.present.get(ledgerId) ?? new Set<number>();
-    for (const entryId of this.stored.get(ledgerId) ?? []) if (has(entryId)) present.add(entryId);
-    this.present.set(ledgerId, present);
-  }
-
-  private recordExposed({ ledgerId, entryId }: EntryRef): void {
-    this.exposed.push({ ledgerId, entryId });
-    if (this.exposed.length > 2 * entriesMax) this.exposed = this.exposed.slice(-entriesMax);
+  fail(checker: string, what: string, ledgerId?: bigint): void {
+    this.world.fail({
+      checker,
+      kind: checker === "bookie-responds" ? "liveness" : "safety",
+      message: `bookie ${this.id} ${what}`,
+      explanation: "The bookie's earlier requests and responses show this.",
+      about: [ledgerId === undefined ? `bookie ${this.id}` : ledgerName(ledgerId)],
+    });
   }
 }

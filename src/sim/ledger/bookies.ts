@@ -1,17 +1,27 @@
+import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { DiskFault } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
+import type { BookieEvents } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
+import type { BookieLimits } from "../../core/ledger/bookie/limits.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
-import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
-import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
-import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
+import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
+import { diskCapacity } from "./bookie-model.ts";
+import type { BookieMonitor } from "./bookie-monitor.ts";
+import type { Conditions } from "./bookie-refusals.ts";
+import type { MonitoredBookie } from "./connection-monitor.ts";
+import { ConnectionMonitor } from "./connection-monitor.ts";
+import { Disturbances } from "./disturbances.ts";
 import { hangAfterFence } from "./hanging-bookie.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
 import { limits as clientLimits } from "./ledger-cluster.ts";
@@ -22,7 +32,11 @@ const port = 3181;
  * Small limits, so that what takes hours in production happens within a run: files roll, memory fills up, and
  * ledgers are garbage-collected.
  */
-const limits = { ...defaultBookieLimits, memtableBytesMax: 16 * kibibyte, entryBytesMax: 16 * kibibyte };
+export const smallLimits: BookieLimits = {
+  ...defaultBookieLimits,
+  memtableBytesMax: 16 * kibibyte,
+  entryBytesMax: 16 * kibibyte,
+};
 export const journal: StoreLimits = {
   segmentBytes: 256 * kibibyte,
   reserveBytes: 32 * kibibyte,
@@ -44,20 +58,50 @@ export const repair: {
 };
 
 const statusInterval: Micros = 100 * millisecond;
+/** A bookie whose disk has failed keeps serving reads for at most this long before it is restarted. */
+const failedForMax: Micros = 1_500 * millisecond;
 
-/** Observes a bookie's status, as an operator would, and what its auditor does to open ledgers. */
-export interface RepairObserver {
-  /** The bookie is about to serve for the first time since it lost its disk. */
-  rejoined(bookie: BookieId): void;
-  status(bookie: BookieId, isReady: boolean, underReplicatedLedgers: number | undefined): void;
-  /** A serving bookie starts to recover the ledger at `path`. */
-  fences(bookie: BookieId, path: string, metadata: LedgerMetadata): void;
+/** One process of a bookie. */
+export interface BookieProcess {
+  readonly id: BookieId;
+  readonly machine: NodeId;
+  readonly metadata: Metadata;
+  readonly monitor: BookieMonitor;
+  readonly node: BookieNode;
+  /** It was started in read-only mode. */
+  readonly isReadOnly: boolean;
+  readonly isRunning: boolean;
+  readonly openConnections: number;
+}
+
+/** Checks bookies, or injects faults into them. */
+export interface BookieObserver {
+  /** The process has not opened any file yet. */
+  booted?(bookie: BookieProcess): void;
+  /** It is about to serve. `monitor.isLost` shows whether that is the first time since it lost its disk. */
+  serving?(bookie: BookieProcess): void;
+  /** It refuses to start. @returns whether this observer has caused that. */
+  refused?(bookie: BookieProcess, error: Error): boolean;
+  /** Whether this observer has corrupted its files since it started. */
+  hasCorrupted?(bookie: BookieProcess): boolean;
+  /** Called regularly, as an operator's monitoring would be. */
+  status?(bookie: BookieProcess): void;
+  /** @returns a frame to send instead. */
+  sending?(
+    bookie: BookieProcess,
+    frame: Uint8Array,
+    request: BookieRequest,
+    response: BookieResponse,
+  ): Uint8Array | undefined;
 }
 
 export interface BookieRoleOptions {
   /** One start in this many is read-only; 0 for none. */
   readonly readOnlyOneIn?: number;
-  readonly observer?: RepairObserver;
+  readonly limits?: BookieLimits;
+  readonly journal?: StoreLimits;
+  readonly observers?: readonly BookieObserver[];
+  readonly disturbances?: Disturbances;
 }
 
 /**
@@ -66,110 +110,214 @@ export interface BookieRoleOptions {
  */
 const shortTimeouts = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
 
-/** A bookie that cannot reach its metadata exits, and its supervisor restarts it. */
-class BookieMachine implements SimNode {
+/** A bookie that cannot reach its metadata, or whose disk fails, exits, and its supervisor restarts it. */
+class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
+  readonly id: BookieId;
+  readonly machine: NodeId;
+  readonly metadata: Metadata;
+  readonly monitor: BookieMonitor;
+  readonly isReadOnly: boolean;
+  readonly limits: BookieLimits;
+  readonly clock: MachinePorts["clock"];
+  node: BookieNode;
   private readonly cluster: LedgerCluster;
   private readonly host: string;
   private readonly ports: MachinePorts;
-  private readonly metadata: Metadata;
-  private node: BookieNode;
-  private readonly readOnly: boolean;
-  private readonly observer: RepairObserver | undefined;
+  private readonly options: Required<BookieRoleOptions>;
+  private readonly life: number;
+  private connections: ConnectionMonitor[] = [];
+  private isHanging = (): boolean => false;
+  private slowedAt: Micros = 0;
+  private hasFailed = false;
   private isStopping = false;
 
   constructor(
     cluster: LedgerCluster,
     { address, node }: MachineAddress,
     ports: MachinePorts,
-    { readOnlyOneIn = 0, observer }: BookieRoleOptions,
+    options: Required<BookieRoleOptions>,
   ) {
-    this.readOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
+    const { readOnlyOneIn, limits, disturbances, observers } = options;
+    this.isReadOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
+    this.id = `${this.host}:${port}`;
+    this.machine = node;
     this.ports = ports;
+    this.clock = ports.clock;
+    this.life = ports.process.life;
+    this.options = options;
+    this.limits = limits;
     this.metadata = cluster.metadata(ports);
-    cluster.assignNode(`${this.host}:${port}`, node);
-    this.observer = observer;
+    cluster.assignNode(this.id, node);
+    this.monitor = cluster.watch(this.id);
+    disturbances.follow(node, this.metadata, this.id);
     this.node = this.create();
-    if (observer !== undefined) this.observe(observer, `${this.host}:${port}`);
+    for (const observer of observers) observer.booted?.(this);
+    if (observers.length > 0) this.pollStatus();
   }
 
-  private observe(observer: RepairObserver, id: BookieId): void {
-    const { metadata } = this;
-    const { clock } = this.ports;
-    const set = metadata.set.bind(metadata);
-    metadata.set = (path, data, version, done) => {
-      const isLedger = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1)) !== undefined;
-      const written = isLedger && this.node.bookie !== undefined ? decodeLedgerMetadata(data) : undefined;
-      if (written?.state === "IN_RECOVERY") observer.fences(id, path, written);
-      set(path, data, version, done);
+  get isRunning(): boolean {
+    return this.ports.process.life === this.life && !this.isStopping;
+  }
+
+  get openConnections(): number {
+    return this.connections.filter(({ isOpen }) => isOpen).length;
+  }
+
+  private pollStatus(): void {
+    if (this.isStopping) return;
+    const { clock, machine, node } = this;
+    const { world } = this.cluster;
+    const { disturbances, observers } = this.options;
+    const isSlowed = this.isHanging() || this.hasFailed || disturbances.diskOf(machine).isFull;
+    if (isSlowed) this.slowedAt = world.now();
+    if (isSlowed || node.notReady.length > 0 || this.isReadOnly) disturbances.disturb(machine);
+    const calmFor = world.now() - Math.max(this.slowedAt, world.undisturbedSince([machine]));
+    this.connections = this.connections.filter(({ isOpen }) => isOpen);
+    // A journal that has run out of space looks for more once per second.
+    const margin = disturbances.diskOf(machine).wasFull ? 2 * second : 0;
+    for (const connection of this.connections) connection.checkProgress(calmFor - margin);
+    for (const observer of observers) observer.status?.(this);
+    clock.at(clock.monotonic() + statusInterval, () => this.pollStatus());
+  }
+
+  conditions(): Conditions {
+    const { node, limits } = this;
+    const { hadError, wasFull } = this.options.disturbances.diskOf(this.machine);
+    const problem = node.metadataProblem;
+    return {
+      isReadOnly: this.isReadOnly || (wasFull && node.bookie?.readOnly === true),
+      wasFull,
+      mayFailReads: hadError || this.hasFailed || this.isStopping || this.isCorrupt,
+      hasFailed: this.hasFailed,
+      metadata:
+        problem === undefined ? "verified" : problem.startsWith("Refusing writes") ? "foreign" : "restored",
+      isOverloaded:
+        (node.entries?.journal.unsyncedBytes ?? 0) > limits.unsyncedBytesMax ||
+        (node.entries?.memoryBytes ?? 0) > 3 * limits.memtableBytesMax,
+      hasPollsMax: (node.bookie?.waitingReaders ?? 0) >= limits.longPollsMax,
+      isHanging: this.isHanging(),
+      isStopping: this.isStopping,
     };
-    const poll = (): void => {
-      if (this.isStopping) return;
-      observer.status(id, this.node.notReady.length === 0, this.node.underReplicatedLedgers);
-      clock.at(clock.monotonic() + statusInterval, poll);
+  }
+
+  private get isCorrupt(): boolean {
+    return this.options.observers.some((observer) => observer.hasCorrupted?.(this) === true);
+  }
+
+  sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array {
+    const { status } = response;
+    if (status === "ETOOMANYREQUESTS" || status === "EIO" || status === "EREADONLY")
+      this.options.disturbances.disturb(this.machine);
+    let sent = frame;
+    for (const observer of this.options.observers)
+      sent = observer.sending?.(this, frame, request, response) ?? sent;
+    return sent;
+  }
+
+  private listen(
+    ...[options, accept, done]: Parameters<WireNetwork["listen"]>
+  ): ReturnType<WireNetwork["listen"]> {
+    const { cluster, node, id } = this;
+    for (const observer of this.options.observers) observer.serving?.(this);
+    this.monitor.started(node);
+    if (node.bookie !== undefined)
+      this.isHanging = hangAfterFence(
+        node.bookie,
+        this.clock,
+        () => cluster.pickHangDuration(id),
+        () => cluster.areFaultsOver,
+      );
+    const monitored: typeof accept = (connection) => {
+      const monitor = new ConnectionMonitor(this, connection);
+      if (this.options.observers.length > 0) this.connections.push(monitor);
+      const handlers = accept(connection);
+      return handlers && monitor.around(handlers);
     };
-    poll();
+    return this.ports.wire.listen(options, monitored, done);
   }
 
   private create(): BookieNode {
-    const { host, metadata, ports } = this;
+    const { id, host, metadata, ports } = this;
     const { clock, disk, random, events } = ports;
-    const id = `${host}:${port}`;
     const wire: WireNetwork = {
-      listen: (options, accept, done) => {
-        if (this.cluster.watch(id).isLost) this.observer?.rejoined(id);
-        this.cluster.watch(id).started(this.node);
-        const { bookie } = this.node;
-        if (bookie !== undefined)
-          hangAfterFence(
-            bookie,
-            clock,
-            () => this.cluster.pickHangDuration(id),
-            () => this.cluster.areFaultsOver,
-          );
-        return ports.wire.listen(options, accept, done);
-      },
+      listen: (...on) => this.listen(...on),
       connect: (...to) => ports.wire.connect(...to),
     };
     return new BookieNode(
       {
         id,
         root: this.cluster.root,
-        listen: `${host}:${port}`,
+        listen: id,
         journalDirectory: "journal",
         ledgerDirectory: "ledgers",
         journalName: "/journal",
         ledgerName: "/ledgers",
         service: { endpoints: [{ id: "bookie", host, port, protocol: "bookie-rpc" }], properties: [] },
-        readOnly: this.readOnly,
+        readOnly: this.isReadOnly,
         connectionsMax: 100,
-        journal,
-        limits,
+        journal: this.options.journal,
+        limits: this.limits,
         collectInterval: 5 * second,
         checkpointInterval: 1 * second,
         clientLimits: shortTimeouts,
         repair,
       },
-      { clock, disk, wire, random, metadata, events, capacity: () => ({ total: 1, free: 1 }) },
-      {
-        failed: (error) => {
-          throw error;
-        },
-        readOnly: () => undefined,
-      },
+      { clock, disk, wire, random, metadata, events, capacity: () => diskCapacity },
+      this.nodeEvents(),
     );
   }
 
+  /** A bookie restricts its service only with a cause. */
+  private nodeEvents(): BookieEvents {
+    const { monitor, cluster } = this;
+    const disk = this.options.disturbances.diskOf(this.machine);
+    const report = (action: string, reason: string, hasCause: boolean): void => {
+      this.ports.events.emit({ action, about: [`bookie ${this.id}`], values: { reason } });
+      if (!hasCause)
+        monitor.fail("bookie-refuses-with-cause", `restricts its service without a cause: ${reason}`);
+    };
+    return {
+      failed: (error) => {
+        report("stops writing as", error.message, disk.hadError);
+        this.hasFailed = true;
+        this.exitAfter(this.ports.random.draw("bookie.failedFor", 0) % failedForMax);
+      },
+      readOnly: (readOnly, reason) => report("changes the mode of", reason, disk.wasFull || !readOnly),
+      metadataProblem: (problem) =>
+        report(
+          "checks the metadata of",
+          problem ?? "verified",
+          cluster.hadWrongMetadata || monitor.mayBeRestored,
+        ),
+    };
+  }
+
+  private exitAfter(delay: Micros): void {
+    const { world } = this.cluster;
+    world.at(world.now() + delay, () => {
+      if (this.isRunning) world.restart(this.machine);
+    });
+  }
+
   start(done: (error?: Error) => void): void {
-    const { clock } = this.ports;
-    this.cluster.whenFormatted(clock, () =>
+    const { clock, cluster } = this;
+    cluster.whenFormatted(clock, () =>
       this.node.start((error) => {
         // Ignore the result of a start that was interrupted by a stop.
         if (this.isStopping) return;
+        if (error === undefined) return done();
+        const disk = this.options.disturbances.diskOf(this.machine);
+        const isCaused = this.options.observers.some((observer) => observer.refused?.(this, error) === true);
+        if (
+          isCaused ||
+          disk.hadError ||
+          (disk.wasFull && error instanceof DiskFault && error.code === "full")
+        )
+          return this.exitAfter(300 * millisecond);
         const isRefused = error instanceof LogError && error.code === "wrong-cluster";
-        if (!(error instanceof MetadataFault) && !(isRefused && this.cluster.hadWrongMetadata))
-          return done(error);
+        if (!(error instanceof MetadataFault) && !(isRefused && cluster.hadWrongMetadata)) return done(error);
         this.node.stop(() => {
           this.node = this.create();
           clock.at(clock.monotonic() + 100 * millisecond, () => this.start(done));
@@ -180,11 +328,15 @@ class BookieMachine implements SimNode {
 
   stop(done: () => void): void {
     this.isStopping = true;
+    // A failed disk completes no further operation in order, so the supervisor does not wait for it.
+    if (this.hasFailed) return this.clock.soon(done);
     this.node.stop(() => this.metadata.close(() => done()));
   }
 }
 
-/** Complete bookies, as they run in production. */
+/** Complete bookies, as they run in production. Every response is checked against `BookieModel`. */
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
-  return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, options) };
+  const disturbances = options.disturbances ?? new Disturbances(cluster.world);
+  const all = { readOnlyOneIn: 0, limits: smallLimits, journal, observers: [], ...options, disturbances };
+  return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all) };
 }

@@ -43,7 +43,7 @@ export class LedgerCluster {
   readonly singleTree: SimEnsemble;
   private readonly servers: ReplicatedEnsemble | undefined;
   onLostDisk: (bookie: BookieId) => void = () => undefined;
-  private readonly world: ServiceWorld;
+  readonly world: ServiceWorld;
   /** The session of each process since its last restart. */
   private readonly sessions = new Map<string, SimMetadata>();
   private readonly watches = new Map<BookieId, BookieMonitor>();
@@ -191,12 +191,9 @@ export class LedgerCluster {
   watch(bookie: BookieId): BookieMonitor {
     const known = this.watches.get(bookie);
     if (known !== undefined) return known;
-    const watch = new BookieMonitor({
-      exists: (ledgerId) =>
-        this.ensemble.view(`${this.root}/${ledgerPath("hierarchical", ledgerId)}`) !== undefined,
-      fail: (checker, message) =>
-        this.world.fail({ checker, kind: "safety", message, explanation: `The bookie is ${bookie}.` }),
-    });
+    const watch = new BookieMonitor(this.world, bookie, (ledgerId) =>
+      this.ensemble.view(`${this.root}/${ledgerPath("hierarchical", ledgerId)}`),
+    );
     this.watches.set(bookie, watch);
     return watch;
   }

@@ -1,6 +1,7 @@
-import { writeSet } from "../../core/ledger/client/schedule.ts";
-import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
-import { fragmentOf, lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { Micros } from "../../core/base/units.ts";
+import type { CreateLedger } from "../../core/ledger/client/ledgers.ts";
+import { ledgerName } from "../../core/ledger/events.ts";
+import type { BookieId, Fragment, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import { dataOf } from "../metadata/outcomes.ts";
@@ -12,14 +13,43 @@ export interface EntryRef {
   readonly entryId: number;
 }
 
-/**
- * Tracks all ledgers in the metadata, and checks their updates. A closed ledger never changes its last entry.
- */
+/** The key of the custom metadata that names the call which created a ledger. */
+export const creatorKey = "creator";
+
+type Watch = (now: LedgerMetadata, before: LedgerMetadata) => void;
+
+/** The bookies on which readers look for an entry. */
+function bookiesOf({ fragments, writeQuorumSize }: LedgerMetadata, entryId: number): readonly BookieId[] {
+  const { bookies = [] } = fragments.findLast(({ firstEntryId }) => firstEntryId <= entryId) ?? {};
+  const first = entryId % bookies.length;
+  return [...bookies, ...bookies].slice(first, first + writeQuorumSize);
+}
+
+function lastFragment({ fragments }: LedgerMetadata): Fragment {
+  return fragments.at(-1) ?? { firstEntryId: 0, bookies: [] };
+}
+
+/** The first entry that repair cannot rely on yet. */
+function settledEnd(metadata: LedgerMetadata): number {
+  return metadata.state === "CLOSED" ? metadata.lastEntryId + 1 : lastFragment(metadata).firstEntryId;
+}
+
+function creatorOf({ customMetadata }: Pick<LedgerMetadata, "customMetadata">): string {
+  return new TextDecoder().decode(customMetadata.get(creatorKey));
+}
+
+/** Tracks all ledgers in the metadata, and checks their creation and their updates. */
 export class LedgerRegistry {
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private readonly ledgers = new Map<bigint, LedgerMetadata>();
-  private readonly watches = new Map<bigint, (now: LedgerMetadata) => void>();
+  private readonly watches = new Map<bigint, Watch>();
+  private readonly times = new Map<bigint, { changedAt: Micros; ensembleChangedAt: Micros }>();
+  private readonly claimed = new Set<bigint>();
+  /** The ledger that each call to create has made, and the calls that reported that they made none. */
+  private readonly created = new Map<string, bigint>();
+  private readonly refused = new Set<string>();
+  private count = 0;
 
   constructor(world: ServiceWorld, cluster: LedgerCluster) {
     const { ensemble, root } = cluster;
@@ -40,51 +70,118 @@ export class LedgerRegistry {
     return this.ledgers.get(ledgerId);
   }
 
-  /** @param extended is called when the writer of an open ledger changes its ensemble. */
-  watch(ledgerId: bigint, extended: (now: LedgerMetadata) => void): void {
-    this.watches.set(ledgerId, extended);
+  get ids(): readonly bigint[] {
+    return [...this.ledgers.keys()];
+  }
+
+  changedAt(ledgerId: bigint): Micros {
+    return this.times.get(ledgerId)?.changedAt ?? 0;
+  }
+
+  ensembleChangedAt(ledgerId: bigint): Micros {
+    return this.times.get(ledgerId)?.ensembleChangedAt ?? 0;
+  }
+
+  /** @param changed is called after each update of the ledger. */
+  watch(ledgerId: bigint, changed: Watch): void {
+    this.watches.set(ledgerId, changed);
+  }
+
+  newCreator(): string {
+    return `call ${++this.count}`;
+  }
+
+  /** An unused id near `base`, on either side of it. */
+  chooseId(base: bigint): bigint {
+    const n = BigInt(++this.count);
+    if (!this.claimed.has(base)) return this.claim(base);
+    return this.claim(n % 2n === 0n && base < 2n ** 62n ? base + n : base - n);
+  }
+
+  /** Checks that an id is issued once. */
+  claim(ledgerId: bigint): bigint {
+    if (this.claimed.has(ledgerId))
+      this.fail("ledger-metadata", ledgerId, "has an id that was issued before");
+    this.claimed.add(ledgerId);
+    return ledgerId;
+  }
+
+  /** A call to create has failed with an error that rules out that it took effect. */
+  refusedCreate(options: CreateLedger): void {
+    this.refused.add(creatorOf(options));
+    this.checkUntouched(
+      this.created.get(creatorOf(options)),
+      "was created by a call that reported that it had no effect",
+    );
+  }
+
+  /** A creator recognizes its ledger after a lost response, unless another client has changed it since. */
+  private checkUntouched(ledgerId: bigint | undefined, what: string): void {
+    if (ledgerId !== undefined && (this.of(ledgerId)?.creationToken ?? 0n) !== 0n)
+      this.fail("ledger-errors", ledgerId, what);
   }
 
   private changed(ledgerId: bigint, now: LedgerMetadata): void {
     const before = this.ledgers.get(ledgerId);
     this.ledgers.set(ledgerId, now);
+    const isMoved = JSON.stringify(before?.fragments) !== JSON.stringify(now.fragments);
+    const changedAt = this.world.now();
+    this.times.set(ledgerId, {
+      changedAt,
+      ensembleChangedAt: isMoved ? changedAt : this.ensembleChangedAt(ledgerId),
+    });
     for (const { bookies } of now.fragments)
       if (new Set(bookies).size < bookies.length)
-        this.fail("each-copy-elsewhere", `an ensemble of ledger ${ledgerId} is ${bookies.join(", ")}`);
-    const ensemble = (metadata: LedgerMetadata): string => {
-      const { firstEntryId, bookies } = lastFragment(metadata);
-      return [firstEntryId, ...bookies].join(" ");
-    };
-    // Compare only the last fragment, because re-replication may change earlier ones.
-    if (before?.state === "OPEN" && now.state === "OPEN" && ensemble(before) !== ensemble(now))
-      this.watches.get(ledgerId)?.(now);
-    if (before?.state === "IN_RECOVERY" && now.state !== "CLOSED")
-      this.fail("recovery-is-alone", `ledger ${ledgerId} was modified while it was in recovery`);
-    if (before?.state !== "CLOSED") {
-      if (now.state === "CLOSED")
-        for (let entryId = 0; entryId <= now.lastEntryId; entryId++) this.checkStored(ledgerId, entryId);
-      return;
-    }
+        this.fail("each-copy-elsewhere", ledgerId, `has the ensemble ${bookies.join(", ")}`);
+    if (before === undefined) return this.added(ledgerId, creatorOf(now));
+    if (before.state === "IN_RECOVERY" && now.state !== "CLOSED")
+      this.fail("recovery-is-alone", ledgerId, "was modified while it was in recovery");
     const end = ({ state, lastEntryId, length }: LedgerMetadata): string =>
       `${state} ${lastEntryId} ${length}`;
-    if (end(now) !== end(before))
-      this.fail(
-        "closed-ledger-stays",
-        `closed ledger ${ledgerId} changed from ${end(before)} to ${end(now)}`,
-      );
+    if (before.state === "CLOSED" && end(now) !== end(before))
+      this.fail("closed-ledger-stays", ledgerId, `changed from ${end(before)} to ${end(now)}`);
+    this.watches.get(ledgerId)?.(now, before);
+    if (isMoved) this.checkMoved(ledgerId, now, before);
+    if (before.state !== now.state || isMoved)
+      for (let entryId = 0; entryId < settledEnd(now); entryId++) this.checkStored(ledgerId, entryId);
+  }
+
+  private added(ledgerId: bigint, creator: string): void {
+    if (creator === "") return;
+    this.checkUntouched(
+      this.created.get(creator),
+      "has leaked: the call that created it went on to create another",
+    );
+    this.created.set(creator, ledgerId);
+    if (this.refused.has(creator))
+      this.checkUntouched(ledgerId, "was created by a call that reported that it had no effect");
+  }
+
+  /** A settled entry moves only to a bookie that has received a copy. */
+  private checkMoved(ledgerId: bigint, now: LedgerMetadata, before: LedgerMetadata): void {
+    for (let entryId = 0; entryId < settledEnd(before); entryId++) {
+      const former = bookiesOf(before, entryId);
+      for (const bookie of bookiesOf(now, entryId))
+        if (!former.includes(bookie) && !this.cluster.watch(bookie).has(ledgerId, entryId))
+          return this.fail(
+            "replacement-has-its-copies",
+            ledgerId,
+            `places entry ${entryId} on ${bookie}, which lacks it`,
+          );
+    }
   }
 
   /** Checks that an ack quorum of the bookies where readers look for the entry has acknowledged it. */
   checkStored(ledgerId: bigint, entryId: number): void {
     const metadata = this.ledgers.get(ledgerId);
     if (metadata === undefined) return;
-    const { bookies } = fragmentOf(metadata, entryId);
-    const expected = writeSet(metadata, entryId).map((index) => bookies[index] ?? "");
+    const expected = bookiesOf(metadata, entryId);
     const storing = expected.filter((bookie) => this.cluster.watch(bookie).has(ledgerId, entryId));
     if (storing.length < metadata.ackQuorumSize)
       this.fail(
         "stored-on-ack-quorum",
-        `entry ${entryId} of ledger ${ledgerId} is on ${storing.length} of ${expected.join(", ")}`,
+        ledgerId,
+        `has entry ${entryId} on ${storing.length} of ${expected.join(", ")}`,
       );
   }
 
@@ -97,9 +194,8 @@ export class LedgerRegistry {
     if (metadata === undefined) return undefined;
     const last = metadata.state === "CLOSED" ? metadata.lastEntryId : acknowledged;
     for (let entryId = 0; entryId <= last; entryId++) {
-      const { bookies } = fragmentOf(metadata, entryId);
-      const copies = writeSet(metadata, entryId).filter((index) =>
-        this.cluster.watch(bookies[index] ?? "").holds(ledgerId, entryId),
+      const copies = bookiesOf(metadata, entryId).filter((bookie) =>
+        this.cluster.watch(bookie).holds(ledgerId, entryId),
       );
       if (copies.length < metadata.ackQuorumSize)
         return `entry ${entryId} of ledger ${ledgerId} has ${copies.length} copies, not ${metadata.ackQuorumSize}`;
@@ -110,17 +206,14 @@ export class LedgerRegistry {
   /** Whether readers look for the entry on this bookie. */
   isPlacedOn(bookie: BookieId, { ledgerId, entryId }: EntryRef): boolean {
     const metadata = this.ledgers.get(ledgerId);
-    if (metadata === undefined) return false;
-    const { bookies } = fragmentOf(metadata, entryId);
-    return writeSet(metadata, entryId).some((index) => bookies[index] === bookie);
+    return metadata !== undefined && bookiesOf(metadata, entryId).includes(bookie);
   }
 
   /** The entries that the bookie has acknowledged and that belong on it, except those in the current ensemble of an open ledger. */
   settledOn(bookie: BookieId): readonly EntryRef[] {
     const entries: EntryRef[] = [];
     for (const [ledgerId, metadata] of this.ledgers) {
-      const end =
-        metadata.state === "CLOSED" ? metadata.lastEntryId + 1 : lastFragment(metadata).firstEntryId;
+      const end = settledEnd(metadata);
       for (let entryId = 0; entryId < end; entryId++) {
         const entry = { ledgerId, entryId };
         if (this.cluster.watch(bookie).has(ledgerId, entryId) && this.isPlacedOn(bookie, entry))
@@ -134,10 +227,12 @@ export class LedgerRegistry {
   checkEnd(known: ReadonlySet<bigint>): void {
     for (const ledgerId of this.ledgers.keys())
       if (!known.has(ledgerId))
-        this.fail("no-ledger-forgotten", `ledger ${ledgerId} has leaked: nothing refers to it`);
+        this.fail("no-ledger-forgotten", ledgerId, "has leaked: nothing refers to it");
   }
 
-  private fail(checker: string, message: string): void {
-    this.world.fail({ checker, kind: "safety", message, explanation: "The ledger's metadata shows this." });
+  fail(checker: string, ledgerId: bigint, what: string): void {
+    const name = ledgerName(ledgerId);
+    const explanation = "The ledger's metadata and the responses to its clients show this.";
+    this.world.fail({ checker, kind: "safety", message: `${name} ${what}`, explanation, about: [name] });
   }
 }

@@ -1,297 +1,212 @@
-import type { Done, Task } from "../../core/base/task.ts";
-import { runTask, wait } from "../../core/base/task.ts";
+import type { Task } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
-import type { Clock } from "../../core/io/clock.ts";
-import type { LedgerReader } from "../../core/ledger/client/ledger-reader.ts";
-import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
-import type { CreateLedger, Ledgers } from "../../core/ledger/client/ledgers.ts";
-import { LedgerFault } from "../../core/ledger/fault.ts";
-import type { Entry } from "../../core/ledger/protocol/entry.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
-import { bookies } from "./bookies.ts";
-import type { ClusterPorts } from "./ledger-cluster.ts";
+import { AdminWorkload } from "./admin-workload.ts";
+import { BookieProbe } from "./bookie-probe.ts";
+import { bookies, journal } from "./bookies.ts";
+import { CorruptResponses } from "./corrupt-responses.ts";
+import { DiskAccidents } from "./disk-accidents.ts";
+import { Disturbances } from "./disturbances.ts";
+import { Draws } from "./draws.ts";
+import { FinalState } from "./final-state.ts";
+import type { Workload } from "./ledger-client.ts";
+import { LedgerClient } from "./ledger-client.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
-import { LedgerOracle } from "./ledger-oracle.ts";
+import type { LedgerModel } from "./ledger-model.ts";
 import { LedgerRegistry } from "./ledger-registry.ts";
+import { drawBookieLimits, drawClientLimits } from "./limits.ts";
 import { MetadataAccidents } from "./metadata-accidents.ts";
+import { ReaderWorkload } from "./reader-workload.ts";
 import { RepairMonitor } from "./repair-monitor.ts";
+import { RestoreOperator } from "./restore-operator.ts";
+import { WriterWorkload } from "./writer-workload.ts";
 
-const password = new TextEncoder().encode("secret");
-const thinkTimeMax: Micros = 800 * millisecond;
+const thinkTimeMax: Micros = 500 * millisecond;
 const retryAfter: Micros = 200 * millisecond;
-const burstMax = 6;
-const burstsMax = 8;
-/** Readers pick among this many of the newest ledgers. */
-const readWindow = 4;
-/** Ledgers older than the newest this many are occasionally deleted. */
-const retainedLedgers = 8;
-const followFor: Micros = 3_000 * millisecond;
-const silentMax: Micros = 12_000 * millisecond;
-const expectedFaults: readonly string[] = [
-  "ledger-fenced",
-  "ledger-closed",
-  "not-enough-bookies",
-  "bookies-unavailable",
-  "metadata-unavailable",
-  "pending-full",
-  "client-closed",
-];
-/** Ensemble, write quorum, ack quorum. */
-const quorums = [
-  [3, 3, 2],
-  [3, 2, 2],
-  [3, 3, 3],
-] as const;
-const digests = ["CRC32C", "CRC32", "HMAC"] as const;
+
+/** The faults of a scenario that the service injects itself, or must know of. */
+export interface LedgerFaults {
+  /** One start of a bookie in this many is read-only. */
+  readonly readOnlyOneIn?: number;
+  readonly hasWrongMetadata?: boolean;
+  /** The nemesis wipes disks, so ledgers need at least two copies. */
+  readonly losesDisks?: boolean;
+  /** Whether files are corrupted, lost and mixed up. Default: in two runs of three. */
+  readonly hasDiskAccidents?: boolean;
+}
 
 class LedgerService implements SimService {
-  /** Re-replication may have to time out on several dead connections in sequence. */
-  readonly restWithin: Micros = 30 * second;
+  /** Re-replication may have to time out on several dead connections in sequence, and garbage collection follows. */
+  readonly restWithin: Micros = 45 * second;
   readonly roles: SimService["roles"];
   private readonly world: ServiceWorld;
-  private readonly cluster: LedgerCluster;
-  private readonly register: LedgerRegistry;
-  private readonly oracles: LedgerOracle[] = [];
-  private isFinished = false;
-  private drawn = 0;
-  private readonly unread = new Set<LedgerOracle>();
-  private fault: Error | undefined;
+  private readonly workload: Workload;
+  private readonly finalState: FinalState;
+  private readonly accidents: DiskAccidents | undefined;
+  private readonly clients = new Map<string, LedgerClient>();
+  private readonly unread = new Set<LedgerModel>();
+  private readonly startProbe: () => void;
 
-  constructor(world: ServiceWorld, { readOnlyOneIn = 0, hasWrongMetadata = false } = {}) {
+  constructor(world: ServiceWorld, faults: LedgerFaults) {
+    const { readOnlyOneIn = 0, hasWrongMetadata = false, losesDisks = false } = faults;
+    const { hasDiskAccidents = world.draw("disk-accidents", 0) % 3 !== 0 } = faults;
     this.world = world;
-    this.cluster = new LedgerCluster(world);
-    this.register = new LedgerRegistry(world, this.cluster);
-    const observer = new RepairMonitor(world, this.cluster, this.register);
-    if (hasWrongMetadata) new MetadataAccidents(world, this.cluster);
+    const hasLongIds = world.draw("long-ids", 0) % 4 === 0;
+    const cluster = new LedgerCluster(
+      world,
+      hasLongIds ? (metadata) => ensureNode(metadata, "/ledgers", "idgen-long") : undefined,
+    );
+    const registry = new LedgerRegistry(world, cluster);
+    const disturbances = new Disturbances(world);
+    const limits = drawBookieLimits(world);
+    const corruption = new CorruptResponses(world, registry, () => cluster.areFaultsOver);
+    const { entryBytesMax } = limits;
+    this.workload = {
+      cluster,
+      registry,
+      disturbances,
+      limits: drawClientLimits(world),
+      entryBytesMax,
+      losesDisks,
+      models: [],
+      corrupted: corruption.affected,
+    };
+    this.finalState = new FinalState(cluster, registry);
+    this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
+    if (hasWrongMetadata) new MetadataAccidents(world, cluster);
+    const observers = [
+      new RepairMonitor(world, cluster, registry),
+      corruption,
+      this.finalState,
+      ...(this.accidents ? [this.accidents] : []),
+    ];
+    this.startProbe = () => void new BookieProbe(cluster, limits);
+    const segmentBytes = (world.draw("journal", 0) % 2 === 0 ? 64 : 256) * kibibyte;
     this.roles = {
-      metadata: this.cluster.metadataServers,
+      metadata: cluster.metadataServers,
       // Another bookie may lose its disk only once every entry has its copies again.
       bookie: {
-        ...bookies(this.cluster, { readOnlyOneIn, observer }),
-        harmedMax: 1,
-        isWhole: (node) => this.cluster.hasRejoined(node) && this.underReplicatedEntry() === undefined,
+        ...bookies(cluster, {
+          readOnlyOneIn,
+          limits,
+          journal: { ...journal, segmentBytes },
+          observers,
+          disturbances,
+        }),
+        harmedMax: losesDisks ? 1 : 0,
+        isWhole: (node) => cluster.hasRejoined(node) && this.underReplicatedEntry() === undefined,
       },
-      writer: { createNode: (_, ports) => this.program(ports, (ledgers) => this.write(ledgers, ports)) },
-      reader: { createNode: (_, ports) => this.program(ports, (ledgers) => this.read(ledgers, ports)) },
+      writer: { createNode: (_, ports) => this.program(ports, startWriter) },
+      reader: { createNode: (_, ports) => this.program(ports, startReader) },
     };
   }
 
   get acked(): number {
-    return this.oracles.reduce((sum, { acked }) => sum + acked, 0);
+    return this.workload.models.reduce((sum, { acknowledged }) => sum + acknowledged + 1, 0);
   }
 
-  private program(ports: MachinePorts, turn: (ledgers: Ledgers) => Task<void>): SimNode {
-    const { clock, random } = ports;
-    let turns = 0;
-    const repeat = (ledgers: Ledgers): void => {
-      if (this.isFinished) return;
-      runTask(turn(ledgers), (error) => {
-        if (error !== undefined) this.checkExpected(error);
-        clock.at(clock.monotonic() + (random.draw("think", turns++) % thinkTimeMax), () => repeat(ledgers));
-      });
-    };
+  private program(ports: MachinePorts, start: (client: LedgerClient) => void): SimNode {
+    let client: LedgerClient | undefined;
     return {
       start: (done) =>
-        this.cluster.whenFormatted(clock, () => {
-          repeat(this.cluster.ledgers(ports, this.cluster.metadata(ports)));
+        this.workload.cluster.whenFormatted(ports.clock, () => {
+          client = new LedgerClient(this.workload, ports);
+          this.clients.set(client.name, client);
+          start(client);
           done();
         }),
-      stop: (done) => clock.soon(done),
+      stop: (done) => (client === undefined ? ports.clock.soon(done) : client.close(done)),
     };
-  }
-
-  /** Writes one ledger. Some are left open for another client to recover. */
-  private *write(ledgers: Ledgers, { clock, random }: ClusterPorts): Task<void> {
-    const drawn = random.draw("ledger", this.drawn++);
-    const writer = yield* wait<LedgerWriter>((done) => ledgers.create(optionsOf(drawn), done));
-    const oracle = new LedgerOracle(this.world, this.register, writer.ledgerId);
-    this.oracles.push(oracle);
-    yield* unlessDeleted(oracle, this.fill(writer, oracle, drawn, clock));
-    yield* this.deleteOld(ledgers, drawn >>> 3);
-  }
-
-  private *fill(writer: LedgerWriter, oracle: LedgerOracle, drawn: number, clock: Clock): Task<void> {
-    for (let burst = (drawn >>> 8) % burstsMax; burst >= 0 && !this.isFinished; burst--) {
-      yield* appendBurst(writer, oracle, 1 + ((drawn >>> 12) % burstMax));
-      yield* pause(clock, (drawn >>> 16) % thinkTimeMax);
-    }
-    if (drawn % 4 !== 0) return void (yield* wait<number>((done) => writer.close(done)));
-    const resumption = this.resumeAfterSilence(writer, oracle, clock, (drawn >>> 5) % silentMax);
-    runTask(unlessDeleted(oracle, resumption), (error) => {
-      if (error !== undefined) this.checkExpected(error);
-    });
-  }
-
-  /** Deletes a random old ledger, as a log with retention would. Some survive for a long time. */
-  private *deleteOld(ledgers: Ledgers, drawn: number): Task<void> {
-    const old = this.oracles
-      .slice(0, -retainedLedgers)
-      .filter((oracle) => !oracle.isDeleted && oracle.isClosed);
-    const oracle = old[drawn % (old.length + 1)];
-    if (oracle === undefined || this.isFinished) return;
-    oracle.isDeleted = true;
-    yield* wait<boolean>((done) => ledgers.remove(oracle.ledgerId, done));
-  }
-
-  /**
-   * The writer resumes after a long silence. If the ledger was recovered in the meantime, it must be fenced.
-   */
-  private *resumeAfterSilence(
-    writer: LedgerWriter,
-    oracle: LedgerOracle,
-    clock: Clock,
-    silent: Micros,
-  ): Task<void> {
-    yield* pause(clock, silent);
-    if (!this.isFinished && !oracle.isDeleted) yield* appendBurst(writer, oracle, 1);
-  }
-
-  /** Reads one of the newest ledgers, either after fencing its writer or by tailing it for a while. */
-  private *read(ledgers: Ledgers, { random, clock }: ClusterPorts): Task<void> {
-    const drawn = random.draw("ledger", this.drawn++);
-    const oracle = this.oracles[this.oracles.length - 1 - (drawn % readWindow)];
-    if (oracle !== undefined) yield* unlessDeleted(oracle, this.follow(ledgers, oracle, drawn, clock));
-  }
-
-  private *follow(ledgers: Ledgers, oracle: LedgerOracle, drawn: number, clock: Clock): Task<void> {
-    const recover = (drawn >>> 4) % 3 === 0;
-    const reader = yield* wait<LedgerReader>((done) =>
-      ledgers.open(oracle.ledgerId, { password, recover }, done),
-    );
-    const until = clock.monotonic() + followFor;
-    clock.at(until, () => reader.close());
-    yield* readAll(reader, oracle, () => clock.monotonic() < until && !oracle.isDeleted);
-    reader.close();
-  }
-
-  /** Fails the run unless the error is one that machine failures can cause. */
-  private checkExpected(error: Error): void {
-    if (!(error instanceof LedgerFault)) throw error;
-    const { code, message } = error;
-    if (expectedFaults.includes(code)) return;
-    const explanation = `The fault is ${code}, although no disk lost any data.`;
-    this.world.fail({ checker: "ledgers-stay-whole", kind: "safety", message, explanation });
   }
 
   start(): void {
-    // The workload runs on the machines.
+    this.startProbe();
+    if (this.accidents !== undefined) new RestoreOperator(this.workload.cluster, this.workload.registry);
   }
 
+  /** Recovers every ledger and reads it back. */
   finish(): void {
-    this.isFinished = true;
-    this.cluster.heal();
-    const host = this.world.client();
-    const ledgers = this.cluster.ledgers(host, this.cluster.metadata(host));
-    for (const oracle of this.oracles) {
-      if (oracle.isDeleted) continue;
-      this.unread.add(oracle);
-      const tryReadBack = (): void =>
-        runTask(readBack(ledgers, oracle), (error) => {
-          if (error === undefined) return void this.unread.delete(oracle);
-          this.checkExpected(error);
-          this.fault = error;
-          host.clock.at(host.clock.monotonic() + retryAfter, tryReadBack);
-        });
-      tryReadBack();
+    const { cluster, models } = this.workload;
+    cluster.heal();
+    const client = new LedgerClient(this.workload, this.world.client());
+    this.clients.set(client.name, client);
+    const reader = new ReaderWorkload(client, new Draws(client.ports, "read-back"));
+    const { unread } = this;
+    function* readBack(model: LedgerModel): Task<void> {
+      yield* client.pause(retryAfter);
+      if (!model.isDeleted) {
+        const opened = yield* reader.open(model, true);
+        yield* reader.scan(model, opened, { from: 0, to: Number.POSITIVE_INFINITY, follow: false });
+      }
+      unread.delete(model);
     }
+    // Few at a time, because bookies limit the requests in flight.
+    const work = (): void => {
+      const model = queue.shift();
+      if (model !== undefined)
+        client.spawn(readBack(model), () => {
+          if (unread.has(model)) queue.push(model);
+          work();
+        });
+    };
+    const queue = models.filter(({ isDeleted }) => !isDeleted);
+    for (const model of queue) unread.add(model);
+    for (let n = 0; n < 4; n++) work();
   }
 
   private underReplicatedEntry(): string | undefined {
-    for (const oracle of this.oracles) {
-      const lacking = oracle.isDeleted
+    for (const { isDeleted, ledgerId, confirmed } of this.workload.models) {
+      const lacking = isDeleted
         ? undefined
-        : this.register.underReplicatedEntry(oracle.ledgerId, oracle.acked - 1);
+        : this.workload.registry.underReplicatedEntry(ledgerId, confirmed);
       if (lacking !== undefined) return lacking;
     }
     return undefined;
   }
 
   waitingFor(): string | undefined {
-    const [oracle] = this.unread;
-    if (oracle === undefined) return this.underReplicatedEntry();
-    return `ledger ${oracle.ledgerId} has not been read back: ${this.fault?.message ?? "no response"}`;
-  }
-}
-
-function optionsOf(drawn: number): CreateLedger {
-  const [ensembleSize, writeQuorumSize, ackQuorumSize] = quorums[drawn % quorums.length] ?? quorums[0];
-  return {
-    ensembleSize,
-    writeQuorumSize,
-    ackQuorumSize,
-    digestType: digests[(drawn >>> 2) % digests.length] ?? "CRC32C",
-    password,
-    customMetadata: new Map(),
-    ownEntryIds: false,
-    deferredSync: false,
-  };
-}
-
-/** Appends several entries concurrently. */
-function* appendBurst(writer: LedgerWriter, oracle: LedgerOracle, count: number): Task<void> {
-  yield* wait<void>((done) => {
-    let left = count;
-    const onStored: Done<number> = (error, entryId) => {
-      if (error === undefined) oracle.ack(entryId);
-      left -= 1;
-      if (left === 0) done(error, undefined);
-    };
-    for (let n = 0; n < count; n++) {
-      try {
-        writer.append(new TextEncoder().encode(oracle.next()), onStored);
-      } catch (error) {
-        // The writer has been fenced since its last entry.
-        onStored(error as Error, -1);
-      }
+    const [model] = this.unread;
+    if (model !== undefined) return `ledger ${model.ledgerId} has not been read back`;
+    for (const client of this.clients.values()) {
+      const call = client.waitingFor();
+      if (call !== undefined) return call;
     }
-  });
-}
-
-/** Ignores `no-such-ledger` for a ledger that another client is deleting. */
-function* unlessDeleted(oracle: LedgerOracle, work: Task<void>): Task<void> {
-  try {
-    yield* work;
-  } catch (error) {
-    const isGone = error instanceof LedgerFault && error.code === "no-such-ledger";
-    if (!isGone || !oracle.isDeleted) throw error;
+    return this.accidents?.waitingFor() ?? this.finalState.waitingFor() ?? this.underReplicatedEntry();
   }
 }
 
-function* pause(clock: Clock, span: Micros): Task<void> {
-  yield* wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
-}
-
-/** Reads up to the end of a closed ledger. */
-function* readAll(reader: LedgerReader, oracle: LedgerOracle, shouldContinue: () => boolean): Task<void> {
-  for (let entryId = 0; shouldContinue(); entryId++) {
-    let entry = yield* reader.awaitEntry(entryId);
-    if (entry === undefined && entryId > reader.lastAddConfirmed) return;
-    entry ??= yield* wait<Entry>((done) => reader.read(entryId, done));
-    oracle.recordRead(entryId, new TextDecoder().decode(entry.payload));
+function startWriter(client: LedgerClient): void {
+  const draws = new Draws(client.ports, "writer");
+  const admin = new AdminWorkload(client, draws);
+  function* write(): Task<void> {
+    yield* new WriterWorkload(client, draws, ...(yield* admin.create())).run();
   }
-}
-
-function* readBack(ledgers: Ledgers, oracle: LedgerOracle): Task<void> {
-  const reader = yield* wait<LedgerReader>((done) =>
-    ledgers.open(oracle.ledgerId, { password, recover: true }, done),
+  client.repeat(write, () => draws.below(thinkTimeMax));
+  client.repeat(
+    () => admin.run(),
+    () => draws.below(3 * thinkTimeMax),
   );
-  oracle.checkClosed();
-  oracle.checkLength();
-  yield* readAll(reader, oracle, () => true);
-  reader.close();
+}
+
+function startReader(client: LedgerClient): void {
+  const draws = new Draws(client.ports, "reader");
+  const reader = new ReaderWorkload(client, draws);
+  for (let n = 0; n < 2; n++)
+    client.repeat(
+      () => reader.run(),
+      () => draws.below(2 * thinkTimeMax),
+    );
 }
 
 /**
- * Ledgers on failing bookies. Clients write them, recover them while their writer is alive or after it
- * crashed, and read them.
+ * Ledgers on failing bookies. Clients use the whole API of the ledger client, and a probe the whole bookie
+ * protocol.
+ * @param scenario its name. With it, one seed picks other limits and accidents in each scenario.
  */
-export const ledgers: CreateService = (world) => new LedgerService(world);
-
-/** The same, but bookies sometimes start read-only. */
-export const readOnlyLedgers: CreateService = (world) => new LedgerService(world, { readOnlyOneIn: 4 });
-
-/** The same, but the bookies are sometimes connected to the wrong metadata. */
-export const ledgersWithWrongMetadata: CreateService = (world) =>
-  new LedgerService(world, { hasWrongMetadata: true });
+export function ledgers(scenario: string, faults: LedgerFaults = {}): CreateService {
+  return (world) =>
+    new LedgerService({ ...world, draw: (stream, key) => world.draw(`${scenario}.${stream}`, key) }, faults);
+}

@@ -99,6 +99,7 @@ export class MetadataAccidents {
         kind: "safety",
         message: `${bookie} registered as writable in metadata that does not know its ledgers`,
         explanation: "That metadata would issue the ids of those ledgers again.",
+        about: [`bookie ${bookie}`],
       });
     });
   }

@@ -1,9 +1,12 @@
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
+import { ledgerName } from "../../core/ledger/events.ts";
 import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
+import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import type { ServiceWorld } from "../service.ts";
-import type { RepairObserver } from "./bookies.ts";
+import type { BookieObserver, BookieProcess } from "./bookies.ts";
 import { repair } from "./bookies.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
 import { sessionTimeout } from "./ledger-cluster.ts";
@@ -29,6 +32,8 @@ interface Absence {
 /** The entries that a bookie lost with its disk. */
 interface Loss {
   entries: readonly EntryRef[];
+  /** The closed ledgers that named it. */
+  readonly closed: readonly bigint[];
   /** When its registration first changed afterwards. No other bookie can know of the loss before that. */
   visibleAt: Micros | undefined;
 }
@@ -42,8 +47,9 @@ interface Loss {
  *   any bookie.
  * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
  *   was registered.
+ * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves.
  */
-export class RepairMonitor implements RepairObserver {
+export class RepairMonitor implements BookieObserver {
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private readonly register: LedgerRegistry;
@@ -60,7 +66,11 @@ export class RepairMonitor implements RepairObserver {
       if (path.startsWith(available) && bookie !== "readonly") this.registrationChanged(bookie);
     });
     cluster.onLostDisk = (bookie) =>
-      this.losses.set(bookie, { entries: register.settledOn(bookie), visibleAt: undefined });
+      this.losses.set(bookie, {
+        entries: register.settledOn(bookie),
+        closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
+        visibleAt: undefined,
+      });
   }
 
   private get now(): Micros {
@@ -84,26 +94,60 @@ export class RepairMonitor implements RepairObserver {
       if (absence.until === undefined) absence.writableMax = Math.max(absence.writableMax, writable.length);
   }
 
-  /** Rejoining closed the ledgers that were open, so the bookie must receive their entries too. */
-  rejoined(bookie: BookieId): void {
-    const loss = this.losses.get(bookie);
-    if (loss !== undefined) loss.entries = this.register.settledOn(bookie);
+  private isClosedOn(bookie: BookieId, ledgerId: bigint): boolean {
+    const metadata = this.register.of(ledgerId);
+    return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
   }
 
-  private missingOn(bookie: BookieId): string | undefined {
+  /** Notices when a serving bookie starts to recover a ledger. */
+  booted(bookie: BookieProcess): void {
+    const { metadata } = bookie;
+    const set = metadata.set.bind(metadata);
+    metadata.set = (path, data, version, done) => {
+      const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
+      if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
+        const written = decodeLedgerMetadata(data);
+        if (written.state === "IN_RECOVERY") this.fences(bookie.id, ledgerId, written);
+      }
+      set(path, data, version, done);
+    };
+  }
+
+  serving({ id, node, monitor }: BookieProcess): void {
+    const loss = this.losses.get(id);
+    if (loss === undefined || !monitor.isLost) return;
+    // Rejoining closed the ledgers that were open, so the bookie must receive their entries too.
+    loss.entries = this.register.settledOn(id);
+    for (const ledgerId of loss.closed)
+      if (this.isClosedOn(id, ledgerId) && node.entries?.ledgers.get(ledgerId)?.fenced !== true)
+        this.fail(
+          "fence-stays",
+          ledgerId,
+          `${id} serves from a new disk without a fence on ledger ${ledgerId}`,
+        );
+  }
+
+  private missingOn(bookie: BookieId): (EntryRef & { readonly text: string }) | undefined {
     const watch = this.cluster.watch(bookie);
     const missing = this.losses
       .get(bookie)
       ?.entries.find(
         (one) => !watch.holds(one.ledgerId, one.entryId) && this.register.isPlacedOn(bookie, one),
       );
-    return missing && `${bookie} lacks entry ${missing.entryId} of ledger ${missing.ledgerId}`;
+    return (
+      missing && {
+        ...missing,
+        text: `${bookie} lacks entry ${missing.entryId} of ledger ${missing.ledgerId}`,
+      }
+    );
   }
 
-  status(bookie: BookieId, isReady: boolean, underReplicatedLedgers: number | undefined): void {
+  status({ id: bookie, node }: BookieProcess): void {
+    const { underReplicatedLedgers } = node;
+    const isReady = node.notReady.length === 0;
     const own = isReady || underReplicatedLedgers === 0 ? this.missingOn(bookie) : undefined;
     if (own !== undefined && isReady)
-      this.fail("ready-has-its-copies", `${own}, but reports that it is ready`);
+      this.fail("ready-has-its-copies", own.ledgerId, `${own.text}, but reports that it is ready`);
     if (underReplicatedLedgers !== 0) return;
     for (const [other, { visibleAt = this.now }] of this.losses) {
       const missing =
@@ -111,12 +155,13 @@ export class RepairMonitor implements RepairObserver {
       if (missing !== undefined)
         this.fail(
           "none-lacking-is-true",
-          `${missing}, but ${bookie} reports that no ledger is under-replicated`,
+          missing.ledgerId,
+          `${missing.text}, but ${bookie} reports that no ledger is under-replicated`,
         );
     }
   }
 
-  fences(auditor: BookieId, path: string, metadata: LedgerMetadata): void {
+  private fences(auditor: BookieId, ledgerId: bigint, metadata: LedgerMetadata): void {
     const { bookies } = lastFragment(metadata);
     const { now } = this;
     const isJustified = this.absences.some(
@@ -127,12 +172,12 @@ export class RepairMonitor implements RepairObserver {
         writableMax >= metadata.ensembleSize,
     );
     if (isJustified) return;
-    const text = `${auditor} fences ${path}, though none of ${bookies.join(", ")} was lost while there was a spare bookie`;
-    this.fail("no-needless-fence", text);
+    const text = `${auditor} fences ledger ${ledgerId}, although none of ${bookies.join(", ")} was lost while there was a spare bookie`;
+    this.fail("no-needless-fence", ledgerId, text);
   }
 
-  private fail(checker: string, message: string): void {
+  private fail(checker: string, ledgerId: bigint, message: string): void {
     const explanation = "Operators rely on this to replace the next disk, and writers to keep writing.";
-    this.world.fail({ checker, kind: "safety", message, explanation });
+    this.world.fail({ checker, kind: "safety", message, explanation, about: [ledgerName(ledgerId)] });
   }
 }

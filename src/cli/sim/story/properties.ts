@@ -293,6 +293,128 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A majority serves its clients without the other nodes.",
   },
+  "bookie-response": {
+    subject: "service",
+    sentence: "A bookie's response has the status and the fields that its model expects.",
+  },
+  "bookie-responds": {
+    subject: "service",
+    sentence: "An undisturbed bookie answers each request in time, and before it closes the connection.",
+  },
+  "bookie-refuses-with-cause": {
+    subject: "service",
+    sentence: "A bookie refuses valid requests exactly when a limit, its disk or its metadata requires it.",
+  },
+  "bookie-lac": {
+    subject: "service",
+    sentence:
+      "A bookie reports the highest last add confirmed that it has acknowledged, and none that it never received.",
+  },
+  "master-key": {
+    subject: "service",
+    sentence: "A bookie accepts a write or a fence only with the ledger's master key.",
+  },
+  "long-poll-waits": {
+    subject: "service",
+    sentence: "A long poll returns before its timeout only if the ledger has advanced or is fenced.",
+  },
+  "batch-read": {
+    subject: "service",
+    sentence: "A batch read returns as many consecutive entries as its limits allow, and no more.",
+  },
+  "fence-stays": {
+    subject: "service",
+    sentence: "A fence survives restarts of its bookie, and the loss of its disk.",
+  },
+  "fenced-takes-nothing": { subject: "service", sentence: "A fenced ledger accepts only recovery adds." },
+  "stored-entry-stays": {
+    subject: "service",
+    sentence: "A bookie keeps every entry that it has acknowledged or served.",
+  },
+  "told-once-synced": {
+    subject: "service",
+    sentence: "A bookie confirms a write, a fence or a force only after the sync.",
+  },
+  "deletes-only-on-proof": {
+    subject: "service",
+    sentence: "A bookie deletes a ledger only if verified metadata shows that it was deleted.",
+  },
+  "refuses-wrong-files": {
+    subject: "service",
+    sentence: "A bookie does not start from old, empty or swapped directories.",
+  },
+  "restore-report": {
+    subject: "service",
+    sentence: "After a restore, a bookie reports only true orphans, and no id is issued again.",
+  },
+  "no-ledger-on-wrong-metadata": {
+    subject: "service",
+    sentence: "A bookie does not register as writable in foreign or restored metadata.",
+  },
+  "entry-as-written": {
+    subject: "service",
+    sentence: "An entry is read and copied exactly as it was appended.",
+  },
+  "acknowledged-in-order": {
+    subject: "service",
+    sentence: "Appends are acknowledged in the order of their ids.",
+  },
+  "acknowledged-keeps-its-ensemble": {
+    subject: "service",
+    sentence: "A new ensemble starts after the last acknowledged entry.",
+  },
+  "stored-on-ack-quorum": {
+    subject: "service",
+    sentence: "A confirmed entry is durable on an ack quorum of the bookies on which readers look for it.",
+  },
+  "replacement-has-its-copies": {
+    subject: "service",
+    sentence: "A bookie replaces another in a fragment only after it has received the entries.",
+  },
+  "each-copy-elsewhere": { subject: "service", sentence: "The bookies of an ensemble are distinct." },
+  "reads-what-is-confirmed": {
+    subject: "service",
+    sentence: "A reader of an open ledger sees only confirmed entries.",
+  },
+  "reader-finds-the-end": {
+    subject: "service",
+    sentence: "A reader reaches the end of its range or of the ledger, and stops there.",
+  },
+  "what-was-read-stays": { subject: "service", sentence: "An entry that was read is never lost." },
+  "closed-ledger-stays": {
+    subject: "service",
+    sentence: "A closed ledger never changes its last entry or its length.",
+  },
+  "recovery-is-alone": { subject: "service", sentence: "A ledger in recovery changes only by being closed." },
+  "length-is-that-of-the-entries": {
+    subject: "service",
+    sentence: "The length of a closed ledger is the size of its entries.",
+  },
+  "ledgers-stay-whole": { subject: "service", sentence: "Every confirmed entry has an intact copy." },
+  "ledger-metadata": {
+    subject: "service",
+    sentence: "Calls on ledgers return what the ledger's model expects.",
+  },
+  "ledger-errors": {
+    subject: "service",
+    sentence: "A call on a ledger fails exactly when it must, with the right code and advice on retrying.",
+  },
+  "ledger-progress": {
+    subject: "service",
+    sentence: "A call on a ledger completes while a quorum of its bookies is undisturbed.",
+  },
+  "ready-has-its-copies": {
+    subject: "service",
+    sentence: "A bookie is ready only when it has all of its entries.",
+  },
+  "none-lacking-is-true": {
+    subject: "service",
+    sentence: "No bookie reports full replication while a lost entry has not been copied.",
+  },
+  "no-needless-fence": {
+    subject: "service",
+    sentence: "Repair fences a writer only if one of its bookies is lost and a spare is available.",
+  },
   determinism: { subject: "service", sentence: "Two runs of the same seed are identical." },
 };
 
