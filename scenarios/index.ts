@@ -17,9 +17,11 @@ import { ledgerOutage } from "./ledger-outage.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
 import { ledgerRestore } from "./ledger-restore.ts";
+import { limits } from "./limits.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
+import { minority } from "./minority.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
@@ -48,6 +50,8 @@ export const scenarios: readonly Scenario[] = [
   clock,
   rivalTails,
   idle,
+  minority,
+  limits,
   program,
   metadata,
   ledger,

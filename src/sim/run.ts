@@ -16,6 +16,7 @@ import type { History } from "./history/history.ts";
 import { AnsweredCalls, busyFor, followWithin } from "./log/answered-calls.ts";
 import { coreNode } from "./log/core-node.ts";
 import { DiskOracle } from "./log/disk-oracle.ts";
+import { FaultyMinority } from "./log/faulty-minority.ts";
 import { failLastReads } from "./log/last-errors.ts";
 import { planQuiet } from "./log/quiet.ts";
 import { Settled } from "./log/settled.ts";
@@ -234,6 +235,10 @@ export class SimRun {
     this.service.start();
     startFaults(this.nemesis, this.scenario.disturbances ?? {}, (name) => this.injections.count(name));
     this.scenario.nemesis?.(this.nemesis);
+    if (this.scenario.hasFaultyMinority === true) {
+      const report: Report = { fail: (violation) => this.failed(violation) };
+      return new FaultyMinority(this.nemesis, this.checkers.model, this.workload, report).start();
+    }
     if (this.scenario.budget === "unrestricted") return;
     planQuiet(this.world, this.duration, () => {
       this.quiet = true;

@@ -101,6 +101,8 @@ export interface Scenario {
   readonly floor?: Floor;
   /** Which faults the nemesis injects, and how often. Each has the knob `nemesis.NAME`. */
   readonly disturbances?: NemesisPlan;
+  /** Fails one node at a time, and checks progress during the faults. Use it without other faults. */
+  readonly hasFaultyMinority?: boolean;
   /** Schedules custom faults that the catalogue does not have. Called once, at the start of a run. */
   nemesis?(world: FaultControls): void;
 }

@@ -64,6 +64,7 @@ export function coreNode(
   spec: NodeSpec,
   ports: NodePorts,
   createProgram?: (group: GroupId) => Application,
+  limits: NodeLimits = simulatedLimits,
 ): Node {
   return new Node(
     {
@@ -81,8 +82,8 @@ export function coreNode(
       })),
       readOnly: spec.readOnly,
       limits: {
-        ...simulatedLimits,
-        sessionsMax: simulatedLimits.sessionsMax + spec.sessionsAside,
+        ...limits,
+        sessionsMax: limits.sessionsMax + spec.sessionsAside,
         checkpointBytes: spec.checkpointBytes,
       },
       repairBytesMax: simulatedRepairBytesMax,

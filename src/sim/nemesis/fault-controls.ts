@@ -91,6 +91,8 @@ export interface FaultControls {
   clog(from: NodeId, to: NodeId, until: Micros, lane?: PeerLane): void;
   /** Multiplies the latency of the node's disk by `factor`. 1 restores it. */
   slowDisk(node: NodeId, factor: number): void;
+  /** The node's disk completes no new operation for `span`. */
+  stallDisk(node: NodeId, span: Micros): void;
   /** Fills the node's disk until `room` bytes are free. Infinity frees it. */
   fillDisk(node: NodeId, room: number): void;
   /**

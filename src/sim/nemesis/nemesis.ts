@@ -261,6 +261,13 @@ export class Nemesis implements FaultControls {
     if (!this.ended) this.cluster.slowDisk(node, factor);
   }
 
+  stallDisk(node: NodeId, span: Micros): void {
+    if (this.ended) return;
+    this.world.count("hung-disk");
+    this.world.trace.fault(node, "hung-disk", `until ${this.now() + span}`);
+    this.cluster.diskOf(node).stallFor(span);
+  }
+
   fillDisk(node: NodeId, room: number): void {
     if (!this.ended) this.cluster.fillDisk(node, room);
   }

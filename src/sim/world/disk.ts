@@ -148,7 +148,7 @@ export class DiskWorld {
         ? new DiskFault("io", `${work} of ${path} failed on ${this.host.id}`)
         : undefined;
     const stall = this.stall.value(n, this.settings["disk.stall"], this.settings["disk.stallMax"]);
-    if (stall > 0) this.stalledUntil = Math.max(this.stalledUntil, this.scheduler.now + stall);
+    if (stall > 0) this.stallFor(stall);
     const at = Math.max(this.scheduler.now, this.stalledUntil) + this.latencyOf(work, n, on.bytes);
     const { host } = this;
     this.scheduler.schedule(
@@ -178,6 +178,11 @@ export class DiskWorld {
     else if (this.failNext === work) this.failNext = undefined;
     const any = this.errors.occurs(n, settings["disk.ioError"]);
     return this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) || any || forced;
+  }
+
+  /** No new operation completes within `span`. */
+  stallFor(span: Micros): void {
+    this.stalledUntil = Math.max(this.stalledUntil, this.scheduler.now + span);
   }
 
   /** Ends any stall and cancels injected errors. */

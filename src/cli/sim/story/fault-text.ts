@@ -24,6 +24,10 @@ const nodeFaults: { readonly [fault: string]: (detail: string) => VerbPhrase } =
     factor === "1"
       ? ["has normal disk speed again", "have normal disk speed again"]
       : [`has a disk that is ${factor} times slower`, `have disks that are ${factor} times slower`],
+  "hung-disk": (until) => {
+    const end = `until ${(Number(until.replace("until ", "")) / 1e6).toFixed(1)} s`;
+    return [`has a disk that hangs ${end}`, `have disks that hang ${end}`];
+  },
   "full-disk": () => ["has a full disk", "have full disks"],
   "free-disk": () => ["has disk space again", "have disk space again"],
   "read-outage": () => ["cannot read its disk", "cannot read their disks"],

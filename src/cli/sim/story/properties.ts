@@ -47,6 +47,15 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A session lasts for a full timeout after each request that was answered.",
   },
+  "progress-during-faults": {
+    subject: "service",
+    sentence: "Every call completes while a connected, healthy majority exists.",
+  },
+  "catches-up": { subject: "service", sentence: "A node catches up soon after its fault ends." },
+  "boundary-sizes": {
+    subject: "service",
+    sentence: "Entries from zero bytes to the limit are stored and delivered, and larger ones are refused.",
+  },
   "election-safety": {
     subject: "votes",
     sentence: "A term has at most one leader, with the votes of a majority.",

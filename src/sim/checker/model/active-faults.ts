@@ -122,6 +122,8 @@ export class ActiveFaults implements Checker {
           node,
           Math.max(at, Number(linkPattern.exec(detail)?.[3] ?? 0)) + redialAfterSilence,
         );
+      case "hung-disk":
+        return this.extendUntil(node, Number(detail.replace("until ", "")) + second);
       case "stalled-disk":
         return this.extendUntil(node, at + second);
       case duplicateProcessFaults.begins:
