@@ -60,7 +60,7 @@ export class BrokerState implements Application {
   private readonly offsets = new Map<string, number>();
   readonly capacity: Capacity;
   readonly deliveries: Deliveries;
-  readonly delayed: Schedule = new Schedule();
+  readonly delayed: Schedule;
   /** Messages before this commit log offset have expired from the queues. */
   expired = 0;
   /**
@@ -78,6 +78,7 @@ export class BrokerState implements Application {
   constructor(firstCommitLogOffset = 0, capacity: Capacity = defaultCapacity) {
     this.capacity = capacity;
     this.deliveries = new Deliveries(capacity);
+    this.delayed = new Schedule(capacity);
     this.firstCommitLogOffset = firstCommitLogOffset;
   }
 

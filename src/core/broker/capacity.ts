@@ -1,6 +1,6 @@
 import { inFlightMax, skippedMax } from "./deliveries.ts";
 import { positionsMax, responseBytesMax, topicsMax, topicTableBytesMax } from "./limits.ts";
-import { delayedMax } from "./schedule.ts";
+import { delayedMax, staleHeapEntriesMax } from "./schedule.ts";
 
 /** The limits that the simulator scales down. All brokers of a group must use the same values. */
 export interface Capacity {
@@ -8,6 +8,7 @@ export interface Capacity {
   readonly topicTableBytesMax: number;
   readonly positionsMax: number;
   readonly delayedMax: number;
+  readonly staleHeapEntriesMax: number;
   readonly inFlightMax: number;
   readonly skippedMax: number;
   readonly responseBytesMax: number;
@@ -20,6 +21,7 @@ export const defaultCapacity: Capacity = {
   topicTableBytesMax,
   positionsMax,
   delayedMax,
+  staleHeapEntriesMax,
   inFlightMax,
   skippedMax,
   responseBytesMax,

@@ -6,7 +6,7 @@ interface Delayed {
 
 /** The most delayed messages that can be waiting. */
 export const delayedMax = 1_000_000;
-const staleHeapEntriesMax = 1_024;
+export const staleHeapEntriesMax = 1_024;
 
 /**
  * The delayed messages that have not reached their queues yet, keyed by the commit log offset of their first
@@ -16,6 +16,11 @@ export class Schedule {
   private readonly waiting = new Map<number, number>();
   /** A min-heap by due time. It may contain messages that are no longer waiting. */
   private readonly heap: Delayed[] = [];
+  private readonly limits: { readonly staleHeapEntriesMax: number };
+
+  constructor(limits: Schedule["limits"] = { staleHeapEntriesMax }) {
+    this.limits = limits;
+  }
 
   get size(): number {
     return this.waiting.size;
@@ -52,6 +57,7 @@ export class Schedule {
 
   /** @returns false if the message was not waiting. */
   remove(commitLogOffset: number): boolean {
+    const { staleHeapEntriesMax } = this.limits;
     const waited = this.waiting.delete(commitLogOffset);
     // Only leaders pop from the heap, so rebuild it when stale entries accumulate.
     if (this.heap.length > 2 * this.waiting.size + staleHeapEntriesMax) this.load(this.save());

@@ -58,6 +58,7 @@ export function brokerRole({ world, setup, history, imported, brokers }: BrokerR
         followerId: 1 + spec.peers.findIndex(({ node }) => node === spec.node),
         clock: ports.clock,
         brokerClock: clock,
+        speed: setup.speed,
         group: () => node.groups.get(group),
         legacyStart: () => old?.retainedFrom(0) ?? 0,
         isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),

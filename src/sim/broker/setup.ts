@@ -22,7 +22,7 @@ export function drawSetup(dice: Dice): Setup {
   const scaled = (name: keyof Capacity, oneIn: number, low: number, span: number): number =>
     dice.oneIn(oneIn) ? low + dice.below(span) : defaultCapacity[name];
   return {
-    speed: dice.pick([1, 4, 10, 10]),
+    speed: dice.pick([1, 4, 10, 30, 30]),
     capacity: {
       topicsMax: scaled("topicsMax", 5, 14, 8),
       topicTableBytesMax: scaled("topicTableBytesMax", 5, 1_600, 800),
@@ -31,7 +31,8 @@ export function drawSetup(dice: Dice): Setup {
       inFlightMax: scaled("inFlightMax", 2, 3, 20),
       skippedMax: scaled("skippedMax", 2, 1, 8),
       responseBytesMax: dice.pick([8, 16, 48]) * kibibyte,
-      chunkMessages: scaled("chunkMessages", 1, 3, 40),
+      chunkMessages: 3 + dice.below(40),
+      staleHeapEntriesMax: scaled("staleHeapEntriesMax", 2, 0, 10),
     },
     delayMsMax: dice.pick([30_000, 600_000, 7_200_000]),
     legacy: dice.pick([undefined, undefined, "plain", "dledger"]),

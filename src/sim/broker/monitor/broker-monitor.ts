@@ -1,6 +1,6 @@
 import { required } from "../../../core/base/assert.ts";
 import { LogError } from "../../../core/base/errors.ts";
-import { millisecond } from "../../../core/base/units.ts";
+import { millisecond, second } from "../../../core/base/units.ts";
 import { requests } from "../../../core/broker/codes.ts";
 import type { BrokerGroup } from "../../../core/broker/group-log.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
@@ -36,6 +36,7 @@ export interface MonitorOptions
   /** The process's clock, and the faster one of the broker. */
   readonly clock: Clock;
   readonly brokerClock: Clock;
+  readonly speed: number;
   readonly group: () => BrokerGroup | undefined;
   /** The commit log offset before which a legacy master's messages have expired. */
   readonly legacyStart: () => number;
@@ -45,8 +46,7 @@ export interface MonitorOptions
 
 /** Waiting is measured in ticks of the process's own clock, so that a pause counts as one tick. */
 const tickInterval = 50 * millisecond;
-/** A leader whose barrier failed tries again after a second. */
-const unreadyTicksMax = 25;
+const slackTicks = 5;
 const followerRequests: readonly number[] = [
   requests.getBrokerRuntimeInfo,
   requests.heartBeat,
@@ -108,6 +108,7 @@ export class BrokerMonitor implements ServerModel {
       },
       isConfirming: () => this.barriers > 0,
       failedBarriers: () => this.failedBarriers,
+      ticksFor: (interval) => Math.ceil(interval / options.speed / tickInterval) + slackTicks,
       nowMs: () => Math.floor(brokerClock.wall() / millisecond),
       monotonic: () => brokerClock.monotonic(),
     };
@@ -126,13 +127,16 @@ export class BrokerMonitor implements ServerModel {
 
   /** @returns the state machine to give to the broker's Raft node. */
   attach(service: BrokerService): Replica {
-    const replica = new Replica(service.state, this.options.history, this.fail, () => {
-      if (this.isServing() && !this.leads())
-        this.fail(
-          "broker-leadership",
-          [aboutGroup],
-          "the broker keeps serving after it has lost its leadership",
-        );
+    const replica = new Replica(service.state, this.options.history, this.fail, {
+      enqueued: (topic) => this.expectWakeUp(topic),
+      roleChanged: () => {
+        if (this.isServing() && !this.leads())
+          this.fail(
+            "broker-leadership",
+            [aboutGroup],
+            "the broker keeps serving after it has lost its leadership",
+          );
+      },
     });
     this.attached = { service, replica };
     return replica;
@@ -196,7 +200,8 @@ export class BrokerMonitor implements ServerModel {
     const { history, group, legacyStart } = this.options;
     const isUnready = !this.isServing() && this.leads() && this.barriers === 0;
     this.unreadyTicks = isUnready ? this.unreadyTicks + 1 : 0;
-    if (this.unreadyTicks > unreadyTicksMax)
+    // A leader whose barrier failed tries again after a second.
+    if (this.unreadyTicks > this.context.ticksFor(second))
       this.fail("broker-progress", [aboutGroup], "the leader does not start serving");
     for (const part of [...this.links, ...this.pops.values(), this.consumers, this.registrations])
       part.tick();
@@ -213,6 +218,14 @@ export class BrokerMonitor implements ServerModel {
     const model = this.pops.get(`${group}/${topic}`) ?? new PopModel(this.context, group, topic);
     this.pops.set(`${group}/${topic}`, model);
     return model;
+  }
+
+  /** The broker wakes waiting pops in the next turn. The check follows a turn later. */
+  private expectWakeUp(topic: string): void {
+    for (const pops of this.pops.values()) {
+      const check = pops.expectWakeUp(topic);
+      if (check !== undefined) this.clock.soon(() => this.clock.soon(check));
+    }
   }
 
   private unannounced(commands: readonly Command[]): ((result: AppendResult) => void) | string {
@@ -239,7 +252,7 @@ export class BrokerMonitor implements ServerModel {
         if (first.note.released !== undefined) return this.timers.release(commands);
         if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
         const expected = [...this.log.deferred]
-          .map((write) => write.commands(commands))
+          .map((write) => write.commands())
           .findLast(([one]) => one?.kind === "message");
         return (expected && difference("entries", commands, expected)) ?? "no request calls for the message";
       }
@@ -264,11 +277,7 @@ export class BrokerMonitor implements ServerModel {
   handled(about: readonly string[]): void {
     this.consumers.checkNotified();
     for (const write of this.log.immediate.splice(0))
-      this.fail(
-        "broker-entry",
-        about,
-        `the request's entry (${write.commands([])[0]?.kind}) is not appended`,
-      );
+      this.fail("broker-entry", about, `the request's entry (${write.commands()[0]?.kind}) is not appended`);
   }
 
   private write(command: Command): Write {
@@ -318,8 +327,13 @@ export class BrokerMonitor implements ServerModel {
         return expectSearch(context, fields);
       case requests.popMessage:
         return this.popsOf({ group, topic }).expect(fields);
-      case requests.ackMessage:
-        return afterWrite(this.write({ kind: "receipt", receipt: receiptIn(fields) }), receiptResponse);
+      case requests.ackMessage: {
+        const write = this.write({ kind: "receipt", receipt: receiptIn(fields) });
+        write.settled = (result) => {
+          if ("stored" in result && receiptResponse(result.stored) === success) this.expectWakeUp(topic);
+        };
+        return afterWrite(write, receiptResponse);
+      }
       case requests.changeInvisibleTime: {
         const receipt = { ...receiptIn(fields), until: context.nowMs() + Number(fields["invisibleTime"]) };
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);

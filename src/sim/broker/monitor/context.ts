@@ -26,6 +26,8 @@ export interface MonitorContext {
   isConfirming(): boolean;
   /** The number of barrier entries that failed. */
   failedBarriers(): number;
+  /** The ticks to allow for work that the broker does at this interval. */
+  ticksFor(interval: Micros): number;
   /** The broker's clocks. */
   nowMs(): number;
   monotonic(): Micros;

@@ -23,8 +23,8 @@ export type AppendResult = { readonly stored: readonly Stored[] } | { readonly f
 
 /** An append that a request calls for. */
 export interface Write {
-  /** The entries, as of now. @param actual lets the model adopt a choice that is up to the broker. */
-  commands(actual: readonly Command[]): readonly Command[];
+  /** The entries, as of now. */
+  commands(): readonly Command[];
   settled?(result: AppendResult): void;
   isProposed?: boolean;
   result?: AppendResult;
@@ -84,7 +84,7 @@ export class LogTap {
       whole.settled?.(whole.result);
     };
     for (let from = 0; from < count; from += commandsMax)
-      parts.push({ commands: (actual) => whole.commands(actual).slice(from, from + commandsMax), settled });
+      parts.push({ commands: () => whole.commands().slice(from, from + commandsMax), settled });
     this.immediate.push(...parts);
   }
 
@@ -145,7 +145,7 @@ export class LogTap {
   }
 
   private proposed(commands: readonly Command[]): (result: AppendResult) => void {
-    const differs = (write: Write) => difference("entries", commands, write.commands(commands));
+    const differs = (write: Write) => difference("entries", commands, write.commands());
     const write = this.immediate.shift() ?? [...this.deferred].find((one) => differs(one) === undefined);
     const reason = write === undefined ? this.observer.unannounced(commands) : differs(write);
     if (typeof reason === "function") return reason;

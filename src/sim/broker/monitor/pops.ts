@@ -1,5 +1,6 @@
 import { millisecond } from "../../../core/base/units.ts";
 import type { Delivery, Receipt, Take } from "../../../core/broker/deliveries.ts";
+import { aboutSubscription } from "../../../core/broker/objects.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
@@ -16,6 +17,8 @@ interface Pop {
   readonly countMax: number;
   readonly invisibleMs: number;
   readonly filter: TagFilter;
+  /** Whether its poll time lasts, and its broker has not stepped down. */
+  isPolling(): boolean;
   /** The responses to the failed appends that may have been made for it. */
   readonly failures: Expected[];
   /** Whether an append may have been made for it. */
@@ -46,6 +49,8 @@ export class PopModel {
   private readonly grants = new Map<string, Grant>();
   /** Grants that did not fit into a response. They must be delivered before anything is taken again. */
   private readonly surplus = new Set<string>();
+  /** Once a response has overflowed, the broker may take fewer messages than requested. */
+  private hasOverflowed = false;
   private appends = 0;
   private appendsInFlight = 0;
 
@@ -64,6 +69,27 @@ export class PopModel {
       if (pop.ticksLeft !== undefined && pop.ticksLeft-- === 0 && !pop.hasAppended) this.pops.delete(pop);
   }
 
+  /** Called when a topic may have a new message to deliver. @returns a check that a waiting pop has tried to take it. */
+  expectWakeUp(changed: string): (() => void) | undefined {
+    const { context, group, topic, appends } = this;
+    const isNeglected = (pop: Pop): boolean =>
+      this.pops.has(pop) &&
+      !pop.hasAppended &&
+      pop.ticksLeft === undefined &&
+      pop.isPolling() &&
+      context.state().canDeliver(group, topic, context.nowMs());
+    const waiting = changed === topic ? [...this.pops].find(isNeglected) : undefined;
+    if (waiting === undefined) return undefined;
+    return () => {
+      if (this.appends === appends && isNeglected(waiting))
+        context.fail(
+          "broker-progress",
+          [aboutSubscription(group, topic)],
+          "a waiting pop is not woken for a message",
+        );
+    };
+  }
+
   expect({ maxMsgNums, invisibleTime, pollTime, exp, expType }: Fields): Expectation {
     const { context, group, topic } = this;
     const filter = tagFilter(exp, expType);
@@ -71,16 +97,19 @@ export class PopModel {
     if (filter === undefined) return { code: 13 };
     if (!context.state().admitsTopic(`%RETRY%${group}`)) return forbidden;
     const countMax = Math.max(1, Math.min(32, Number(maxMsgNums) || 1));
+
+    const deadline = context.monotonic() + Math.min(60_000, Number(pollTime) || 0) * millisecond;
+    const stepDowns = context.stepDowns();
+    const isPolling = (): boolean => context.monotonic() < deadline && context.stepDowns() === stepDowns;
     const pop: Pop = {
       countMax,
       invisibleMs: Number(invisibleTime),
       filter,
+      isPolling,
       failures: [],
       hasAppended: false,
     };
     this.pops.add(pop);
-    const deadline = context.monotonic() + Math.min(60_000, Number(pollTime) || 0) * millisecond;
-    const stepDowns = context.stepDowns();
     const isEmpty = (): boolean => !context.state().canDeliver(group, topic, context.nowMs());
     let { appends } = this;
     return {
@@ -166,6 +195,7 @@ export class PopModel {
       return isUnwanted ? () => undefined : `${text} is acknowledged, but no consumer has received it`;
     }
     if (batch[0] === text) return `${text} is given back, but the first message always fits`;
+    this.hasOverflowed = true;
     if (this.context.isServing()) this.surplus.add(text);
     return (
       difference(`the deadline of the surplus ${text}`, receipt.until, this.context.nowMs()) ??
@@ -189,7 +219,7 @@ export class PopModel {
       return `a take would count another attempt for ${waiting}, which no consumer has received`;
     const pops = [...this.pops].filter(
       ({ countMax, invisibleMs, filter }) =>
-        take.countMax >= 1 &&
+        take.countMax >= (this.hasOverflowed ? 1 : countMax) &&
         take.countMax <= countMax &&
         take.invisibleMs === invisibleMs &&
         difference("tags", take.tags, filter === "all" ? undefined : filter.map(hash)) === undefined,

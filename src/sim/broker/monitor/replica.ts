@@ -41,6 +41,12 @@ export interface History {
   readonly spare: BrokerState;
 }
 
+/** Is called after the broker's state machine has handled the event. */
+export interface ReplicaObserver {
+  enqueued(topic: string): void;
+  roleChanged(): void;
+}
+
 /** Entries between two comparisons of the whole state, and between the start and end of a trial snapshot. */
 const compareEvery = 150;
 const snapshotSpan = 25;
@@ -115,16 +121,16 @@ export class Replica implements Application {
   private readonly state: BrokerState;
   private readonly history: History;
   private readonly fail: Fail;
-  private readonly afterRoleChange: () => void;
+  private readonly observer: ReplicaObserver;
   private count = 0;
   /** A snapshot that is read only after further entries have been applied. */
   private trial: { readonly chunks: Iterator<Uint8Array>; readonly since: number[] } | undefined;
 
-  constructor(state: BrokerState, history: History, fail: Fail, afterRoleChange: () => void) {
+  constructor(state: BrokerState, history: History, fail: Fail, observer: ReplicaObserver) {
     this.state = state;
     this.history = history;
     this.fail = fail;
-    this.afterRoleChange = afterRoleChange;
+    this.observer = observer;
     this.model = history.initialModel();
   }
 
@@ -138,6 +144,8 @@ export class Replica implements Application {
     this.applied = index;
     const bytes = this.state.apply(entry);
     this.checkOutcome("broker-state", index, bytes);
+    if (command.kind === "message" && command.note.due === undefined && typeof outcome === "number")
+      this.observer.enqueued(command.message.topic);
     this.count += 1;
     if (this.trial?.since.push(index) === snapshotSpan) this.finishTrial(this.trial);
     if (this.count % compareEvery === 0 && known === undefined) {
@@ -221,6 +229,6 @@ export class Replica implements Application {
 
   roleChanged(): void {
     this.state.roleChanged();
-    this.afterRoleChange();
+    this.observer.roleChanged();
   }
 }

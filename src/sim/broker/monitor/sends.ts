@@ -92,7 +92,8 @@ export class SendModel {
     const exists = requested < Math.max(queues, known?.readQueues ?? 0);
     if (!exists && !isRetry) return noTopic;
     const order = hash(parts[0]?.properties["__SHARDINGKEY"]);
-    let queue = isDead ? 0 : exists && requested >= 0 ? requested : order === 0 ? undefined : order % queues;
+    // A message group stays in one queue. Other messages go to the write queues in turn.
+    const queue = isDead ? 0 : exists && requested >= 0 ? requested : (order || this.accepted) % queues;
     const dues: (number | undefined)[] = [];
     for (const { properties } of parts) {
       if ((Number(field("f")) & 0xc) !== 0 || properties["TRAN_MSG"] === "true") return forbidden;
@@ -113,37 +114,30 @@ export class SendModel {
       reconsumed: Number(field("j")),
       isIntact: true,
     };
-    const commands = () =>
-      parts.map((part, at) => {
-        const due = dues[at];
-        return messageCommand({ ...shared, ...part, queue: queue ?? 0 }, { queues, ...(due && { due }) });
-      });
+    const commands = parts.map((part, at) => {
+      const due = dues[at];
+      return messageCommand({ ...shared, ...part, queue }, { queues, ...(due && { due }) });
+    });
     if (
-      commands().some(
-        ({ note, message }) => 3 + JSON.stringify(note).length + sizeOf(message) > entryBytesMax,
-      )
+      commands.some(({ note, message }) => 3 + JSON.stringify(note).length + sizeOf(message) > entryBytesMax)
     )
       return illegal;
-    const write = this.announce(topic, queues, parts, ([first]) => {
-      // The broker may pick any write queue for an unordered message.
-      queue ??= first?.kind === "message" && first.message.queue < queues ? first.message.queue : 0;
-      return commands();
-    });
-    return afterWrite(write, (stored) => this.response(queue ?? 0, parts, stored));
+    const write = this.announce(topic, queues, parts, commands);
+    return afterWrite(write, (stored) => this.response(queue, parts, stored));
   }
 
   private announce(
     topic: string,
     queues: number,
     parts: readonly Part[],
-    commands: (actual: readonly Command[]) => readonly Command[],
+    commands: readonly Command[],
   ): Write {
     const { context } = this;
     const creates = !context.state().topics.has(topic) && !this.creating.has(topic);
     if (creates) this.creating.set(topic, queues);
     this.accepted += parts.length;
     const write: Write = {
-      commands,
+      commands: () => commands,
       settled: (result) => {
         if (creates) this.creating.delete(topic);
         for (const { properties } of parts) {

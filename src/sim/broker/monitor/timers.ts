@@ -1,3 +1,4 @@
+import { millisecond, second } from "../../../core/base/units.ts";
 import { aboutMessage } from "../../../core/broker/objects.ts";
 import { aboutGroup } from "../describe.ts";
 import type { Command } from "../model/commands.ts";
@@ -7,11 +8,10 @@ import type { Message } from "../model/messages.ts";
 import { countThatFits } from "../model/messages.ts";
 import type { MonitorContext } from "./context.ts";
 
-/** Longer than the broker's polling intervals for due messages, and for expired ones. */
-const releaseTicksMax = 8;
-const expiryTicksMax = 60;
-/** A message whose read failed is postponed for a second. */
-const postponedTicksMax = 30;
+/** The broker's longest intervals between checks for due messages, for expired ones, and for an unreadable one. */
+const releaseInterval = 200 * millisecond;
+const expiryInterval = second + releaseInterval;
+const postponement = second + releaseInterval;
 
 /** A legacy master keeps a delayed message in a system topic, with its destination in its properties. */
 function destinationOf(message: Message, base: number): Message {
@@ -103,7 +103,7 @@ export class TimerModel {
     this.overdue = overdue;
     if (
       overdue !== undefined &&
-      this.releaseTicks > (log.failedAt.has(overdue) ? postponedTicksMax : releaseTicksMax)
+      this.releaseTicks > context.ticksFor(log.failedAt.has(overdue) ? postponement : releaseInterval)
     )
       context.fail(
         "broker-progress",
@@ -112,7 +112,8 @@ export class TimerModel {
       );
     this.expiryTicks =
       start <= state.expired ? 0 : this.expiryTicks + Number(!isBusy && overdue === undefined);
-    if (this.expiryTicks > expiryTicksMax)
+    // A check is skipped while a release is in flight.
+    if (this.expiryTicks > 3 * context.ticksFor(expiryInterval))
       context.fail(
         "broker-progress",
         [aboutGroup],

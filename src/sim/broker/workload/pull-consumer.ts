@@ -100,10 +100,12 @@ export class PullConsumer {
       brokerName: "brokers",
       queueId: dice.below(2),
     }));
-    const code = dice.oneIn(4) ? requests.unlockQueues : requests.lockQueues;
-    const clientId = dice.oneIn(3) ? `${this.id}-${dice.below(1_000)}` : this.id;
+    // The main topic's queues are never unlocked, so that their locks are renewed for longer than they last.
+    const isUnlock = mqSet.every(({ topic }) => topic === quietTopic) && dice.oneIn(2);
+    const code = isUnlock ? requests.unlockQueues : requests.lockQueues;
+    const clientId = dice.oneIn(5) ? `${this.id}-${dice.below(1_000)}` : this.id;
     const body = json({ consumerGroup: dice.pick([this.group, "pull-a"]), clientId, mqSet });
-    yield* client.send({ code, body, isOneWay: code === requests.unlockQueues && dice.oneIn(2) });
+    yield* client.send({ code, body, isOneWay: isUnlock && dice.oneIn(2) });
   }
 
   private *pull(topic: string, queueId: number): Task<void> {
@@ -116,7 +118,7 @@ export class PullConsumer {
       offsets.set(key, Number(fields["offset"]));
     }
     const from = (offsets.get(key) ?? 0) + (dice.oneIn(10) ? dice.pick([-1, -2, -3, -40, 1, 1_000]) : 0);
-    const isPatient = topic !== mainTopic && client.clients.setup.speed === 10 && dice.oneIn(15);
+    const isPatient = topic !== mainTopic && client.clients.setup.speed >= 10 && dice.oneIn(15);
     const fields = {
       ...queue,
       queueOffset: from,
