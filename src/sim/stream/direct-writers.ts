@@ -1,17 +1,20 @@
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
 import type { Segment } from "../../core/stream/segment.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
+import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
 import type { Slot } from "./stream-formats.ts";
 import { bytesOf, foreignEntry } from "./stream-formats.ts";
-import { recordName } from "./stream-model.ts";
+import { recordName, startOf } from "./stream-model.ts";
 import type { StreamProcess, Target } from "./stream-process.ts";
 import { attempt, isFault } from "./stream-process.ts";
+import { CheckedReader } from "./stream-readers.ts";
+import { namespace } from "./stream-settings.ts";
 import { endWrite, oversized, padding, payloadBytesMax } from "./stream-writers.ts";
 
 /** The faults of a writer that has lost its stream. */
@@ -41,10 +44,10 @@ export class DirectWriters {
    * @param end "close" closes the writer with its records in flight; "die" stops it before it confirms them.
    * @returns whether a record was acknowledged, and the writer ended as planned.
    */
-  *write(target: Target, end: "close" | "die"): Task<boolean> {
+  *write(target: Target, end: "close" | "die", store: StreamStore = this.process.store): Task<boolean> {
     const { process } = this;
     const { model } = target;
-    const { clock, store, events, run } = process;
+    const { clock, events, run } = process;
     const ledgers = end === "die" ? process.newLedgers() : process.ledgers;
     const ports: StreamPorts = { clock, store, events, ledgers };
     const opening = wait<StreamWriter>((done) =>
@@ -169,14 +172,32 @@ export class DirectWriters {
         }
       });
     };
-    for (let entries = process.draw(4); entries > 0; entries--) {
+    const count = process.draw(4);
+    if (count === 0 && process.draw(2) === 0) return yield* this.raceForEmptySegment(target);
+    for (let entries = count; entries > 0; entries--) {
       yield* send(Array.from({ length: 1 + process.draw(3) }, group));
       if (process.draw(2) === 0) yield* send([[{ kind: "control", text: "control", txid, position }]]);
       yield* process.sleep(process.draw(30 * millisecond));
     }
     if (plan.isTransient !== true || position === 0 || process.draw(2) === 0) return;
-    const before = process.draw(2) === 0 ? [group()] : [];
+    const before = process.draw(3) === 0 ? [] : [group()];
     yield* send([...before, [{ kind: "end", text: "", txid: 2n ** 63n - 1n, position }]]);
+    yield* new CheckedReader(process, model, { dlsn: startOf(segment.sequence) }, true).readFor(second);
+  }
+
+  /** Two writers delete an empty segment. One of them stalls until the other has reused its name. */
+  private *raceForEmptySegment(target: Target): Task<void> {
+    const { process } = this;
+    const stall = 200 * millisecond + process.draw(300 * millisecond);
+    class StallingStore extends StreamStore {
+      override *forget(stream: string, segment: Segment): Task<void> {
+        yield* process.sleep(stall);
+        yield* super.forget(stream, segment);
+      }
+    }
+    process.spawn(this.write(target, "close", new StallingStore(process.metadata, namespace)));
+    yield* process.sleep(100 * millisecond);
+    yield* this.write(target, "die");
   }
 }
 

@@ -28,6 +28,7 @@ export class NamespaceModel {
     bigint,
     { readonly model: StreamModel; readonly segment: ModelSegment }
   >();
+  private readonly proxies = new Map<string, string>();
   private readonly locks = new Map<string, Map<string, string>>();
   /** The times that writers' clocks have shown, in milliseconds. */
   private readonly wallTimes = new Set<number>();
@@ -42,6 +43,7 @@ export class NamespaceModel {
     this.retention = retention;
     const { ensemble, root } = cluster;
     ensemble.observe((path) => {
+      if (path.startsWith(`${namespace}/.write_proxy/`)) return this.proxyChanged(path);
       const [, stream = "", kind, name] = streamNode.exec(path) ?? [];
       const model = this.streams.get(stream);
       if (kind === "lock" && name !== undefined) return this.lockChanged(stream, path);
@@ -92,6 +94,19 @@ export class NamespaceModel {
   /** The addresses of the proxies that have a lock znode, oldest first. */
   lockHolders(stream: string): readonly string[] {
     return [...(this.locks.get(stream)?.values() ?? [])];
+  }
+
+  /** The addresses of the registered proxies, sorted. */
+  get proxyAddresses(): readonly string[] {
+    return [...new Set(this.proxies.values())].sort();
+  }
+
+  private proxyChanged(path: string): void {
+    const text = this.read(path);
+    if (text === undefined) return void this.proxies.delete(path);
+    const { host, port } = (JSON.parse(text) as { serviceEndpoint: { host: string; port: number } })
+      .serviceEndpoint;
+    this.proxies.set(path, `${host}:${port}`);
   }
 
   private lockChanged(stream: string, path: string): void {

@@ -88,10 +88,10 @@ export class ProxyMonitor {
   /** Only the writer of a deleted stream refuses the highest transaction id, until the proxy is notified. */
   private checkStale(one: PendingWrite): void {
     const { run, host } = this.process;
-    const createdAt = run.created.get(one.model) ?? never;
-    const calmSince = Math.max(createdAt, this.connectedSince, this.calmSince(host.process.id));
+    const deletedAt = run.deletedAt.get(one.model.name) ?? 0;
+    const calmSince = Math.max(deletedAt, this.connectedSince, this.calmSince(host.process.id));
     if (one.since > calmSince + sessionTimeout)
-      this.fail(one, "stream-refusals", "is refused for the transaction ids of a deleted stream");
+      this.fail(one, "stream-refusals", "is refused although no transaction id is higher");
   }
 
   /** An owner that has acknowledged a record keeps doing so promptly, until a fault or a takeover. */

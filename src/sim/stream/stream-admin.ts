@@ -7,9 +7,11 @@ import type { Binding } from "../../core/stream/binding.ts";
 import { createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { createNextLedger } from "../../core/stream/next-ledger.ts";
 import { deleteStream } from "../../core/stream/stream-removal.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
+import { takeOver } from "../../core/stream/takeover.ts";
 import { bytesOf } from "./stream-formats.ts";
 import type { StreamProcess } from "./stream-process.ts";
 import { attempt } from "./stream-process.ts";
@@ -100,22 +102,32 @@ export class StreamAdmin {
     const [result, isRetry] = yield* this.retried(name, "creates", () => store.create(name));
     if (!isRetry) this.expect(name, "the result of its creation", result, true);
     this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
-    run.created.set(model, run.world.now());
+    run.created.add(model);
   }
 
   private *delete(name: string): Task<void> {
     const { process } = this;
     const { models, cluster } = process.run;
     const model = models.streams.get(name);
+    if (model !== undefined && process.draw(2) === 0) yield* attempt(name, this.abandonLedger(name));
     if (model !== undefined) model.isDeleted = true;
     const [result, isRetry] = yield* this.retried(name, "deletes", () => deleteStream(process, name));
     if (!isRetry) this.expect(name, "the result of its deletion", result, undefined);
+    process.run.deletedAt.set(name, process.run.world.now());
     const isLeft = cluster.ensemble.view(`${namespace}/${name}/<default>`) !== undefined;
     this.expect(name, "the existence of its metadata after its deletion", isLeft, false);
     const ledgers = (model?.segments ?? [])
       .map(({ node }) => node.ledgerId)
       .filter((id) => models.ledgers.has(id));
     this.expect(name, "the list of its ledgers after its deletion", ledgers.map(String), []);
+  }
+
+  /** Does what a writer does that crashes just before it starts a segment. */
+  private *abandonLedger(stream: string): Task<void> {
+    const { process } = this;
+    this.activity = `the administrator takes over stream ${stream}`;
+    const end = yield* takeOver(process, stream, yield* process.store.read(stream));
+    yield* createNextLedger(process, { stream, config: process.run.settings.config }, end);
   }
 
   private *list(): Task<void> {

@@ -28,8 +28,10 @@ export interface StreamRun {
   readonly cluster: LedgerCluster;
   readonly models: NamespaceModel;
   readonly settings: StreamSettings;
-  /** When the creation of each stream was acknowledged. */
-  readonly created: Map<StreamModel, Micros>;
+  /** The streams whose creation has been acknowledged. */
+  readonly created: Set<StreamModel>;
+  /** When the latest deletion of each name was acknowledged. */
+  readonly deletedAt: Map<string, Micros>;
   isFinished: boolean;
   acked: number;
 }

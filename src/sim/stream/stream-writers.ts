@@ -45,6 +45,7 @@ export class StreamWriterClient {
   private readonly name: string;
   private readonly client: ProxyClient;
   private readonly members: ProxyMembers;
+  private proxies: readonly string[] = [];
   private written = 0;
   private pendingBytes = 0;
   /** The stream of each record without a result. */
@@ -59,15 +60,27 @@ export class StreamWriterClient {
       new SimProxies(process.host.wire),
       process.run.settings.client,
     );
-    this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all) =>
-      this.client.setProxies(all),
-    );
+    this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all) => {
+      this.proxies = all;
+      this.client.setProxies(all);
+    });
   }
 
   get waitingFor(): string | undefined {
     for (const [text, stream] of this.pending)
       return `${recordName(text)} of stream ${stream} has no result: ${this.client.whyWaiting(stream)}`;
-    return undefined;
+    const [known, registered] = [
+      [...this.proxies].sort().join(),
+      this.process.run.models.proxyAddresses.join(),
+    ];
+    return known === registered ? undefined : `${this.name} knows the proxies ${known}, not ${registered}`;
+  }
+
+  /** Whether a proxy has rejected a record that is still pending. */
+  get isRedirected(): boolean {
+    return [...new Set(this.pending.values())].some((stream) =>
+      this.client.whyWaiting(stream)?.includes("stream"),
+    );
   }
 
   /** Writes a burst of records to one stream, or an invalid record. */
@@ -89,7 +102,7 @@ export class StreamWriterClient {
       [this.process.pick(["", "a//b", "../x", "a\u0001"]), oversized.subarray(0, 0), "bad-arguments"],
       ["missing", oversized.subarray(0, 0), "no-such-stream"],
     ]);
-    this.client.write(stream, payload, undefined, (error) => {
+    const id = this.client.write(stream, payload, undefined, (error) => {
       const code = (error as StreamFault | undefined)?.code;
       const isInterrupted = stream === "missing" && ["unavailable", "outcome-unknown"].includes(code ?? "");
       if (code !== expected && !isInterrupted && !this.isClosed)
@@ -98,6 +111,8 @@ export class StreamWriterClient {
           `${payload.length} bytes for "${stream}" end with ${code}, not ${expected}`,
         );
     });
+    if (id !== undefined && stream !== "missing")
+      model.fail("stream-refusals", `${payload.length} bytes for "${stream}" are queued instead of refused`);
   }
 
   /** @returns whether the record was acknowledged. */

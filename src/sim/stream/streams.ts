@@ -52,7 +52,16 @@ class Streams implements SimService {
     cluster.hangsOneIn = checksProgress ? 0 : 11;
     const settings = drawSettings(world);
     const models = new NamespaceModel(world, cluster, settings.config.retention);
-    this.run = { world, cluster, models, settings, created: new Map(), isFinished: false, acked: 0 };
+    this.run = {
+      world,
+      cluster,
+      models,
+      settings,
+      created: new Set(),
+      deletedAt: new Map(),
+      isFinished: false,
+      acked: 0,
+    };
     this.registry = new LedgerRegistry(world, cluster);
     if (checksProgress) this.observeBookies();
     this.roles = {
@@ -145,7 +154,7 @@ function write(process: StreamProcess, clients: Waiting[]): void {
   clients[0] = client;
   process.repeat(400 * millisecond, function* () {
     yield* client.burst();
-    if (process.draw(40) !== 0) return;
+    if (process.draw(client.isRedirected ? 4 : 40) !== 0) return;
     client.close();
     client = new StreamWriterClient(process, `${process.name}.c${replaced++}`);
     clients[0] = client;
