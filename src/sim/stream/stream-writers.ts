@@ -51,15 +51,26 @@ export class StreamWriterClient {
   /** The stream of each record without a result. */
   private readonly pending = new Map<string, string>();
   private isClosed = false;
+  /** The records that were pending when it was closed. */
+  private closedRecords: readonly string[] = [];
 
   constructor(process: StreamProcess, name: string) {
     this.process = process;
     this.name = name;
-    this.client = new ProxyClient(
-      process.clock,
-      new SimProxies(process.host.wire),
-      process.run.settings.client,
-    );
+    const network = new SimProxies(process.host.wire);
+    const dial: SimProxies["dial"] = (address, events) => {
+      const message = `${name} connects to ${address} after it was closed`;
+      if (this.isClosed)
+        process.run.world.fail({
+          checker: "refused-is-not-there",
+          kind: "safety",
+          message,
+          explanation: "",
+          about: this.closedRecords,
+        });
+      return network.dial(address, events);
+    };
+    this.client = new ProxyClient(process.clock, { dial }, process.run.settings.client);
     this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all) => {
       this.proxies = all;
       this.client.setProxies(all);
@@ -180,6 +191,7 @@ export class StreamWriterClient {
 
   close(): void {
     this.isClosed = true;
+    this.closedRecords = [...this.pending.keys()].map(recordName);
     this.members.close();
     this.client.close();
     for (const [text, stream] of this.pending)

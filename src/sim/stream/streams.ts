@@ -152,9 +152,10 @@ function write(process: StreamProcess, clients: Waiting[]): void {
   let client = new StreamWriterClient(process, process.name);
   let replaced = 0;
   clients[0] = client;
-  process.repeat(400 * millisecond, function* () {
+  process.repeat(350 * millisecond, function* () {
     yield* client.burst();
-    if (process.draw(client.isRedirected ? 4 : 40) !== 0) return;
+    yield* process.sleep(25 * millisecond);
+    if (process.draw(client.isRedirected ? 3 : 60) !== 0) return;
     client.close();
     client = new StreamWriterClient(process, `${process.name}.c${replaced++}`);
     clients[0] = client;
