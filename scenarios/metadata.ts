@@ -21,7 +21,7 @@ export const metadata: Scenario = serviceScenario({
     "process.powerLoss": [0, 0.8],
     "process.downMax": [200 * millisecond, 5 * second],
     "process.pauseMax": [200 * millisecond, 5 * second],
-    "log.keepBytes": { oneIn: 1, low: 4 * kibibyte, high: 64 * kibibyte },
+    "log.keepBytes": { oneIn: 1, low: 16 * kibibyte, high: 64 * kibibyte },
   },
   disturbances: {
     crashNode: { first: 2 * second, min: 4 * second, max: 16 * second },

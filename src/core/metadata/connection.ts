@@ -8,6 +8,7 @@ import { authenticated, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { runFourLetterWord } from "./four-letter-words.ts";
+import { checkInFlight } from "./invariants.ts";
 import { buffer, ustring } from "./jute.ts";
 import { permissionOf } from "./permissions.ts";
 import { setsHardQuota } from "./quota.ts";
@@ -138,6 +139,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     const busy = isFull || this.responses.blocked || this.phase === "connecting";
     if (busy) this.socket.pause();
     else this.socket.resume();
+    checkInFlight(this.calls.length, this.callBytes);
     if (this.isHalfClosed && !busy && this.inFlight === 0) this.end();
   }
 

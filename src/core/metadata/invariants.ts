@@ -1,5 +1,6 @@
 import { assert } from "../base/assert.ts";
 import type { MetadataEntry } from "./log-entry.ts";
+import { nameOf, parentOf } from "./path.ts";
 import type { Tree } from "./tree.ts";
 
 /** Called after every entry. Clients order what they see by zxid, and all servers must assign the same ones. */
@@ -28,4 +29,27 @@ export function checkRolledBack(tree: Tree, before: Pick<Tree, "size" | "bytes">
     tree.size === before.size && tree.bytes === before.bytes,
     "a failed multi leaves the tree unchanged",
   );
+}
+
+export function checkCreated(tree: Tree, path: string): void {
+  const parent = parentOf(path);
+  assert(tree.get(parent)?.owner === 0n, "a new znode has a parent that is not ephemeral");
+  assert(tree.childrenOf(parent).has(nameOf(path)), "a new znode is listed among its parent's children");
+}
+
+/** Called periodically. Whatever a connection holds on a server is released with it. */
+export function checkReleased(
+  connections: number,
+  attached: number,
+  watches: { readonly count: number; readonly bytes: number },
+): void {
+  assert(attached <= connections, "only an open connection is attached to a session");
+  assert(
+    connections > 0 || (watches.count === 0 && watches.bytes === 0),
+    "a server without connections has no watches",
+  );
+}
+
+export function checkInFlight(requests: number, bytes: number): void {
+  assert((requests === 0) === (bytes === 0), "only requests without a response count as bytes in flight");
 }

@@ -7,6 +7,7 @@ import type { WireConnection } from "../io/wire.ts";
 import type { Attachment, Call } from "./connection.ts";
 import { ClientConnection } from "./connection.ts";
 import { changeEvent, sessionEvent } from "./events.ts";
+import { checkReleased } from "./invariants.ts";
 import type { MetadataLimits } from "./limits.ts";
 import type { ConnectEntry, MetadataEntry, RequestEntry } from "./log-entry.ts";
 import { encodeEntry } from "./log-entry.ts";
@@ -163,6 +164,7 @@ export class MetadataServer implements StateListener {
   }
 
   private tick(): void {
+    checkReleased(this.connections.size, this.attached.size, this.watches);
     this.sessionTracker.step();
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)

@@ -4,7 +4,7 @@ import type { Identity } from "./acl.ts";
 import { permits, storedAcl } from "./acl.ts";
 import type { ErrorCode } from "./codes.ts";
 import { createFlags, errors, permissions } from "./codes.ts";
-import { checkRemovable, checkRolledBack } from "./invariants.ts";
+import { checkCreated, checkRemovable, checkRolledBack } from "./invariants.ts";
 import { parentOf, sequentialPath } from "./path.ts";
 import type {
   Acl,
@@ -167,6 +167,7 @@ export class Transaction {
     };
     this.put(path, znode);
     this.changes.push({ kind: "created", path, acl: stored, parentAcl: parent.acl });
+    checkCreated(tree, path);
     return { err: errors.ok, path, seen: { znode, children: 0 } };
   }
 

@@ -22,14 +22,6 @@ class WatchTable {
   count = 0;
   bytes = 0;
 
-  get watchers(): number {
-    return this.byWatcher.size;
-  }
-
-  get paths(): number {
-    return this.byPath.size;
-  }
-
   pathsOf(watcher: Watcher): readonly string[] {
     return [...(this.byWatcher.get(watcher) ?? [])];
   }

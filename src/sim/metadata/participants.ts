@@ -12,6 +12,7 @@ import { sessionName } from "./model/requests.ts";
 import type { ClientProfile } from "./monitor/connection-monitor.ts";
 import { MetadataHistory } from "./monitor/history.ts";
 import { ProgressChecker } from "./monitor/progress-checker.ts";
+import type { Cues } from "./monitor/server-monitor.ts";
 import { ServerMonitor } from "./monitor/server-monitor.ts";
 import { serverVersion, statusWords } from "./monitor/status.ts";
 import { failIn } from "./monitor/violations.ts";
@@ -42,7 +43,7 @@ const foreignEntries = [
 export const metadataClients: CreateService = (world): SimService => {
   const dice = new Dice((key) => world.draw("metadata/settings", key));
   const limits = drawLimits(dice);
-  const hasLargeZnodes = dice.oneIn(5);
+  const hasLargeZnodes = dice.oneIn(6);
   const disabledWord = dice.pick([...statusWords, "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
   const serverWithoutTtl = dice.below(8);
@@ -63,7 +64,14 @@ export const metadataClients: CreateService = (world): SimService => {
     const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin" });
     return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick });
   });
-  const clients = [...participants, new Prober(shared, client({}), client({ sendsOversized: true }))];
+  const prober = new Prober(shared, client({}), client({ sendsOversized: true }));
+  const clients = [...participants, prober];
+  const cues: Cues = {
+    expiryCheckIn: (span) => {
+      for (const one of participants) one.expiryCheckIn(span);
+    },
+    recovering: (serverId) => prober.askStatus(servers[serverId - 1] ?? ""),
+  };
 
   const monitors = new Map<string, ServerMonitor>();
   const progress = new ProgressChecker(world, monitors);
@@ -84,11 +92,12 @@ export const metadataClients: CreateService = (world): SimService => {
       fail,
       now,
       profileOf,
+      cues,
     });
     monitors.set(node, monitor);
     // Frequent snapshots of a large state would take most of a run's CPU time.
     const keepBytes =
-      hasLargeZnodes && spec.keepBytes > 0 ? Math.max(spec.keepBytes, 96 * kibibyte) : spec.keepBytes;
+      hasLargeZnodes && spec.keepBytes > 0 ? Math.max(spec.keepBytes, 192 * kibibyte) : spec.keepBytes;
     const server = metadataServer(
       { ...spec, keepBytes },
       { ...ports, wire: monitor.wrapWire(ports.wire) },

@@ -29,12 +29,9 @@ export function drawLimits(dice: Dice): MetadataLimits {
     ...sometimes("identitiesMax", 3, 5),
     ...sometimes("identityBytesMax", 104, 260),
     ...(dice.oneIn(2) && { expandedAclBytesMax: dice.pick([52, 104, 156, 208]) - dice.below(2) }),
-    // One of these at most: the model cannot tell which of two reasons to disconnect a client came first.
-    ...dice.pick([
-      {},
-      sometimes("watchesMax", 20, 60, 1),
-      sometimes("watchBytesMax", 300, 900, 1),
-      sometimes("answerBytesMax", 100, 1_500, 1),
-    ]),
+    // Never both: the model cannot tell which of two reasons to disconnect a client came first.
+    ...(dice.oneIn(2)
+      ? { ...sometimes("watchesMax", 20, 60, 2), ...sometimes("watchBytesMax", 200, 700, 2) }
+      : sometimes("answerBytesMax", 100, 600, 2)),
   };
 }

@@ -45,6 +45,8 @@ export class Participant {
   private timer: Timer | undefined;
   /** Until then it sends only pings. */
   private pingsUntil: Micros = 0;
+  /** If it is still silent at this time, it returns at the leader's next check for silent sessions. */
+  private racesExpiryFrom: Micros | undefined;
   private isEnding = false;
 
   constructor(world: ClientWorld, host: ClientHost, options: ParticipantOptions) {
@@ -66,6 +68,18 @@ export class Participant {
     this.actAfter(0);
   }
 
+  expiryCheckIn(span: Micros): void {
+    if (this.racesExpiryFrom === undefined || this.world.now() + span < this.racesExpiryFrom || this.isEnding)
+      return;
+    this.racesExpiryFrom = undefined;
+    this.timer?.cancel();
+    this.timer = this.after(span - this.dice.below(12 * millisecond), () => {
+      const { link, requests } = this;
+      link?.send(this.dice.oneIn(2) ? requests.write() : requests.read());
+      this.actAfter(link === undefined ? 0 : 100 * millisecond);
+    });
+  }
+
   private after(span: Micros, run: () => void): Timer {
     const { clock } = this.host;
     return clock.at(clock.monotonic() + Math.floor(span), run);
@@ -79,9 +93,11 @@ export class Participant {
   private act(): Micros {
     const { link, dice } = this;
     const now = this.world.now();
+    this.racesExpiryFrom = undefined;
     if (link === undefined) return this.connect(dice.pick(this.world.servers));
     if (now - (link.waitingSince ?? now) > (this.timeout * 2) / 3) return this.disconnect(0);
-    if (link.session === 0n) return 100 * millisecond;
+    // It sometimes gives up on a slow server early.
+    if (link.session === 0n) return dice.oneIn(6) && !this.isEnding ? this.disconnect(0) : 100 * millisecond;
     if (this.isEnding) {
       link.send(link.inFlight === 0 ? { op: "closeSession" } : { op: "ping" });
       return 200 * millisecond;
@@ -106,11 +122,15 @@ export class Participant {
 
   private actIdle(link: Link): Micros {
     const { dice, timeout } = this;
-    const nearExpiry = (): Micros =>
-      timeout + dice.between(-0.2 * this.options.tick, 1.1 * this.options.tick);
+    const nearExpiry = (): Micros => {
+      if (dice.oneIn(4)) return timeout + dice.between(-0.2 * this.options.tick, 1.1 * this.options.tick);
+      this.racesExpiryFrom = this.world.now() + timeout + 30 * millisecond;
+      return timeout + 2 * this.options.tick;
+    };
     const anyTime = (): Micros => dice.between(0.2 * timeout, 1.5 * timeout);
     const sendThen = (span: Micros): Micros => {
       link.send(dice.oneIn(2) ? this.requests.write() : this.requests.read());
+      for (const request of dice.list(2, () => this.requests.setWatches(this.lastZxid))) link.send(request);
       return this.send(link, dice.below(4), this.fallSilent(span));
     };
     return dice.weighted([
@@ -234,7 +254,8 @@ export class Participant {
         closed: () => {
           if (link !== this.link) return;
           this.link = undefined;
-          this.actAfter(dice.below(200 * millisecond));
+          // An idle client notices only when it wakes up.
+          if (this.options.temperament !== "idle") this.actAfter(dice.below(200 * millisecond));
         },
       },
     );

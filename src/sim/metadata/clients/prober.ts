@@ -1,5 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import { millisecond, second } from "../../../core/base/units.ts";
+import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire } from "../../../core/io/wire.ts";
 import type { ClientHost } from "../../scenario.ts";
 import type { Request } from "../model/requests.ts";
@@ -36,6 +37,10 @@ export class Prober {
 
   end(): void {
     this.isEnding = true;
+  }
+
+  askStatus(address: Address): void {
+    this.after(0, () => this.dial(second, (wire) => wire.sendWord("srvr"), address));
   }
 
   private after(span: Micros, run: () => void): void {

@@ -90,7 +90,9 @@ export class RequestGenerator {
         ttl: 0,
       };
     return dice.weighted<Request>([
-      [30, () => this.maybeTruncated(this.update())],
+      [25, () => this.maybeTruncated(this.update())],
+      // Padding fills the log but not the tree, so that servers that lag behind need a snapshot.
+      [5, () => ({ ...this.update(), paddedTo: 8 * kibibyte })],
       [6, () => this.maybeTruncated(this.setAcl())],
       [9, () => this.maybeTruncated({ op: "multi", parts: this.parts() })],
       [1, () => ({ op: dice.pick(["reconfig", "deleteContainer", "createSession"] as const) })],

@@ -205,7 +205,7 @@ export function requestFrame(xid: number, request: Request): Uint8Array {
 }
 
 export function padded(frame: Uint8Array, bytes: number): Uint8Array {
-  const longer = new Uint8Array(bytes);
+  const longer = new Uint8Array(Math.max(bytes, frame.length));
   longer.set(frame);
   return longer;
 }

@@ -24,7 +24,16 @@ import type { Fail } from "./violations.ts";
 /** Each entry is followed by a comparison of what it changed, and every so many by one of the whole state. */
 const entriesPerComparison = 64;
 
+/** Short moments at which a client's request is most likely to expose a bug. */
+export interface Cues {
+  /** The leader will look for silent sessions after this time. */
+  expiryCheckIn(span: Micros): void;
+  /** The server knows a leader, but does not count towards the quorum. */
+  recovering(serverId: number): void;
+}
+
 export interface ServerMonitorOptions {
+  readonly cues: Cues;
   readonly node: NodeId;
   readonly serverId: number;
   readonly isStandalone: boolean;
@@ -68,6 +77,7 @@ export class ServerMonitor implements ServerView {
   /** By the server's clock. */
   private leaderlessAt = Number.POSITIVE_INFINITY;
   private isStopping = false;
+  private timerSteps = 0;
 
   constructor(options: ServerMonitorOptions) {
     this.options = options;
@@ -212,6 +222,10 @@ export class ServerMonitor implements ServerView {
     if (!this.isServing) this.stableSince = Number.POSITIVE_INFINITY;
     else if (leader !== this.leader || this.stableSince > this.now()) this.stableSince = this.now();
     this.leader = leader;
+    const { cues, serverId } = this.options;
+    this.timerSteps += 1;
+    if (leader === this.node && this.timerSteps % 4 === 3) cues.expiryCheckIn(this.limits.tick / 4);
+    if (leader !== "" && this.stableSince > this.now()) cues.recovering(serverId);
     this.history.wallMsMax = Math.max(this.history.wallMsMax, this.wallMs);
     for (const { model, isHandshakeOverdue } of this.connections)
       if (isHandshakeOverdue) model.mustClose = "its handshake has timed out";
