@@ -32,6 +32,11 @@ export class ProxyMonitor {
   /** Since when its metadata session has been connected, and whether it has been from the start. */
   private connectedSince: Micros = 0;
   private wasDisconnected = false;
+  /**
+   * The streams that it has taken over, and not redirected since. Its lock is in use then, but need not be the
+   * oldest: it may have taken over under a lock of its previous process.
+   */
+  private readonly taken = new Set<string>();
   private isStopping = false;
 
   /** @param calmSince since when no fault has affected the proxy and the servers that it needs. */
@@ -63,6 +68,7 @@ export class ProxyMonitor {
         if (error === undefined && "owner" in written && written.owner === self)
           this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
         if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
+        if (result === "a redirect") this.taken.delete(stream);
         if (result === "ok") this.ackedAt.set(model, world.now());
         else if (!["pending-full", "txid-too-low"].includes(result)) this.ackedAt.delete(model);
         this.checkProgress(one, ackedAt, result);
@@ -79,6 +85,7 @@ export class ProxyMonitor {
 
   /** A proxy takes a stream over only if it has had the oldest lock since the write that makes it do so. */
   private checkTakeover(model: StreamModel): void {
+    this.taken.add(model.name);
     const first = [...this.pending].find((one) => one.model === model);
     if (first === undefined || this.connectedSince > first.since) return;
     if ((this.ownedUntil.get(model.name) ?? -1) < first.since)
@@ -139,7 +146,7 @@ export class ProxyMonitor {
     // A lost response can leave a lock until the session ends.
     if (this.wasDisconnected || this.isStopping) return undefined;
     for (const stream of run.models.streams.keys())
-      if (run.models.lockHolders(stream).lastIndexOf(this.self) > 0)
+      if (!this.taken.has(stream) && run.models.lockHolders(stream).lastIndexOf(this.self) > 0)
         return `${name} keeps a lock of stream ${stream} that it does not use`;
     return undefined;
   }
