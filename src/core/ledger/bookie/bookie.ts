@@ -285,8 +285,11 @@ export class Bookie {
     const { txnId, ledgerId } = request;
     const ledger = this.store.ledgers.get(ledgerId);
     const lacBody = ledger?.explicitLac;
+    // Readers take EIO with an explicit LAC to mean that there is no entry, as it does with Apache's bookies.
     const notify = (status: Status, lastEntryBody: Uint8Array | undefined): void =>
-      respond({ type: "read-lac", txnId, status, ledgerId, lacBody, lastEntryBody });
+      status === "EOK"
+        ? respond({ type: "read-lac", txnId, status, ledgerId, lacBody, lastEntryBody })
+        : this.refuse(request, status, respond);
     if (ledger === undefined || (ledger.lastEntryId < 0 && lacBody === undefined))
       return this.refuse(request, "ENOENTRY", respond);
     if (ledger.lastEntryId < 0) return notify("EOK", undefined);

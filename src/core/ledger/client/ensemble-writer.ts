@@ -402,6 +402,9 @@ export class EnsembleWriter {
     const upTo = this.last;
     yield* wait<void>((onResult) => this.whenSettled(upTo, onResult));
     const slots = this.slots.filter(({ failed }) => !failed);
+    // The failure of a bookie also settles its entries, before it ends the writer.
+    if (slots.length === 0 || (this.options.deferredSync && !this.hasAckQuorums()))
+      throw new LedgerFault("not-enough-bookies", `too few bookies remain to sync ledger ${ledgerId}`);
     yield* wait<void>((onResult) => forceAt(this.ports, ledgerId, slots, onResult));
     for (const slot of slots) yield* this.dropIfRestarted(slot, upTo);
     this.lastForced = Math.max(this.lastForced, upTo);

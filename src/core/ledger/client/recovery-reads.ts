@@ -1,5 +1,6 @@
 import type { Done } from "../../base/task.ts";
-import { mebibyte } from "../../base/units.ts";
+import type { Micros } from "../../base/units.ts";
+import { mebibyte, millisecond } from "../../base/units.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
@@ -18,6 +19,8 @@ import { denialsToProveAbsence, writeSet } from "./schedule.ts";
 const aheadMax = 64;
 /** The same limit in bytes, estimated from recent entries. */
 const aheadBytesMax: number = 16 * mebibyte;
+/** Delay before retrying an overloaded bookie. */
+const busyDelay: Micros = 50 * millisecond;
 
 export interface FoundEntry {
   readonly entry: Entry;
@@ -90,8 +93,16 @@ export class RecoveryReads {
       const text = `too few bookies responded to determine whether ledger ${ledgerId} has entry ${entryId}`;
       if (left === 0) end(new LedgerFault("bookies-unavailable", text));
     };
-    for (const bookie of bookies)
-      this.context.bookies.sendRequest(bookie, request, this.context.limits.readTimeout, onResponse);
+    const { clock, limits } = this.context;
+    const retryUntil = clock.monotonic() + limits.readTimeout;
+    // The window alone may exceed a bookie's limit on requests, and then every new recovery would fail too.
+    const send = (bookie: BookieId): void =>
+      this.context.bookies.sendRequest(bookie, request, limits.readTimeout, (response) => {
+        const retries = response?.status === "ETOOMANYREQUESTS" && left > 0 && clock.monotonic() < retryUntil;
+        if (retries) clock.at(clock.monotonic() + busyDelay, () => send(bookie));
+        else onResponse(response);
+      });
+    for (const bookie of bookies) send(bookie);
   }
 
   private foundIn(response: BookieResponse | undefined, entryId: number): FoundEntry | undefined {
