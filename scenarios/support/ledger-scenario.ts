@@ -20,7 +20,7 @@ export function ledgerScenario(
   accidents: LedgerFaults = {},
 ): Scenario {
   // Complete metadata servers double the cost of a run. Each scenario has them with other seeds.
-  const metadata = [0, 0, 0, 0].with(specifics.name.length % 4, 3);
+  const metadata = [0, 0, 0, 0].with((specifics.name.length + 1) % 4, 3);
   return bookieScenario({
     roles: { bookie: [4, 5], writer: 3, reader: 2, metadata, ...roles },
     duration: 25 * second,

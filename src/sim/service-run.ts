@@ -78,8 +78,8 @@ export class ServiceRun {
     const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
     const controls: Pick<ServiceWorld, "diskOf" | "restart"> = {
       diskOf: (node) => cluster.diskOf(node),
-      restart: (node) => {
-        if (cluster.crash(node, "kill")) cluster.start(node);
+      restart: (node, how = "kill") => {
+        if (cluster.crash(node, how)) cluster.start(node);
       },
     };
     this.service = scenario.createService?.({

@@ -83,7 +83,7 @@ export interface ServiceWorld extends WorkloadWorld {
   /** A machine's disk, for faults that depend on what the service's files mean. */
   diskOf(node: NodeId): DiskWorld;
   /** Kills a machine's process and starts it again, as its supervisor would. Call it from `at`. */
-  restart(node: NodeId): void;
+  restart(node: NodeId, how?: "kill" | "power"): void;
 }
 
 /**

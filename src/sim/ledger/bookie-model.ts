@@ -107,6 +107,8 @@ export class BookieModel {
     if ("ledgerId" in request && (!("ledgerId" in response) || response.ledgerId !== request.ledgerId))
       return wrong("it names another ledger");
     if (invalid !== undefined) return status === invalid ? undefined : wrong(`expected ${invalid}`);
+    if (response.type === "read-lac" && status === "EIO" && response.lacBody !== undefined)
+      return wrong("with an explicit LAC, readers take that for a ledger without entries");
     if (status === "EREADONLY" || status === "EIO" || status === "ETOOMANYREQUESTS") {
       const isJustified =
         mayRefuse(request, status, conditions) || mayRefuse(request, status, outcome.conditions);

@@ -150,6 +150,8 @@ export class BookieMonitor {
       const { ledgerId, type } = request;
       const entry = "entryId" in request ? `${ledgerId} ${request.entryId}` : "";
       const arrivedAt = journal.lastIndex;
+      // A later add does not count: the read may already have found an earlier copy.
+      const addedAt = indexes.get(entry);
       // An entry that an entry log holds is durable, whatever is written later.
       adding = type === "add" && !this.holds(ledgerId, request.entryId) ? entry : "";
       handle(
@@ -158,7 +160,7 @@ export class BookieMonitor {
           const isDeferred = type === "add" && ((request.writeFlags ?? 0) & 1) !== 0;
           const needed = [isFence(request) ? indexes.get(`${ledgerId} fence`) : undefined];
           if (response.status === "EOK" && !isDeferred) {
-            if (type === "read" && entry !== "") needed.push(indexes.get(entry));
+            if (type === "read" && entry !== "") needed.push(addedAt);
             if (type === "add" || type === "write-lac") needed.push(arrivedAt + 1);
             if (type === "force") needed.push(arrivedAt);
           }

@@ -66,6 +66,7 @@ function isWellFormed(request: BookieRequest, entryBytesMax: number): boolean {
   if (viewOf(body).getBigInt64(0) !== ledgerId) return false;
   if (request.type === "write-lac") return request.lac >= -1 && request.lac <= entryIdMax;
   const { entryId, lac } = headerOf(body);
+  if (!Number.isSafeInteger(lac) || !Number.isSafeInteger(Number(viewOf(body).getBigInt64(24)))) return false;
   return entryId === request.entryId && entryId >= 0 && entryId <= entryIdMax && lac <= entryIdMax;
 }
 

@@ -1,5 +1,6 @@
 import type { BookieObserver, BookieProcess } from "./bookies.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
+import type { LedgerModel } from "./ledger-model.ts";
 import type { LedgerRegistry } from "./ledger-registry.ts";
 
 /** More than the record header, index row and table row of an entry that is alone in its entry log. */
@@ -12,10 +13,12 @@ const entryOverheadBytesMax = 80;
 export class FinalState implements BookieObserver {
   private readonly cluster: LedgerCluster;
   private readonly registry: LedgerRegistry;
+  private readonly models: readonly LedgerModel[];
   private readonly processes = new Map<string, BookieProcess>();
   private readonly audited = new WeakSet<BookieProcess>();
 
-  constructor(cluster: LedgerCluster, registry: LedgerRegistry) {
+  constructor(cluster: LedgerCluster, registry: LedgerRegistry, models: readonly LedgerModel[]) {
+    this.models = models;
     this.cluster = cluster;
     this.registry = registry;
   }
@@ -63,7 +66,10 @@ export class FinalState implements BookieObserver {
     if (entries === undefined || bookie === undefined) return "does not serve";
     if (node.connectionCount !== openConnections)
       return `counts ${node.connectionCount} of ${openConnections} connections`;
-    if (bookie.waitingReaders !== 0) return `counts ${bookie.waitingReaders} long polls`;
+    // A ledger whose deletion failed is not recovered at the end, so a reader may still be following it.
+    const isAnyOpen = (): boolean =>
+      this.models.some(({ metadata }) => metadata !== undefined && metadata.state !== "CLOSED");
+    if (bookie.waitingReaders !== 0 && !isAnyOpen()) return `counts ${bookie.waitingReaders} long polls`;
     if (entries.journal.unsyncedBytes !== 0) return `counts ${entries.journal.unsyncedBytes} unsynced bytes`;
     let bytesMax = 0;
     for (const ledgerId of entries.ledgers.keys()) {

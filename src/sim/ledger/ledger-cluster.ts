@@ -59,7 +59,7 @@ export class LedgerCluster {
     const { world, client, draw } = service;
     this.world = service;
     const breakEvery = [0, 50, 400][draw("metadata.breakEvery", 0) % 3] ?? 0;
-    const hasStarted = (): boolean => this.isFormatted;
+    const mayBreak = (): boolean => this.isFormatted && !this.isHealed;
     const { metadata: machines = [] } = service.machines;
     const servers = new ReplicatedEnsemble(machines);
     this.metadataServers = servers.role;
@@ -68,7 +68,7 @@ export class LedgerCluster {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
       get breakEvery() {
-        return hasStarted() ? breakEvery : 0;
+        return mayBreak() ? breakEvery : 0;
       },
     });
     this.ensemble = this.servers ?? this.singleTree;

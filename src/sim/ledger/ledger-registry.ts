@@ -61,8 +61,18 @@ export class LedgerRegistry {
       if (ledgerId === undefined) return;
       const seen = ensemble.view(path);
       if (seen === undefined) this.ledgers.delete(ledgerId);
-      else this.changed(ledgerId, decodeLedgerMetadata(dataOf(seen)));
+      else this.written(ledgerId, dataOf(seen));
     });
+  }
+
+  private written(ledgerId: bigint, data: Uint8Array): void {
+    let metadata: LedgerMetadata;
+    try {
+      metadata = decodeLedgerMetadata(data);
+    } catch (error) {
+      return this.fail("ledger-metadata", ledgerId, `has invalid metadata: ${(error as Error).message}`);
+    }
+    this.changed(ledgerId, metadata);
   }
 
   /** Undefined if the ledger was deleted or never created. */

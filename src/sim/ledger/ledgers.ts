@@ -7,6 +7,7 @@ import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { AdminWorkload } from "./admin-workload.ts";
 import { BookieProbe } from "./bookie-probe.ts";
 import { bookies, journal } from "./bookies.ts";
+import { CheckpointCrashes } from "./checkpoint-crashes.ts";
 import { CorruptResponses } from "./corrupt-responses.ts";
 import { DiskAccidents } from "./disk-accidents.ts";
 import { Disturbances } from "./disturbances.ts";
@@ -74,12 +75,13 @@ class LedgerService implements SimService {
       models: [],
       corrupted: corruption.affected,
     };
-    this.finalState = new FinalState(cluster, registry);
+    this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
     if (hasWrongMetadata) new MetadataAccidents(world, cluster);
     const observers = [
       new RepairMonitor(world, cluster, registry),
       corruption,
+      ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
       ...(this.accidents ? [this.accidents] : []),
     ];

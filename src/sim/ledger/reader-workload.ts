@@ -31,7 +31,8 @@ export class ReaderWorkload {
     const { models } = client.workload;
     if (models.length === 0) return;
     const old = kept.length > 0 && draws.oneIn(4) ? kept[draws.below(kept.length)] : undefined;
-    const model = old?.[0] ?? draws.of(draws.oneIn(5) ? models : models.slice(-readWindow));
+    const model =
+      old?.[0] ?? draws.of(draws.oneIn(5) ? models : models.slice(draws.oneIn(4) ? -1 : -readWindow));
     if (model.isDeleted) return;
     const reader = old?.[1] ?? (yield* this.open(model, draws.oneIn(3)));
     if (old === undefined) kept[draws.below(Math.min(kept.length + 1, 6))] = [model, reader];
@@ -49,8 +50,6 @@ export class ReaderWorkload {
   *open(model: LedgerModel, recover: boolean): Task<LedgerReader> {
     const { client } = this;
     const options = { password: model.options.password, recover, isBrief: this.draws.oneIn(4) };
-    yield* client.sync();
-    const wasClosed = model.metadata?.state === "CLOSED";
     const reader = yield* client.retried<LedgerReader>(recover ? "recover" : "open", model, (done) =>
       client.ledgers.open(model.ledgerId, options, done),
     );
@@ -58,7 +57,7 @@ export class ReaderWorkload {
     client.emit(recover ? "has recovered" : "opens", model, { state: metadata.state, lastAddConfirmed });
     model.checkMetadata(metadata);
     model.checkVisible(lastAddConfirmed);
-    if (reader.isClosed ? lastAddConfirmed !== metadata.lastEntryId : recover && !wasClosed)
+    if (reader.isClosed ? lastAddConfirmed !== metadata.lastEntryId : recover)
       client.fail(
         "ledger-metadata",
         model,

@@ -244,7 +244,8 @@ export class WriterWorkload {
   /** Closes the ledger, often with appends in flight, and sometimes with a gap in the caller's entry ids. */
   private *close(): Task<void> {
     const { client, draws, model, writer } = this;
-    if (model.options.ownEntryIds && draws.oneIn(3)) {
+    // After a failed force, the entry beyond the gap would wait for the next close.
+    if (model.options.ownEntryIds && !model.options.deferredSync && draws.oneIn(3)) {
       yield* this.drain();
       this.hasGap = true;
       yield* this.append(this.nextId + 1, Uint8Array.of(1));
