@@ -26,6 +26,8 @@ export interface Write {
   /** The entries, as of now. */
   commands(): readonly Command[];
   settled?(result: AppendResult): void;
+  /** Its connection has closed, so it may never be appended. */
+  isAbandoned?: boolean;
   isProposed?: boolean;
   result?: AppendResult;
 }
@@ -146,7 +148,8 @@ export class LogTap {
 
   private proposed(commands: readonly Command[]): (result: AppendResult) => void {
     const differs = (write: Write) => difference("entries", commands, write.commands());
-    const write = this.immediate.shift() ?? [...this.deferred].find((one) => differs(one) === undefined);
+    const write =
+      this.immediate.shift() ?? bestOf([...this.deferred].filter((one) => differs(one) === undefined));
     const reason = write === undefined ? this.observer.unannounced(commands) : differs(write);
     if (typeof reason === "function") return reason;
     if (write === undefined || reason !== undefined) {
@@ -180,6 +183,10 @@ export class LogTap {
     return { stored };
   }
 }
+
+/** Of several requests that call for the same entries, the oldest that is still pending. */
+const bestOf = (writes: readonly Write[]): Write | undefined =>
+  writes.find(({ isAbandoned }) => isAbandoned !== true) ?? writes[0];
 
 function failureOf(error: Error): Expected {
   if (!(error instanceof LogError) || error.retry === "unknown") return outcomeUnknown;

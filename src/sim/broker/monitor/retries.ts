@@ -82,6 +82,9 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
         : mismatch(response, planned);
     },
     mayWait: () => (write.isProposed === true ? written.mayWait() : log.reads > 0),
+    abandoned: () => {
+      write.isAbandoned = true;
+    },
   };
 }
 
