@@ -4,6 +4,7 @@ import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { checkpoint } from "./checkpoint.ts";
 import { clock } from "./clock.ts";
+import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
 import { failover } from "./failover.ts";
@@ -68,6 +69,7 @@ export const scenarios: readonly Scenario[] = [
   streamFailover,
   retention,
   checkpoint,
+  corruptSnapshot,
   streamPartition,
   swarm,
 ];

@@ -135,5 +135,6 @@ export const swarm: Scenario = {
     nearlyFull: sometimes(6),
     lull: sometimes(15),
     secondFault: sometimes(10),
+    corruptSnapshots: sometimes(6),
   },
 };

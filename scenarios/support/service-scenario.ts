@@ -48,6 +48,7 @@ const commonFaults: NemesisPlan = {
   firstEntriesLag: sometimes(10),
   snapshotCrash: sometimes(12),
   diskError: sometimes(30),
+  corruptSnapshots: sometimes(12),
 };
 
 /** Mild network, disk and clock faults. */

@@ -77,6 +77,11 @@ export class FaultBudget implements DiskBudget {
     return allowed;
   }
 
+  /** Counts a voter as corrupt even beyond the limit. The caller has checked that an intact copy remains. */
+  countAsCorrupt(node: NodeId): void {
+    this.corrupt.add(node);
+  }
+
   /** Whether this voter may lose its disk. If so, it counts as lost until a new directory has its vote. */
   mayLose(node: NodeId): boolean {
     if (!this.allows(node)) return false;

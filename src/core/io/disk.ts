@@ -18,6 +18,11 @@ export function isFull(error: unknown): error is DiskFault {
   return error instanceof DiskFault && error.code === "full";
 }
 
+/** Whether a call failed because its file does not exist. */
+export function isMissing(error: unknown): error is DiskFault {
+  return error instanceof DiskFault && error.code === "missing";
+}
+
 /**
  * An open file. Calls are submitted immediately and complete later through `done`, never synchronously, and
  * in any order unless stated otherwise. Errors are `DiskFault`s.

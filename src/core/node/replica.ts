@@ -124,7 +124,7 @@ export class Replica {
         },
         membersChanged: () => this.membersChanged(),
         diverged: (index) => health.diverged(index),
-        behind: (peer) => void this.snapshotTransfer.offer(peer, 0),
+        behind: (peer) => this.snapshotTransfer.provide(peer, this.opened.store.start.index),
         loaded: (peer) => health.readSucceeded(peer),
         loadFailed: (peer, index, error) => health.readFailed(index, error, peer),
       },
@@ -279,6 +279,7 @@ export class Replica {
       store: this.opened.store,
       chunkBytesMax: config.limits.messageBytesMax,
       base: () => this.compactor.offered,
+      takeSnapshot: (index) => this.compactor.takeSnapshot(index),
       appliedIndex: () => this.commitLog.appliedIndex,
       send: (to, frame) => void links().send(to, group, "bulk", frame),
       failed: (error) => this.snapshotFailed(error),
@@ -338,7 +339,11 @@ export class Replica {
       fromDisk: (first, limit, done) =>
         opened.store.read(first, limit, (error, value) => {
           if (error !== undefined) health.readFailed(first, error, "");
-          done(error, value);
+          // A log that was replaced by a later snapshot lacks entries that other nodes still have.
+          const isTrimmed = error instanceof LogError && error.code === "index-below-start";
+          if (isTrimmed && first > commitLog.start.index)
+            done(new LogError("unavailable", `entry ${first} is not on this node`), value);
+          else done(error, value);
         }),
     });
   }

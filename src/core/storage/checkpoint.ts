@@ -4,7 +4,7 @@ import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
-import { DiskFault, isFull } from "../io/disk.ts";
+import { DiskFault, isFull, isMissing } from "../io/disk.ts";
 import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
 import type { SegmentManifest } from "./format/manifest.ts";
 import { decodeManifest, encodeManifest } from "./format/manifest.ts";
@@ -162,7 +162,11 @@ export class Checkpoint {
 
   private *removeFile(): Task<void> {
     if (!this.exists) return;
-    yield* wait<void>((done) => this.files.disk.remove(this.path(checkpointName), done));
+    try {
+      yield* wait<void>((done) => this.files.disk.remove(this.path(checkpointName), done));
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
     this.exists = false;
     yield* this.files.syncDirectory();
   }

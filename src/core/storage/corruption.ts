@@ -33,6 +33,8 @@ export interface Extent {
 export interface CorruptRangeEnds {
   readonly before: LogEnd;
   readonly after: LogEnd;
+  /** The records were trimmed and no intact snapshot covers them, so only a peer's snapshot can repair this. */
+  readonly stateLost?: true;
 }
 
 /** A run of corrupt records between two points at which the checksum chain is known. */

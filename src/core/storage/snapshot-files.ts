@@ -2,6 +2,7 @@ import type { LogEnd } from "../base/entry.ts";
 import type { Call, Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
+import { isMissing } from "../io/disk.ts";
 import { IncomingSnapshot } from "./incoming-snapshot.ts";
 import type { StateHeader } from "./state-file.ts";
 import { createEmpty, readState, readStateHeader, writeState } from "./state-file.ts";
@@ -30,6 +31,8 @@ export class SnapshotFiles {
   private readonly directory: string;
   /** Ascending. */
   private files: SnapshotFile[] = [];
+  /** The names of corrupt snapshots. They stay on disk until a later snapshot makes them obsolete. */
+  private readonly corrupt = new Set<string>();
 
   constructor(disk: Disk, directory: string) {
     this.disk = disk;
@@ -52,6 +55,7 @@ export class SnapshotFiles {
       const known = yield* readStateHeader(this.disk, `${this.directory}/${name}`);
       if (known !== undefined && nameOf(known.header.end) === name)
         this.files.push({ ...known.header, bytes: known.bytes });
+      else this.corrupt.add(name);
     }
     this.files.sort((a, b) => a.end.index - b.end.index);
   }
@@ -92,6 +96,7 @@ export class SnapshotFiles {
     const path = `${this.directory}/${unfinished}`;
     yield* wait<void>((done) => this.disk.rename(path, this.path(snapshot), done));
     yield* wait<void>((done) => this.disk.syncDirectory(this.directory, done));
+    this.corrupt.delete(nameOf(snapshot.end));
     this.files = [...this.files.filter(({ end }) => end.index !== snapshot.end.index), snapshot];
     this.files.sort((a, b) => a.end.index - b.end.index);
     return snapshot;
@@ -113,6 +118,27 @@ export class SnapshotFiles {
 
   *remove(snapshot: SnapshotFile): Task<void> {
     this.files = this.files.filter((one) => one !== snapshot);
-    yield* wait<void>((done) => this.disk.remove(this.path(snapshot), done));
+    yield* this.removeFile(nameOf(snapshot.end));
+  }
+
+  /** Stops using a snapshot that is corrupt or missing. */
+  markCorrupt(snapshot: SnapshotFile): void {
+    if (!this.files.includes(snapshot)) return;
+    this.files = this.files.filter((one) => one !== snapshot);
+    this.corrupt.add(nameOf(snapshot.end));
+  }
+
+  *removeCorruptBefore({ end }: SnapshotFile): Task<void> {
+    for (const name of this.corrupt) {
+      if (name < nameOf(end) && this.corrupt.delete(name)) yield* this.removeFile(name);
+    }
+  }
+
+  private *removeFile(name: string): Task<void> {
+    try {
+      yield* wait<void>((done) => this.disk.remove(`${this.directory}/${name}`, done));
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
   }
 }

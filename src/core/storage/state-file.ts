@@ -109,8 +109,7 @@ export function* readState(
   const file = yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
   const chunks: Uint8Array[] = [];
   try {
-    const header = decodeHeader(yield* wait<Uint8Array>((done) => file.read(0, stateHeaderBytes, done)));
-    if (header === undefined || !continues(header.end, state.end))
+    if (!isHeaderOf(yield* wait<Uint8Array>((done) => file.read(0, stateHeaderBytes, done)), state.end))
       throw new LogError("damaged", `${path} is not the expected snapshot`);
     for (let at = stateHeaderBytes; at < state.bytes; ) {
       const offset = at;
@@ -125,8 +124,14 @@ export function* readState(
   return chunks;
 }
 
+/** Whether the bytes are the intact header of the state at `end`. */
+export function isHeaderOf(bytes: Uint8Array, end: LogEnd): boolean {
+  const header = decodeHeader(bytes);
+  return header !== undefined && continues(header.end, end);
+}
+
 /** Appends the buffer's complete chunks to `chunks`. @returns the bytes consumed. */
-function takeChunks(buffer: Uint8Array, chunks: Uint8Array[]): number {
+export function takeChunks(buffer: Uint8Array, chunks: Uint8Array[]): number {
   let at = 0;
   while (buffer.length - at > 4) {
     const length = getU32(buffer, at);

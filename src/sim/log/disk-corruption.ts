@@ -14,6 +14,7 @@ import type { Corruption, CorruptionKind } from "./corruption.ts";
 import { corruptionKinds, corruptRange, drawCorruption } from "./corruption.ts";
 import { isFreeOfCorruption, LogMap } from "./log-map.ts";
 import type { NodeStates } from "./node-states.ts";
+import { SnapshotCorruption } from "./snapshot-corruption.ts";
 
 /** How often corruption and misdirected writes may be injected on running nodes. */
 const pollEvery: Micros = 250 * millisecond;
@@ -74,6 +75,7 @@ export interface DiskCorruptionOptions {
  * synced, and on a minority of the voters at a time.
  */
 export class DiskCorruption implements DiskCorrupter {
+  readonly snapshots: SnapshotCorruption;
   private readonly world: World;
   private readonly options: DiskCorruptionOptions;
   private readonly disks = new Map<NodeId, DiskWorld>();
@@ -86,6 +88,7 @@ export class DiskCorruption implements DiskCorrupter {
   constructor(world: World, options: DiskCorruptionOptions) {
     this.world = world;
     this.options = options;
+    this.snapshots = new SnapshotCorruption(world, { ...options, disks: this.disks });
   }
 
   add(node: NodeId, disk: DiskWorld): void {
@@ -252,7 +255,7 @@ export class DiskCorruption implements DiskCorrupter {
     const disk = this.disks.get(node);
     if (disk === undefined) return true;
     const { standings, isUp, hasStarted } = this.options;
-    if (standings.any(node, "damaged")) return false;
+    if (standings.any(node, "damaged") || !this.snapshots.isWhole(node)) return false;
     if (this.readFaults.some((readFault) => readFault.node === node && this.isHiding(readFault)))
       return false;
     const stale = this.staleAt.get(node);

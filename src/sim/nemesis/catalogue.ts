@@ -56,6 +56,7 @@ export const faultDescriptions = {
   interruptHandOver:
     "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes",
   secondFault: "a machine fails again while it recovers from a crash or a pause",
+  corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one",
 } as const;
 
 export type Disturbance = keyof typeof faultDescriptions;
@@ -99,6 +100,7 @@ const sizes: { readonly [name in Disturbance]?: { readonly min: number; readonly
   rivalTails: { min: 3, max: 3 },
   formerAnswers: { min: 5 },
   secondProcess: { min: 3 },
+  corruptSnapshots: { min: 2 },
 };
 
 /** Faults that apply to any machine, not only to the log's nodes. */

@@ -134,6 +134,14 @@ export interface FaultControls {
    * Like `damage`, but only reads are affected: the data stays intact and is readable again after `lasting`.
    */
   hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean;
+  /** Whether the node's disk holds a snapshot or a checkpoint. */
+  hasSnapshot(node: NodeId): boolean;
+  /**
+   * Corrupts or deletes one group's snapshots and checkpoints: on the node, or on all other voters, which must
+   * be down. `value` selects the files and positions.
+   * @returns whether there were any, and the group can recover without them.
+   */
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean;
   /** The address of a log node. */
   addressOf(node: NodeId): Address;
   /**

@@ -331,6 +331,16 @@ export class Nemesis implements FaultControls {
     return !this.ended && this.cluster.decayOf(node)?.hide(node, kind, value, lasting) === true;
   }
 
+  hasSnapshot(node: NodeId): boolean {
+    return this.cluster.decayOf(node)?.snapshots.hasSnapshot(node) === true;
+  }
+
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean {
+    const snapshots = this.cluster.decayOf(node)?.snapshots;
+    if (this.ended || snapshots === undefined) return false;
+    return where === "on-node" ? snapshots.corruptOn(node, value) : snapshots.corruptOnAllBut(node, value);
+  }
+
   addressOf(node: NodeId): Address {
     return this.cluster.addresses.find((one) => one.node === node)?.address ?? "";
   }

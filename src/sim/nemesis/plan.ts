@@ -10,6 +10,7 @@ import { clockJump } from "./clock-jump.ts";
 import { clog } from "./clog.ts";
 import { corruptAfterShutdown } from "./corrupt-after-shutdown.ts";
 import { corruptLog } from "./corrupt-log.ts";
+import { corruptSnapshots } from "./corrupt-snapshots.ts";
 import { corruptSuffix } from "./corrupt-suffix.ts";
 import { crashDuringBootstrap } from "./crash-during-bootstrap.ts";
 import { crashDuringTruncation } from "./crash-during-truncation.ts";
@@ -126,6 +127,7 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   secondProcess: duplicateProcess,
   interruptHandOver,
   secondFault,
+  corruptSnapshots,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

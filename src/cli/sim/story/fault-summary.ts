@@ -19,6 +19,7 @@ const nouns: { readonly [fault: string]: string } = {
   "clog-control": "slow link",
   "io-failed": "disk error",
   damage: "disk corruption",
+  "corrupt-snapshot": "snapshot corruption",
   "data-loss": "disk corruption",
   "full-disk": "full disk",
   wipe: "lost directory",

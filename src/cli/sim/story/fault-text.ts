@@ -34,6 +34,7 @@ const nodeFaults: { readonly [fault: string]: (detail: string) => VerbPhrase } =
   readable: () => ["can read its disk again", "can read their disks again"],
   "io-failed": (what) => [`has a disk error: ${what}`, `have disk errors: ${what}`],
   damage: (what) => [`has disk corruption: ${what}`, `have disk corruption: ${what}`],
+  "corrupt-snapshot": (what) => [`has corrupt snapshots: ${what}`, `have corrupt snapshots: ${what}`],
   "data-loss": (what) => [`has disk corruption: ${what}`, `have disk corruption: ${what}`],
   wipe: () => ["loses its whole directory", "lose their whole directories"],
   "second-process": (how) => {

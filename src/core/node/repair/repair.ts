@@ -8,6 +8,7 @@ import { LogError } from "../../base/errors.ts";
 import type { HoleEnds, LogStore } from "../../storage/log-store.ts";
 import { continues } from "../../storage/scanner.ts";
 import { beginFrame, encodeFetch, putLogEnd, readLogEnd } from "../peers/peer-frame.ts";
+import { encodeOfferRequest } from "../snapshot/snapshot-frame.ts";
 
 /** A range of indexes whose records are unreadable. */
 export interface CorruptIndexRange {
@@ -105,6 +106,9 @@ export class Repair {
     if (job === undefined || this.writing || this.options.others.length === 0) return;
     const peer = this.options.others[this.peerCursor % this.options.others.length];
     assert(peer !== undefined, "a peer to ask");
+    // Earlier versions ignore this request, and respond to the fetch with an offer.
+    if (job.range.stateLost === true)
+      this.options.send(peer, encodeOfferRequest(this.options.group, job.range.after.index));
     this.options.send(peer, encodeFetch(this.options.group, job.end.index + 1, targetEnd(job).index));
   }
 
@@ -136,6 +140,7 @@ export class Repair {
   received(before: LogEnd, entries: readonly Entry[]): void {
     const job = this.current();
     if (job === undefined || this.writing || entries[0]?.index !== job.end.index + 1) return;
+    if (job.range.stateLost === true) return;
     const { index } = targetEnd(job);
     const copies = entries.filter((entry) => entry.index <= index);
     const last = copies[copies.length - 1];

@@ -229,6 +229,12 @@ export class LogCompactor {
     });
   }
 
+  /** Takes a snapshot without a marker, for a peer that needs the state at `index` or later. */
+  takeSnapshot(index: number): void {
+    const { clock, commitLog } = this.options;
+    if (commitLog.appliedIndex >= index) this.onSnapshotMarker(clock.wall());
+  }
+
   private untilStopped(chunks: Iterator<Uint8Array>): Iterator<Uint8Array> {
     return {
       next: () => {
@@ -302,11 +308,14 @@ export class LogCompactor {
     const { commitLog, store, pinnedSnapshot } = this.options;
     // These records will never be read again, so their corruption does not matter.
     this.options.ignoreCorruptionUpTo(commitLog.start);
-    const base = pinnedSnapshot() ?? this.base;
+    const pinned = pinnedSnapshot();
+    // A peer may be fetching a snapshot that is later than the log's start.
+    const base = pinned !== undefined && pinned.end.index <= commitLog.start.index ? pinned : this.base;
     if (base === undefined || this.options.format() < trimmedFormatVersion) return;
     for (const one of store.snapshots.all)
       if (one.end.index < base.end.index)
         runTask(store.snapshots.remove(one), (error) => error && this.options.failed(error));
+    runTask(store.snapshots.removeCorruptBefore(base), (error) => error && this.options.failed(error));
     store.trim(base.end.index);
   }
 

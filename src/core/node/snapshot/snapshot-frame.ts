@@ -37,6 +37,13 @@ export function encodeChunkRequest(group: GroupId, { index, offset }: ChunkReque
   return beginFrame(new ByteWriter(128), "want", group).index(index).u64(offset).finish();
 }
 
+/** A chunk request with this offset asks for the offer of any snapshot that covers the index. */
+export const offerRequestOffset: number = Number.MAX_SAFE_INTEGER;
+
+export function encodeOfferRequest(group: GroupId, index: number): Uint8Array {
+  return encodeChunkRequest(group, { index, offset: offerRequestOffset });
+}
+
 export function decodeChunkRequest(reader: ByteReader): ChunkRequest {
   const request = { index: reader.index(), offset: reader.u64() };
   reader.done();

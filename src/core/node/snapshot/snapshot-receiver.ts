@@ -2,7 +2,10 @@ import type { GroupId, NodeId } from "../../base/brand.ts";
 import type { LogEnd } from "../../base/entry.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
 import { readSnapshot } from "../../commitlog/log-snapshot.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { IncomingSnapshot } from "../../storage/incoming-snapshot.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
@@ -11,6 +14,7 @@ import { encodeChunkRequest } from "./snapshot-frame.ts";
 
 export interface SnapshotReceiverOptions {
   readonly group: GroupId;
+  readonly clock: Clock;
   readonly store: LogStore;
   /** The last applied index. */
   appliedIndex(): number;
@@ -21,6 +25,9 @@ export interface SnapshotReceiverOptions {
   /** The complete snapshot is on disk under its final name. */
   arrived(snapshot: SnapshotFile, chunks: readonly Uint8Array[]): void;
 }
+
+/** A download that has received nothing for this long gives way to another peer's offer. */
+const stallTimeout: Micros = 1 * second;
 
 /** A snapshot being received. */
 interface Download {
@@ -39,6 +46,8 @@ export class SnapshotReceiver {
   private download: Download | undefined;
   /** A disk operation is in flight. */
   private busy = false;
+  /** When the download last made progress. */
+  private progressAt: Micros = 0;
   private stopped = false;
   private idle: (() => void) | undefined;
 
@@ -57,6 +66,10 @@ export class SnapshotReceiver {
     const { download } = this;
     if (download !== undefined && download.from === from && isSame(download.offer, offer))
       return this.requestChunk(download);
+    // A corrupt node asks its peers in turn. If each offer restarted the download, it might never complete.
+    const isActive = this.options.clock.monotonic() < this.progressAt + stallTimeout;
+    if (download !== undefined && download.from !== from && isActive && store.corruptRange() !== undefined)
+      return;
     download?.part.close();
     const part = store.snapshots.receive(offer);
     this.run(part.begin(), () => {
@@ -93,6 +106,7 @@ export class SnapshotReceiver {
     this.busy = true;
     runTask(task, (error, result) => {
       this.busy = false;
+      this.progressAt = this.options.clock.monotonic();
       if (error !== undefined) {
         this.abort();
         this.options.failed(error);

@@ -3,10 +3,12 @@ import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import { isMissing } from "../../io/disk.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import type { ChunkRequest } from "./snapshot-frame.ts";
-import { encodeChunk, encodeOffer } from "./snapshot-frame.ts";
+import { encodeChunk, encodeOffer, offerRequestOffset } from "./snapshot-frame.ts";
+import { SnapshotVerifier } from "./snapshot-verifier.ts";
 
 export interface SnapshotSenderOptions {
   readonly group: GroupId;
@@ -15,6 +17,8 @@ export interface SnapshotSenderOptions {
   readonly chunkBytesMax: number;
   /** The latest snapshot that covers the entries before the log's start. */
   base(): SnapshotFile | undefined;
+  /** Writes a snapshot of the applied state, if that includes the entry at `index`. */
+  takeSnapshot(index: number): void;
   send(to: NodeId, frame: Uint8Array): void;
 }
 
@@ -27,6 +31,7 @@ export class SnapshotSender {
   private pin: { readonly snapshot: SnapshotFile; readonly until: Micros } | undefined;
   /** Peers for which a chunk is being read. */
   private readonly reading = new Set<NodeId>();
+  private readonly verifiers = new WeakMap<SnapshotFile, SnapshotVerifier>();
 
   constructor(options: SnapshotSenderOptions) {
     this.options = options;
@@ -50,12 +55,26 @@ export class SnapshotSender {
     return true;
   }
 
+  /**
+   * Like `offer`, for a peer that nothing else can help. Without a suitable snapshot, this takes one for the
+   * peer's next request.
+   */
+  provide(peer: NodeId, first: number): void {
+    if (this.offer(peer, first)) return;
+    const { group, store } = this.options;
+    // A node that cannot commit may never learn that the log's start has moved past its later snapshots.
+    const later = store.snapshots.all.find(({ end }) => end.index >= first);
+    if (later === undefined) this.options.takeSnapshot(first);
+    else this.options.send(peer, encodeOffer(group, later));
+  }
+
   private pinSnapshot(snapshot: SnapshotFile): void {
     this.pin = { snapshot, until: this.options.clock.monotonic() + pinTimeout };
   }
 
   /** Serves a chunk. The peer repeats a request that gets no response. */
   onChunkRequest(from: NodeId, { index, offset }: ChunkRequest): void {
+    if (offset === offerRequestOffset) return this.provide(from, index);
     const { group, store, chunkBytesMax } = this.options;
     const snapshot = store.snapshots.all.find(({ end }) => end.index === index);
     if (snapshot === undefined || offset >= snapshot.bytes || this.reading.has(from)) return;
@@ -63,8 +82,22 @@ export class SnapshotSender {
     this.reading.add(from);
     runTask(store.snapshots.readChunk(snapshot, offset, chunkBytesMax), (error, bytes) => {
       this.reading.delete(from);
-      if (error !== undefined || bytes === undefined || bytes.length === 0) return;
+      if (isMissing(error)) return this.discard(snapshot);
+      if (error !== undefined || bytes === undefined) return;
+      if (!this.verifierOf(snapshot).accepts(offset, bytes)) return this.discard(snapshot);
       this.options.send(from, encodeChunk(group, { index, offset, bytes }));
     });
+  }
+
+  private verifierOf(snapshot: SnapshotFile): SnapshotVerifier {
+    const verifier = this.verifiers.get(snapshot) ?? new SnapshotVerifier(snapshot);
+    this.verifiers.set(snapshot, verifier);
+    return verifier;
+  }
+
+  /** Stops offering a snapshot that is corrupt or missing. The next request is served from another. */
+  private discard(snapshot: SnapshotFile): void {
+    this.options.store.snapshots.markCorrupt(snapshot);
+    if (this.pin?.snapshot === snapshot) this.pin = undefined;
   }
 }

@@ -27,6 +27,11 @@ export class SnapshotTransfer {
     return this.sender.offer(peer, first);
   }
 
+  /** Like `offer`, but takes a snapshot if none covers them. */
+  provide(peer: NodeId, first: number): void {
+    this.sender.provide(peer, first);
+  }
+
   frame(from: NodeId, type: "offer" | "want" | "piece", reader: ByteReader): void {
     if (type === "offer") this.receiver.offered(from, decodeOffer(reader));
     else if (type === "want") this.sender.onChunkRequest(from, decodeChunkRequest(reader));

@@ -105,7 +105,13 @@ function* readDirectory(
   const { end, corruptRanges } = recovered.scan;
   // The state that covers the trimmed entries is lost. A peer's snapshot will repair it.
   if (restored.index < files.start.end.index)
-    corruptRanges.add({ before: restored, after: files.start.end, extents: [], batch: undefined });
+    corruptRanges.add({
+      before: restored,
+      after: files.start.end,
+      extents: [],
+      batch: undefined,
+      stateLost: true,
+    });
   const reachesSnapshot = !replay.differs && end.index >= restored.index;
   if (!reachesSnapshot) recovered = yield* switchToSnapshot(files, meta, { ...recovered, options }, restored);
   const read = reachesSnapshot ? manifest : undefined;
@@ -162,6 +168,7 @@ function* restoreLatest(
     } catch (error) {
       // Ignore a checkpoint from a later version.
       if (!(error instanceof LogError) || (error.code !== "damaged" && !isCheckpoint)) throw error;
+      if (!isCheckpoint) snapshots.markCorrupt(state);
     }
   }
   return emptyLogEnd;

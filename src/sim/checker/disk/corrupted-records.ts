@@ -9,6 +9,7 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../core/io/trace.ts";
+import { snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { Checker } from "../checker.ts";
 
 /** `g0 12..15 sector`: the group, and the records that were corrupted. */
@@ -61,6 +62,8 @@ export class CorruptedRecords implements Checker {
   /** Nodes with undetectable bit flips since their last wipe, if any. */
   private readonly lost = new Set<string>();
   private readonly everWiped = new Set<string>();
+  /** The latest snapshot that was corrupted or deleted, by node and group. */
+  private readonly lostSnapshots = new Map<string, number>();
 
   onEvent(event: TraceEvent, at: Micros): void {
     switch (event.kind) {
@@ -109,7 +112,7 @@ export class CorruptedRecords implements Checker {
   private wiped(node: NodeId | ""): void {
     this.everWiped.add(node);
     this.lost.delete(node);
-    for (const map of [this.corrupted, this.open, this.truncations])
+    for (const map of [this.corrupted, this.open, this.truncations, this.lostSnapshots])
       for (const key of map.keys()) if (key.startsWith(`${node}/`)) map.delete(key);
   }
 
@@ -143,6 +146,10 @@ export class CorruptedRecords implements Checker {
     else if (fault === "wipe") this.wiped(node);
     else if (fault === "stale-read") this.hadStaleRead.add(node);
     else if (fault === "restart") this.restarted(node);
+    else if (fault === snapshotFault) {
+      const [group, index] = detail.split(" up to ");
+      if (Number(index) >= 0) this.lostSnapshots.set(`${node}/${group}`, Number(index));
+    }
     if (fault !== "damage") return;
     const match = corruptionPattern.exec(detail);
     if (match === null) return;
@@ -235,6 +242,8 @@ export class CorruptedRecords implements Checker {
   /** Whether every record of the range was corrupted and has not been repaired. */
   covers(node: NodeId, group: GroupId, from: number, to: number): boolean {
     if (this.mayHaveSilentLoss(node)) return true;
+    // A node without a snapshot reports all trimmed records.
+    if (from === 0 && to <= (this.lostSnapshots.get(`${node}/${group}`) ?? -1)) return true;
     const ranges = this.of(node, group);
     for (let index = from; index <= to; index++) {
       if (!ranges.some((range) => range.from <= index && index <= range.to)) return false;
@@ -244,6 +253,7 @@ export class CorruptedRecords implements Checker {
 
   /** Whether any record of the node's log is corrupt. */
   any(node: NodeId, group: GroupId): boolean {
+    if (this.lostSnapshots.has(`${node}/${group}`)) return true;
     return this.mayHaveSilentLoss(node) || this.of(node, group).length > 0;
   }
 }

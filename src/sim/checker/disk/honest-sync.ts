@@ -7,6 +7,7 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../core/io/trace.ts";
+import { snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { Checker, EndOfRun, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
@@ -138,6 +139,7 @@ export class HonestSync implements Checker {
 const dataLossFaults: ReadonlySet<string> = new Set([
   "damage",
   "data-loss",
+  snapshotFault,
   "stale-read",
   "wipe",
   "io-failed",
