@@ -29,6 +29,7 @@ import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
+import { store } from "./store.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamPartition } from "./stream-partition.ts";
@@ -53,6 +54,7 @@ export const scenarios: readonly Scenario[] = [
   idle,
   minority,
   limits,
+  store,
   program,
   metadata,
   ledger,

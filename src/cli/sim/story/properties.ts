@@ -284,6 +284,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A program's outcomes are those of its reference model.",
   },
+  "store-matches-model": {
+    subject: "service",
+    sentence: "A log's storage returns what was written, keeps what it synced, and can be repaired.",
+  },
   "snapshot-is-exact": {
     subject: "service",
     sentence: "A program that is restored from a snapshot continues as the original does.",

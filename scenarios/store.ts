@@ -1,0 +1,27 @@
+import { millisecond, second } from "#core/base/units";
+import type { Scenario } from "#sim/scenario";
+import { storeAgainstModel } from "#sim/store/store-service";
+import { noWorkload } from "#sim/workload/loads";
+
+/** The log's storage by itself: appends, truncations, trims, snapshots and repairs, through constant crashes. */
+export const store: Scenario = {
+  name: "store",
+  summary: "one log's storage is compared with a model through crashes and corruption",
+  nodes: [],
+  roles: { store: 1 },
+  createService: storeAgainstModel,
+  duration: 40 * second,
+  budget: "recoverable",
+  workload: noWorkload,
+  faults: {
+    "disk.slow": [0, 0.02],
+    "disk.survive": [0, 1],
+    "process.powerLoss": [0, 1],
+    "process.downMin": 1 * millisecond,
+    "process.downMax": 20 * millisecond,
+  },
+  disturbances: {
+    crashNode: { min: 50 * millisecond, max: 1 * second },
+    secondFault: { about: 4 * second },
+  },
+};

@@ -1,0 +1,38 @@
+import type { Corruption, CorruptionKind } from "../log/corruption.ts";
+import { corruptRange, drawCorruption } from "../log/corruption.ts";
+import { LogMap } from "../log/log-map.ts";
+import { sectorBytes } from "../world/corrupt-bytes.ts";
+import type { DirectoryTree } from "../world/sim-directory.ts";
+import type { StoreRun } from "./store-run.ts";
+import { storeGroup } from "./store-run.ts";
+
+const kinds: readonly CorruptionKind[] = ["body", "record", "header", "headers", "headers", "sector", "tail"];
+
+/** Corrupts records of a closed log, and notes them in the model. */
+export function corruptClosedLog(run: StoreRun, tree: DirectoryTree): void {
+  const map = LogMap.of(tree, storeGroup);
+  if (map === undefined) return;
+  const kind = kinds[run.between(0, kinds.length)];
+  const corruption =
+    kind === undefined ? misdirectedWrite(run, map) : drawCorruption(map, kind, run.between(0, 0x7fff_ffff));
+  if (corruption === undefined) return;
+  const { file, edits, first, last, where } = corruption;
+  for (const { offset, bytes } of edits) file.corrupt(offset, bytes);
+  run.model.corrupted = { first, last };
+  run.note("has corruption in", { first, last, where });
+}
+
+/** A sector with a batch header is also written at the same offset of another segment. */
+function misdirectedWrite(run: StoreRun, map: LogMap): Corruption | undefined {
+  const pick = <T>(list: readonly T[]): T | undefined => list[run.between(0, Math.max(0, list.length - 1))];
+  const target = pick(map.frames);
+  if (target === undefined) return undefined;
+  const from = target.offset - (target.offset % sectorBytes);
+  const source = pick(
+    map.frames.filter(
+      ({ segment, offset }) => segment !== target.segment && offset >= from && offset < from + sectorBytes,
+    ),
+  );
+  const bytes = source?.file.read(from, sectorBytes).slice();
+  return bytes && corruptRange(map, target.segment, from, bytes, "misdirected write");
+}

@@ -1,0 +1,242 @@
+import { sameBytes } from "../../core/base/bytes.ts";
+import { bodyOf } from "../../core/base/entry.ts";
+import type { Task } from "../../core/base/task.ts";
+import { wait } from "../../core/base/task.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Disk } from "../../core/io/disk.ts";
+import { Reads } from "../../core/node/reads.ts";
+import { formatVersion } from "../../core/storage/format/format.ts";
+import type { Identity } from "../../core/storage/format/identity.ts";
+import type { LogStore, StoreEvents } from "../../core/storage/log-store.ts";
+import type { StoreLimits } from "../../core/storage/options.ts";
+import type { Opened } from "../../core/storage/recovery/open-store.ts";
+import { openStore } from "../../core/storage/recovery/open-store.ts";
+import type { DirectoryTree } from "../world/sim-directory.ts";
+import { ModelLog } from "./log-model.ts";
+import { corruptClosedLog } from "./store-corruption.ts";
+import { repairFromPeers, repairWithRaft } from "./store-repair.ts";
+import type { StoreRun } from "./store-run.ts";
+import { bodySizes, sleep, storeGroup } from "./store-run.ts";
+
+export interface StoreMachine {
+  readonly disk: Disk;
+  readonly tree: DirectoryTree;
+  readonly limits: StoreLimits;
+  /** Whether to start another round. */
+  continues(): boolean;
+  /** Counts a completed round. */
+  completed(): void;
+  /** Kills the process within the next few disk operations. */
+  killSoon(): void;
+}
+
+/** Above this many entries, the log is trimmed. */
+const entriesMax = 80;
+
+/** Uses one log store as a follower does, in rounds, and compares it with the model. One per process. */
+export class StoreDriver {
+  private readonly run: StoreRun;
+  private readonly machine: StoreMachine;
+  /** Entries up to here count as committed, and are not truncated. */
+  private appliedIndex = -1;
+  private pendingReads = 0;
+
+  constructor(run: StoreRun, machine: StoreMachine) {
+    this.run = run;
+    this.machine = machine;
+  }
+
+  *main(): Task<void> {
+    const { run, machine } = this;
+    do {
+      const store = yield* this.open();
+      if (store === undefined) return;
+      for (let rounds = run.between(1, 8); rounds > 0 && machine.continues(); rounds--) {
+        if (run.between(0, 11) === 0) this.replace(store);
+        else this.write(store);
+        yield* this.drain(store);
+        this.trim(store);
+        machine.completed();
+      }
+      yield* wait<void>((done) => store.close(() => done(undefined, undefined)));
+      if (run.between(0, 3) !== 0) corruptClosedLog(run, machine.tree);
+    } while (machine.continues());
+  }
+
+  /** Recovers, repairs and reads the whole log. @returns undefined after a violation. */
+  private *open(): Task<LogStore | undefined> {
+    const { run, machine } = this;
+    const { model, node } = run;
+    const options = { ...machine.limits, directory: storeGroup, group: storeGroup, node };
+    const identity: Identity = {
+      ...{ formatVersion, cluster: "", group: storeGroup, node },
+      ...{ directoryId: "0123456789abcdef", voters: [node], stage: "empty" },
+    };
+    const { store, recovered } = yield* wait<Opened>((done) =>
+      openStore(machine.disk, options, () => identity, this.events(), done),
+    );
+    const { start, end, damage } = recovered;
+    run.note("recovers", { first: start.index + 1, last: end.index, corruptRanges: damage.length });
+    if (!model.recovered(start, end)) {
+      const synced = `it had synced up to ${model.log.durableIndex}`;
+      return void run.fail(`recovery found a wrong log from ${start.index + 1} to ${end.index}; ${synced}`);
+    }
+    for (const { first, last } of damage) this.checkCorrupt(first, last);
+    this.appliedIndex = start.index;
+    if (run.between(0, 1) === 0) yield* repairWithRaft(run, store, recovered);
+    else {
+      this.truncateInCorruption(store);
+      yield* this.drain(store);
+      yield* repairFromPeers(run, store, () => undefined);
+    }
+    model.corrupted = undefined;
+    this.read(store, start.index + 1);
+    yield* this.drain(store);
+    return store;
+  }
+
+  private events(): StoreEvents {
+    const { run } = this;
+    return {
+      synced: (index) => run.model.synced(index),
+      saved: () => undefined,
+      failed: (error, operation) => run.fail(`the store failed to ${operation}: ${error.message}`),
+      corruptionFound: ({ first, last }) => this.checkCorrupt(first, last),
+    };
+  }
+
+  private checkCorrupt(first: number, last: number): void {
+    const { corrupted } = this.run.model;
+    if (corrupted === undefined || first < corrupted.first || last > corrupted.last)
+      this.run.fail(
+        `records ${first} to ${last} are reported as corrupt, but not all of them were corrupted`,
+      );
+  }
+
+  /** Queues several appends and truncations at once, with reads before and after them. */
+  private write(store: LogStore): void {
+    const { run } = this;
+    const { model } = run;
+    this.tail(store);
+    for (let steps = run.between(1, 4); steps > 0; steps--) {
+      const last = model.log.end.index;
+      if (last > this.appliedIndex && run.between(0, 2) === 0)
+        this.truncate(store, model.log.upTo(run.between(Math.max(this.appliedIndex, last - 12), last - 1)));
+      this.append(store);
+    }
+    const last = model.log.end.index;
+    this.read(store, run.between(Math.max(model.trimmedIndex + 1, last - 24), last));
+    // A follower applies committed entries before its own disk has them.
+    if (run.between(0, 1) === 0) this.appliedIndex = run.between(this.appliedIndex, last);
+  }
+
+  private append(store: LogStore): void {
+    const { run } = this;
+    if (run.between(0, 3) === 0) run.model.term += 1;
+    const entries = run.model.log.extend(run.model.term, bodySizes(run, run.between(1, 6)));
+    run.note("appends to", { count: entries.length, last: run.model.log.end.index, term: run.model.term });
+    store.append(entries);
+  }
+
+  /** Truncates the store at the end of `log`, which becomes the model's log. */
+  private truncate(store: LogStore, log: ModelLog): void {
+    const { model } = this.run;
+    const from = log.end.index + 1;
+    this.run.note("truncates", { from });
+    model.switchTo(log, from);
+    model.term += 1;
+    store.truncate(from, log.end);
+  }
+
+  /** The leader's log diverges inside a corrupt range, so records of other sizes belong in the rest of it. */
+  private truncateInCorruption(store: LogStore): void {
+    const { run } = this;
+    const range = store.corruptIndexes().at(-1);
+    if (range === undefined) return;
+    const from = run.between(range.first, range.last);
+    const log = run.model.log.upTo(run.between(range.first, from) - 1);
+    log.extend(++run.model.term, bodySizes(run, from - 1 - log.end.index));
+    this.truncate(store, log);
+    this.append(store);
+  }
+
+  /** Installs a snapshot that the log does not lead to. */
+  private replace(store: LogStore): void {
+    const { run } = this;
+    const { model } = run;
+    const other = model.log.upTo(run.between(this.appliedIndex, model.log.end.index));
+    other.extend(++model.term, bodySizes(run, run.between(1, 10)));
+    const { end } = other;
+    run.note("installs a snapshot in", { index: end.index });
+    model.switchTo(new ModelLog(end, [], end.index));
+    model.trimmedIndex = end.index;
+    this.appliedIndex = end.index;
+    store.replace(end);
+    this.append(store);
+    if (run.between(0, 1) === 0) this.machine.killSoon();
+  }
+
+  private trim(store: LogStore): void {
+    const { model } = this.run;
+    const last = model.log.end.index;
+    if (last - model.trimmedIndex < entriesMax) return;
+    model.trimmedIndex = last - this.run.between(0, entriesMax / 2);
+    this.appliedIndex = Math.max(this.appliedIndex, model.trimmedIndex);
+    this.run.note("trims", { index: model.trimmedIndex });
+    store.trim(model.trimmedIndex);
+  }
+
+  /** Reads from `first` to the end of the log, including entries that are still queued. */
+  private read(store: LogStore, first: number): void {
+    const { run } = this;
+    const last = run.model.log.end.index;
+    if (first > last) return;
+    this.pendingReads += 1;
+    store.read(first, { last, bytesMax: run.between(1, 32_768) }, (error, value) => {
+      this.pendingReads -= 1;
+      if (error !== undefined || value.entries[0]?.index !== first)
+        return run.fail(`entry ${first} cannot be read: ${error?.message ?? "the read skipped it"}`);
+      for (const entry of value.entries) this.checkEntry(entry.index, entry.term, bodyOf(entry));
+      this.read(store, first + value.entries.length);
+    });
+  }
+
+  /** Starts a client's read, which must return only committed entries, whatever happens in the meantime. */
+  private tail(store: LogStore): void {
+    const { run } = this;
+    const from = Math.max(run.model.trimmedIndex + 1, this.appliedIndex - run.between(0, 3));
+    const applied = (): number => this.appliedIndex;
+    const reads = new Reads({
+      ...{ clock: run.clock, tailsMax: 1, readsMax: 1, firstIndex: from },
+      get appliedIndex() {
+        return applied();
+      },
+      staleness: () => undefined,
+      onPeakTails: () => undefined,
+      confirm: () => undefined,
+      fromWindow: () => undefined,
+      fromDisk: (first, limit, done) => store.read(first, limit, done),
+    });
+    this.pendingReads += 1;
+    reads.tail(
+      { from, entriesMax: 64, bytesMax: 65_536, wait: 0, linearizable: false },
+      (error, response) => {
+        this.pendingReads -= 1;
+        if (error !== undefined) return run.fail(`a tail from ${from} failed: ${error.message}`);
+        for (const { index, term, body } of response.entries) this.checkEntry(index, term, body);
+      },
+    );
+  }
+
+  private checkEntry(index: number, term: number, body: Uint8Array): void {
+    const expected = this.run.model.log.at(index);
+    if (expected?.term !== term || !sameBytes(bodyOf(expected), body))
+      this.run.fail(`a read returned entry ${index} of term ${term}, which is not in the log`);
+  }
+
+  /** Waits until all entries are synced and all reads have completed. */
+  private *drain(store: LogStore): Task<void> {
+    while (this.pendingReads > 0 || store.durableIndex < this.run.model.log.end.index)
+      yield* sleep(this.run, 4 * millisecond);
+  }
+}
