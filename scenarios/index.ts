@@ -34,6 +34,7 @@ import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { swarm } from "./swarm.ts";
+import { trim } from "./trim.ts";
 import { wiped } from "./wiped.ts";
 
 /** Every scenario, smallest first. Add a new one here and in README.md. */
@@ -71,6 +72,7 @@ export const scenarios: readonly Scenario[] = [
   streamFailover,
   retention,
   checkpoint,
+  trim,
   corruptSnapshot,
   streamPartition,
   swarm,

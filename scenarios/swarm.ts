@@ -134,6 +134,7 @@ export const swarm: Scenario = {
     readOutage: sometimes(8),
     nearlyFull: sometimes(6),
     lull: sometimes(15),
+    interruptDownload: sometimes(5),
     secondFault: sometimes(10),
     corruptSnapshots: sometimes(6),
   },

@@ -7,6 +7,7 @@ import type { Address, Network } from "../core/io/network.ts";
 import type { Random } from "../core/io/random.ts";
 import type { WireNetwork } from "../core/io/wire.ts";
 import type { NodePorts } from "../core/node/ports.ts";
+import type { Retention } from "../core/node/snapshot/retention.ts";
 import type { NodeAtEnd, Violation } from "./checker/checker.ts";
 import type { History } from "./history/history.ts";
 import type { Situation } from "./log/situations.ts";
@@ -201,6 +202,8 @@ export interface NodeSpec extends MachineAddress {
   readonly sessionsAside: number;
   /** Retain at least this many bytes of each log. 0 retains everything. */
   readonly keepBytes: number;
+  /** Replaces the retention that `keepBytes` implies. */
+  readonly retention?: Retention;
   /** Log growth between two checkpoints, in bytes. 0 disables checkpoints. */
   readonly checkpointBytes: number;
 }

@@ -79,6 +79,7 @@ export function coreNode(
         ...(spec.joins && { join: true }),
         ...(createProgram !== undefined && { application: createProgram(group) }),
         ...(spec.keepBytes > 0 && { keeping: simulatedRetention(spec.keepBytes) }),
+        ...(spec.retention !== undefined && { keeping: spec.retention }),
       })),
       readOnly: spec.readOnly,
       limits: {

@@ -57,6 +57,7 @@ export const faultDescriptions = {
     "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes",
   secondFault: "a machine fails again while it recovers from a crash or a pause",
   corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one",
+  interruptDownload: "the leader crashes while a follower fetches its snapshot",
 } as const;
 
 export type Disturbance = keyof typeof faultDescriptions;
@@ -100,6 +101,7 @@ const sizes: { readonly [name in Disturbance]?: { readonly min: number; readonly
   rivalTails: { min: 3, max: 3 },
   formerAnswers: { min: 5 },
   secondProcess: { min: 3 },
+  interruptDownload: { min: 3 },
   corruptSnapshots: { min: 2 },
 };
 

@@ -29,6 +29,7 @@ import { gracefulRestart } from "./graceful-restart.ts";
 import type { DurationOption, Every } from "./helpers.ts";
 import { hungDisk } from "./hung-disk.ts";
 import { idleClients } from "./idle-clients.ts";
+import { interruptDownload } from "./interrupt-download.ts";
 import { interruptHandOver } from "./interrupt-hand-over.ts";
 import { isolateTransferee } from "./isolate-transferee.ts";
 import { laneLag } from "./lane-lag.ts";
@@ -128,6 +129,7 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   interruptHandOver,
   secondFault,
   corruptSnapshots,
+  interruptDownload,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

@@ -51,6 +51,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Every call completes while a connected, healthy majority exists.",
   },
+  "retention-keeps-enough": {
+    subject: "entries",
+    sentence: "An entry is deleted only if it has expired or an operator has trimmed it.",
+  },
+  "trim-result": {
+    subject: "service",
+    sentence: "A trim moves the log's start as far as its snapshots allow.",
+  },
   "catches-up": { subject: "service", sentence: "A node catches up soon after its fault ends." },
   "boundary-sizes": {
     subject: "service",

@@ -75,7 +75,8 @@ export class NoFalseCorruption implements Checker {
 
   private onDiskError(event: DiskEvent): void {
     const { node, group, code, operation } = event;
-    if (code === "io" && !this.failing.has(node)) {
+    // A file that unexpectedly exists is the node's own leftover, unless an earlier operation failed.
+    if ((code === "io" || code === "exists") && !this.failing.has(node)) {
       this.fail(
         `${node} reports that its disk failed to ${operation} of ${group}, although no disk operation failed`,
         code,

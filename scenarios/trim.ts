@@ -1,0 +1,27 @@
+import { second } from "#core/base/units";
+import { retainedLog } from "#sim/retention/retention-service";
+import type { Scenario } from "#sim/scenario";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+
+/** Entries are deleted by size, by age and on request. Nodes stay down until they need a snapshot of many chunks. */
+export const trim: Scenario = serviceScenario({
+  name: "trim",
+  summary: "entries are deleted by size, by age and on request",
+  roles: { node: [3, 3, 5] },
+  rolesMin: { node: 3 },
+  createService: retainedLog,
+  duration: 40 * second,
+  faults: {
+    ...mildFaults,
+    // Leaders compare ages by their own wall clocks, which must stay close.
+    "clock.driftMax": [0, 1_000],
+    "process.powerLoss": [0, 1],
+    "process.downMin": 2 * second,
+    "process.downMax": [4 * second, 8 * second],
+  },
+  disturbances: {
+    crashNode: { first: 2 * second, min: 4 * second, max: 12 * second },
+    slowDisk: { min: 8 * second, max: 30 * second },
+    interruptDownload: { min: 1 * second, max: 8 * second },
+  },
+});

@@ -1,0 +1,185 @@
+import { groupId, nodeId } from "../../core/base/brand.ts";
+import { LogError } from "../../core/base/errors.ts";
+import type { Micros } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { Client } from "../../core/client/client.ts";
+import { clientConfig } from "../../core/client/client-config.ts";
+import type { Retention } from "../../core/node/snapshot/retention.ts";
+import { segmentNumber } from "../../core/storage/format/segment.ts";
+import { isSnapshotName } from "../../core/storage/snapshot-files.ts";
+import { coreNode, simulatedLimits } from "../log/core-node.ts";
+import type { MachineAddress } from "../scenario.ts";
+import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import { PaddedCounter } from "./padded-counter.ts";
+import { RetentionModel } from "./retention-model.ts";
+
+const group = groupId("retained");
+const snapshotBytes = 16 * kibibyte;
+const common = { snapshotBytes, interval: 100 * millisecond };
+const retentions: readonly Retention[] = [
+  { ...common, bytesMax: 96 * kibibyte },
+  { ...common, ageMax: 3 * second },
+  { ...common, ageMax: 4 * second, bytesMax: 128 * kibibyte },
+  common,
+];
+const appendEveryMax: Micros = 60 * millisecond;
+const bodyBytesMax = 2 * kibibyte;
+const trimEveryMax: Micros = 5 * second;
+const timeout: Micros = 8 * second;
+/** A node may skip the snapshots that fall due while it writes one, and the start moves only to a snapshot. */
+const slackBytes = 8 * snapshotBytes;
+
+/** A log that deletes old entries by size, by age or on an operator's request, whichever the seed picks. */
+class RetentionService implements SimService {
+  acked = 0;
+  readonly roles: SimService["roles"];
+  readonly checkers: readonly RetentionModel[];
+  /** Appends go on until the log has deleted what it should. */
+  readonly restWithin: Micros = 20 * second;
+  private readonly world: ServiceWorld;
+  private readonly nodes: readonly MachineAddress[];
+  private readonly retention: Retention;
+  private readonly model: RetentionModel;
+  private readonly client: Client;
+  private draws = 0;
+  private isFinished = false;
+
+  constructor(world: ServiceWorld) {
+    this.world = world;
+    this.nodes = world.machines["node"] ?? [];
+    const retention = retentions[this.draw(retentions.length)] ?? common;
+    this.retention = retention;
+    this.model = new RetentionModel(group, retention, world);
+    this.checkers = [this.model];
+    const chunks = 1 + this.draw(20);
+    const counts = new Map<number, number>();
+    const counter = (): PaddedCounter =>
+      new PaddedCounter(chunks, counts, (message) => this.fail("state-machine-safety", message));
+    this.roles = {
+      node: {
+        groups: [group],
+        createNode: (spec, ports) => coreNode({ ...spec, retention }, ports, counter),
+      },
+    };
+    const { clock, network, random, name } = world.client();
+    const inFlightMax = simulatedLimits.sessionInFlightMax;
+    const config = clientConfig({
+      group,
+      peers: this.nodes,
+      name,
+      inFlightMax,
+      appendEntriesMax: inFlightMax,
+    });
+    this.client = new Client(config, { clock, network, random });
+  }
+
+  private draw(below: number): number {
+    return this.world.draw("retention", this.draws++) % below;
+  }
+
+  private later(delayMax: Micros, act: () => void): void {
+    this.world.at(this.world.now() + this.draw(delayMax), act);
+  }
+
+  start(): void {
+    this.append();
+    this.later(trimEveryMax, () => this.trim());
+    this.later(trimEveryMax, () => this.addInvalidMember());
+  }
+
+  /** Every member would try to dial this address, also after a restart. */
+  private addInvalidMember(): void {
+    const change = { kind: "add", node: nodeId("stranger"), address: "stranger:0" } as const;
+    this.client.changeMembers(change, { timeout }, (error) => {
+      if (error === undefined) this.fail("lawful-members", `a member was added at ${change.address}`);
+    });
+  }
+
+  private append(): void {
+    this.client.append([new Uint8Array(this.draw(bodyBytesMax))], { timeout }, (error) => {
+      if (error === undefined) this.acked += 1;
+      if (this.draw(4) === 0) this.read();
+      this.later(appendEveryMax, () => this.append());
+    });
+  }
+
+  /** Reads on either side of the start. A node that lags may still serve a deleted entry. */
+  private read(): void {
+    const index = Math.max(0, this.model.first + this.draw(5) - 2);
+    this.client.get(index, { timeout }, (error) => {
+      const isDeleted = error instanceof LogError && error.code === "index-below-start";
+      if (isDeleted && index >= this.model.first)
+        this.fail(
+          "sound-start",
+          `entry ${index} was reported as deleted, but the log begins at ${this.model.first}`,
+        );
+    });
+  }
+
+  /** Trims before a recent index, an index that is already deleted, or one beyond the end. */
+  private trim(): void {
+    if (this.isFinished) return;
+    const { model, world } = this;
+    const before = Math.max(0, model.next + 5 - this.draw(this.draw(4) === 0 ? 2_000 : 150));
+    const earlier = model.trimmedBefore;
+    model.trimmedBefore = Math.max(earlier, before);
+    const isHurried = this.draw(3) === 0;
+    const least = Math.max(model.first, model.coveredBefore(before, this.nodes.length));
+    const since = world.now();
+    this.client.trim(
+      before,
+      { timeout: isHurried ? 1 + this.draw(20 * millisecond) : timeout },
+      (error, first) => {
+        // Any error other than an unknown outcome promises that nothing was or will be deleted.
+        if (error instanceof LogError && error.retry !== "unknown") model.trimmedBefore = earlier;
+        if (model.reachedByTrim > model.trimmedBefore)
+          this.fail(
+            "trim-result",
+            `a trim before entry ${before} took effect, but failed: ${error?.message}`,
+          );
+        if (error === undefined && (first < least || first > model.first))
+          this.fail(
+            "trim-result",
+            `a trim before entry ${before} returned ${first}, not ${least} to ${model.first}`,
+          );
+        if (
+          error !== undefined &&
+          !isHurried &&
+          world.undisturbedSince(this.nodes.map(({ node }) => node)) <= since
+        )
+          this.fail("trim-result", `a trim before entry ${before} failed without a fault: ${error.message}`);
+        this.later(trimEveryMax, () => this.trim());
+      },
+    );
+  }
+
+  private fail(checker: string, message: string): void {
+    this.world.fail({ checker, kind: "safety", message, explanation: "" });
+  }
+
+  finish(): void {
+    this.isFinished = true;
+  }
+
+  waitingFor(): string | undefined {
+    const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
+    const { first } = this.model;
+    const [bytes, age] = [this.model.bytesFrom(first), this.model.ageOf(first, this.world.now())];
+    if (bytes > bytesMax + slackBytes || age > 2 * ageMax)
+      return `the log still holds ${bytes} bytes from entry ${first} on, which is ${age} us old`;
+    // Segments hold headers too, and one each is partly deleted, partly written and preallocated.
+    const segmentsMax = Math.ceil((1.5 * (bytes + slackBytes)) / simulatedLimits.segmentBytes) + 3;
+    for (const { node } of this.nodes) {
+      const names = this.world.diskOf(node).tree.list(group);
+      const segments = names.filter((name) => segmentNumber(name) !== undefined).length;
+      const obsolete = names.filter(
+        (name) => isSnapshotName(name) && Number(name.split("-")[1]) < first,
+      ).length;
+      if (segments > segmentsMax || obsolete > 1)
+        return `${node} has ${segments} segments for ${bytes} bytes, and ${obsolete} snapshots before entry ${first}`;
+    }
+    return undefined;
+  }
+}
+
+export const retainedLog: CreateService = (world) => new RetentionService(world);
