@@ -3,6 +3,7 @@ import type { Micros } from "../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";
 import type { Checker, Report } from "../checker/checker.ts";
+import { snapshotFault } from "../log/snapshot-corruption.ts";
 
 /** Clocks drift, so a leader's age may be slightly more than the true one. */
 const ageTolerance = 0.95;
@@ -13,7 +14,7 @@ const ageTolerance = 0.95;
  */
 export class RetentionModel implements Checker {
   readonly name = "retention-keeps-enough";
-  readonly kinds: readonly TraceKind[] = ["append", "apply", "start", "snapshot"];
+  readonly kinds: readonly TraceKind[] = ["append", "apply", "start", "snapshot", "fault"];
   /** The log's first index. */
   first = 0;
   /** The index after the last applied entry. */
@@ -28,7 +29,7 @@ export class RetentionModel implements Checker {
   /** By index: when an entry was first appended there, and the position at which the committed one ends. */
   private readonly appendedAt: Micros[] = [];
   private readonly ends: number[] = [];
-  /** The nodes that have written the snapshot at each index. */
+  /** The nodes that have written the snapshot at each index, since one was last corrupted. */
   private readonly writers = new Map<number, Set<string>>();
 
   constructor(group: GroupId, retention: Retention, report: Report) {
@@ -38,6 +39,7 @@ export class RetentionModel implements Checker {
   }
 
   onEvent(event: TraceEvent, at: Micros): void {
+    if (event.kind === "fault" && event.fault === snapshotFault) this.writers.clear();
     if (event.kind === "fault" || event.group !== this.group) return;
     if (event.kind === "append") for (const { index } of event.entries) this.appendedAt[index] ??= at;
     else if (event.kind === "apply") {
