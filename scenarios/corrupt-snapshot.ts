@@ -1,10 +1,13 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
+import { finalOutage } from "#sim/nemesis/final-outage";
+import { swapDisks } from "#sim/nemesis/swap-disks";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
 /**
  * Snapshots and checkpoints are corrupted or deleted, on one node or on all but one. The group must recover
- * from the one intact copy, and a leader must not keep sending a snapshot that is corrupt.
+ * from the one intact copy, and a leader must not keep sending a snapshot that is corrupt. An operator
+ * also swaps disks, and tries to remove a healthy voter while another is down.
  */
 export const corruptSnapshot: Scenario = {
   name: "corrupt-snapshot",
@@ -30,5 +33,9 @@ export const corruptSnapshot: Scenario = {
     snapshotCrash: { first: 1 * second, about: 8 * second },
     crashNode: { first: 1 * second, about: 10 * second },
     lull: { first: 1 * second, about: 8 * second },
+  },
+  nemesis(world) {
+    swapDisks(world, { first: 2 * second, min: 3 * second, max: 9 * second });
+    finalOutage(world);
   },
 };

@@ -113,7 +113,7 @@ export function allCheckers(report: Report, topology: Topology, disks?: SyncedRe
     new FailedIsSilent(report, topology),
     new FailsOnlyWithCause(report),
     new WipedIsSilent(report, model),
-    new ValidMembershipChange(report, model),
+    new ValidMembershipChange(report, model, watched.troubles),
     new UsesLatestMembership(report, model),
     new DuplicateNodeId(report, model),
     new AgainstFinalLog("append-once", appendOnceFlaw, report, applied),

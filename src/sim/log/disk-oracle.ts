@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { getU64 } from "../../core/base/bytes.ts";
 import { batchBytes } from "../../core/storage/format/batch.ts";
+import { batchHeaderBytes, frameAlignmentBytes } from "../../core/storage/format/format.ts";
 import { unfinishedName } from "../../core/storage/format/segment.ts";
 import type { LogOnDisk, RecordOnDisk, SyncedRecords } from "../checker/disk/honest-sync.ts";
 import type { Cluster } from "../cluster.ts";
@@ -29,7 +30,7 @@ export class DiskOracle implements SyncedRecords {
     };
   }
 
-  clientSpace(node: NodeId, group: GroupId): number | undefined {
+  clientSpace(node: NodeId, group: GroupId, pos: number): number | undefined {
     const { refused, tree } = this.cluster.diskOf(node);
     if (refused.isEmpty) return undefined;
     const map = LogMap.of(tree, group, lastSegments);
@@ -39,7 +40,9 @@ export class DiskOracle implements SyncedRecords {
     if (!refused.isKnown(`${group}/${unfinishedName(map.segments.length)}`)) return undefined;
     let space = -(last.offset + batchBytes(last.header)) - simulatedLimits.reserveBytes;
     for (const file of map.segments.slice(last.segment)) space += file?.length ?? 0;
-    return Math.max(0, space);
+    // Queued records will use some of it. The node does not count the framing of the write in flight.
+    const queued = pos - last.header.previous.pos - last.header.payloadBytes;
+    return Math.max(0, space - Math.max(0, queued - batchHeaderBytes - frameAlignmentBytes));
   }
 
   isWhole(node: NodeId): boolean {

@@ -5,7 +5,9 @@ import type { Every } from "./helpers.ts";
 import { drawsOf, nodeNamed, pick, shuffled } from "./helpers.ts";
 
 const name = "corrupt-snapshots";
-const variants = ["running", "running", "restarted", "others", "others", "all-restarted"] as const;
+/** How long the nodes take to trim their logs after the start has moved. */
+const trimTime = 80 * millisecond;
+const variants = ["running", "restarted", "others", "all-restarted", "lagging", "lagging"] as const;
 
 /**
  * Corrupts or deletes snapshots and checkpoints:
@@ -13,8 +15,20 @@ const variants = ["running", "running", "restarted", "others", "others", "all-re
  * - `restarted`: on a node that crashes.
  * - `others`: on all nodes but one, which all crash.
  * - `all-restarted`: the same, but the intact node crashes too, and forgets where the log starts.
+ * - `lagging`: the same, but the intact node crashes first, and misses that the others trim their logs.
  */
 export function corruptSnapshots(world: FaultControls, every: Every): void {
+  /** The intact node of a `lagging` occurrence, and how many more moves of the log's start it is to miss. */
+  let lagging: { readonly node: NodeId; readonly n: number; moves: number } | undefined;
+  world.watch(["start"], (event) => {
+    if (lagging === undefined || event.kind !== "start" || event.node !== world.leaderOf(event.group)) return;
+    if (--lagging.moves > 0) return;
+    const { node, n } = lagging;
+    lagging = undefined;
+    world.after(trimTime, () => {
+      if (inject(world, "lagging", node, n)) world.struck();
+    });
+  });
   world.repeat(name, every, (n) => {
     const at = { stream: `${name}.who`, key: n };
     const value = world.decide({ kind: name, key: `${name}#${n}`, prepares: true }, () => {
@@ -24,7 +38,12 @@ export function corruptSnapshots(world: FaultControls, every: Every): void {
     });
     const [variant, which] = value?.split(" ") ?? [];
     const node = nodeNamed(world, which);
-    if (node !== undefined && variant !== undefined && inject(world, variant, node, n)) world.struck();
+    if (node === undefined || variant === undefined) return;
+    if (variant === "lagging") {
+      if (!world.nodes.every((one) => world.isMember(one))) return;
+      world.crash(node, { how: "kill", downFor: 3 * second });
+      lagging = { node, n, moves: drawsOf(world, name, n)("moves", 1, 3) };
+    } else if (inject(world, variant, node, n)) world.struck();
   });
 }
 
@@ -47,7 +66,7 @@ function inject(world: FaultControls, variant: string, node: NodeId, n: number):
     crash(node, 500 * millisecond);
     return world.corruptSnapshots(node, "on-node", value);
   }
-  if (!world.nodes.every((one) => world.isMember(one))) return false;
+  if (!(variant === "lagging" ? others : world.nodes).every((one) => world.isMember(one))) return false;
   for (const one of variant === "others" ? others : world.nodes) crash(one, 500 * millisecond);
   return world.corruptSnapshots(node, "on-others", value);
 }

@@ -62,7 +62,7 @@ export class CorruptedRecords implements Checker {
   /** Nodes with undetectable bit flips since their last wipe, if any. */
   private readonly lost = new Set<string>();
   private readonly everWiped = new Set<string>();
-  /** The latest snapshot that was corrupted or deleted, by node and group. */
+  /** The latest snapshot that was corrupted or deleted, by node and group, on any of the node's disks. */
   private readonly lostSnapshots = new Map<string, number>();
 
   onEvent(event: TraceEvent, at: Micros): void {
@@ -112,7 +112,7 @@ export class CorruptedRecords implements Checker {
   private wiped(node: NodeId | ""): void {
     this.everWiped.add(node);
     this.lost.delete(node);
-    for (const map of [this.corrupted, this.open, this.truncations, this.lostSnapshots])
+    for (const map of [this.corrupted, this.open, this.truncations])
       for (const key of map.keys()) if (key.startsWith(`${node}/`)) map.delete(key);
   }
 

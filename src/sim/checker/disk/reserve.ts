@@ -72,15 +72,17 @@ export class Reserve implements Checker {
    * A disk may have no space for another segment while its node reports nothing, because the current segment
    * still fits a message or two.
    */
-  private actualSpace(member: Member): number | undefined {
-    return this.truncating.has(member) ? undefined : this.disks?.clientSpace(member.node, member.group.group);
+  private actualSpace(member: Member, pos: number): number | undefined {
+    return this.truncating.has(member)
+      ? undefined
+      : this.disks?.clientSpace(member.node, member.group.group, pos);
   }
 
   private onAppend(event: AppendEvent): void {
     const { node, group, term, entries } = event;
     const member = this.model.of(event);
     const reported = this.left.get(member);
-    const left = reported ?? this.actualSpace(member);
+    const left = reported ?? this.actualSpace(member, entries[0]?.pos ?? 0);
     if (left === undefined) return;
     let bytes = 0;
     for (const { kind, size, term: its } of entries)

@@ -1,35 +1,50 @@
+import type { NodeId } from "../../../core/base/brand.ts";
+import type { Micros } from "../../../core/base/units.ts";
+import { second } from "../../../core/base/units.ts";
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { membersOf } from "../../../core/raft/members.ts";
 import type { Checker, Report } from "../checker.ts";
+import type { ActiveFaults } from "../model/active-faults.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { VoterList } from "../model/voter-lists.ts";
+
+/** A leader notices within this time that a node is down, even if the network duplicates its last frames. */
+const noticedWithin: Micros = 5 * second;
+/** How long the leader must have led without faults for that. */
+const undisturbedFor: Micros = 2 * second;
 
 /**
  * A leader changes the membership one step at a time. It has committed an entry of its own term and the
  * previous membership, and the new one adds or removes at most one vote. Otherwise two majorities might not
  * overlap. Source: dissertation §4.1, and its 2015 correction.
+ *
+ * It also refuses a change that leaves no majority of running voters, however an operator asks for it.
  */
 export class ValidMembershipChange implements Checker {
   readonly name = "lawful-members";
-  readonly kinds: readonly TraceKind[] = ["append"];
+  readonly kinds: readonly TraceKind[] = ["append", "fault"];
   private readonly report: Report;
   private readonly model: ClusterModel;
+  private readonly faults: ActiveFaults;
+  private readonly crashedAt = new Map<NodeId | "", Micros>();
 
-  constructor(report: Report, model: ClusterModel) {
+  constructor(report: Report, model: ClusterModel, faults: ActiveFaults) {
+    this.faults = faults;
     this.report = report;
     this.model = model;
   }
 
-  onEvent(event: TraceEvent): void {
+  onEvent(event: TraceEvent, at: Micros): void {
+    if (event.kind === "fault" && event.fault === "crash") this.crashedAt.set(event.node, at);
     if (event.kind !== "append") return;
     const leader = this.model.of(event);
     if (leader.role !== "leader") return;
     for (const entry of event.entries)
       if (entry.term === leader.term && membersOf(entry) !== undefined)
-        this.check(event, leader, entry.index);
+        this.check(event, leader, entry.index, at);
   }
 
-  private check(event: AppendEvent, leader: Member, index: number): void {
+  private check(event: AppendEvent, leader: Member, index: number, at: Micros): void {
     const [list, before] = leader.group.lists.in(leader).filter((one) => one.index <= index);
     if (list === undefined || before === undefined || list.index !== index) return;
     const { commitIndex } = leader;
@@ -47,6 +62,15 @@ export class ValidMembershipChange implements Checker {
       );
     else if (votesApart(list, before) > 1)
       this.fail(event, "by more than one vote", `${describe(before)} became ${describe(list)}.`);
+    else if (list.votes.filter(({ member }) => !this.isKnownDown(member, leader, at)).length < list.majority)
+      this.fail(event, "so that no majority is running", `${describe(before)} became ${describe(list)}.`);
+  }
+
+  private isKnownDown({ node }: Member, leader: Member, at: Micros): boolean {
+    const { faults } = this;
+    if (!faults.isDown(node) || at - (this.crashedAt.get(node) ?? at) < noticedWithin) return false;
+    const undisturbed = [faults.undisturbedSince([leader.node]), faults.quietBetween(leader.node, node)];
+    return at - Math.max(leader.roleSince, ...undisturbed) >= undisturbedFor;
   }
 
   private fail({ node, group, term }: AppendEvent, how: string, explanation: string): void {
