@@ -42,8 +42,8 @@ interface LastContact {
    */
   readonly isLast: boolean;
   /**
-   * When the session last moved to another server, which may not know about its earlier activity; 0 if it
-   * never moved.
+   * The latest time at which the session may have moved to another server, which does not know about its
+   * earlier activity; 0 if it never moved.
    */
   readonly movedAt: Micros;
 }
@@ -121,12 +121,13 @@ export class SessionTracker {
 
   /**
    * A new leader does not know what its predecessor observed, so every session gets its full timeout again.
+   * Any of them may just have moved, so reports about an earlier time are ignored too.
    */
   private becomeLeader(): void {
     this.leading = true;
     this.disconnected.clear();
     for (const session of this.options.state.sessions.keys())
-      this.lastContacts.set(session, { at: this.now, isLast: false, movedAt: 0 });
+      this.lastContacts.set(session, { at: this.now, isLast: false, movedAt: this.now });
   }
 
   /** Records a heartbeat from the log. */

@@ -4,6 +4,7 @@ import { millisecond, second } from "#core/base/units";
 import { errors, operations, reservedXids } from "#core/metadata/codes";
 import type { ConnectEntry } from "#core/metadata/log-entry";
 import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
+import type { ConnectResponse } from "#core/metadata/records";
 import { authPacket } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
 import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
@@ -135,6 +136,29 @@ describe("session lifetime", () => {
     pair.log.of(() => false).append(late, () => undefined);
     pair.idle(next, 3 * second);
     expect(pair.sessions).to.equal(1);
+  });
+
+  it("a new leader ignores a report of silence from before a move that its predecessor saw", () => {
+    const pair = new Pair();
+    const { server } = serverOn(pair.log, pair.clock, { tick, serverId: 3, leads: () => false });
+    const connectAndLeave = (span: Micros, resumed?: ConnectResponse): ConnectResponse => {
+      const client = new TestClient(new RawClient(server, pair.clock));
+      pair.log.cutOff = true;
+      client.greet(timeoutMs, resumed);
+      pair.clock.pass(millisecond);
+      pair.log.cutOff = false;
+      pair.clock.settle();
+      const session = client.session();
+      pair.clock.pass(span);
+      client.reset();
+      return session;
+    };
+    connectAndLeave(0, connectAndLeave(1_300 * millisecond));
+    pair.leader = 2;
+    pair.clock.pass(timeoutMs * millisecond - 1);
+    expect(pair.sessions).to.equal(1);
+    pair.clock.pass(timeoutMs * millisecond);
+    expect(pair.sessions).to.equal(0);
   });
 
   for (const isClosed of [false, true])
