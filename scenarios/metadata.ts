@@ -34,6 +34,6 @@ export const metadata: Scenario = serviceScenario({
     slowDisk: { min: 10 * second, max: 30 * second },
     fullDisk: { first: 5 * second, about: 30 * second },
     rot: { min: 8 * second, max: 25 * second },
-    wipe: { min: 20 * second, max: 60 * second },
+    wipe: { first: 4 * second, min: 8 * second, max: 25 * second },
   },
 });

@@ -32,6 +32,6 @@ export function drawLimits(dice: Dice): MetadataLimits {
     // Never both: the model cannot tell which of two reasons to disconnect a client came first.
     ...(dice.oneIn(2)
       ? { ...sometimes("watchesMax", 20, 60, 2), ...sometimes("watchBytesMax", 200, 700, 2) }
-      : sometimes("answerBytesMax", 100, 600, 2)),
+      : { answerBytesMax: dice.between(100, dice.pick([600, 2_000])) }),
   };
 }

@@ -8,10 +8,9 @@ import { encode, readBytes, readInt, readLong } from "../model/fields.ts";
 import type { Request } from "../model/requests.ts";
 import { eventXid, pingXid, requestFrame, sessionName, znodesOf } from "../model/requests.ts";
 import type { MetadataHistory } from "../monitor/history.ts";
+import { drift } from "../monitor/history.ts";
 import type { Fail } from "../monitor/violations.ts";
 
-/** The largest ratio between the rates of any two clocks in a run. */
-const drift = 1.05;
 /** The server enforces the limit, so the client's side of the wire must not. */
 export const clientProtocol: WireProtocol = {
   ...zookeeperProtocol,

@@ -13,7 +13,8 @@ import { RequestGenerator } from "./request-generator.ts";
 
 /**
  * - `busy`: pipelines requests of every kind.
- * - `reader`: never writes, so it does not notice that its server is cut off from the others.
+ * - `reader`: never writes, so it does not notice that its server is cut off from the others. It often abandons
+ *   its session with a lost connection, so that the leader never learns of its last reads.
  * - `idle`: falls silent or disconnects for about as long as its session timeout.
  */
 export type Temperament = "busy" | "reader" | "idle";
@@ -47,6 +48,9 @@ export class Participant {
   private pingsUntil: Micros = 0;
   /** If it is still silent at this time, it returns at the leader's next check for silent sessions. */
   private racesExpiryFrom: Micros | undefined;
+  /** What an idle client does after its silence, if it is still connected. */
+  private planned: ((link: Link) => Micros) | undefined;
+  private leavesOnceConnected = false;
   private isEnding = false;
 
   constructor(world: ClientWorld, host: ClientHost, options: ParticipantOptions) {
@@ -91,11 +95,15 @@ export class Participant {
   }
 
   private act(): Micros {
-    const { link, dice } = this;
+    const { link, dice, planned } = this;
     const now = this.world.now();
+    this.planned = undefined;
     this.racesExpiryFrom = undefined;
     if (link === undefined) return this.connect(dice.pick(this.world.servers));
-    if (now - (link.waitingSince ?? now) > (this.timeout * 2) / 3) return this.disconnect(0);
+    if (now - (link.waitingSince ?? now) > (this.timeout * 2) / 3) {
+      this.maybeAbandon();
+      return this.disconnect(0);
+    }
     // It sometimes gives up on a slow server early.
     if (link.session === 0n) return dice.oneIn(6) && !this.isEnding ? this.disconnect(0) : 100 * millisecond;
     if (this.isEnding) {
@@ -106,7 +114,7 @@ export class Participant {
       link.send({ op: "ping" });
       return this.timeout / 3;
     }
-    if (this.options.temperament === "idle") return this.actIdle(link);
+    if (this.options.temperament === "idle") return planned?.(link) ?? this.actIdle(link);
     const think = dice.below(120 * millisecond);
     return dice.weighted([
       [150, () => this.send(link, 1, think)],
@@ -133,17 +141,37 @@ export class Participant {
       for (const request of dice.list(2, () => this.requests.setWatches(this.lastZxid))) link.send(request);
       return this.send(link, dice.below(4), this.fallSilent(span));
     };
+    const afterSilence = (action: (link: Link) => Micros): Micros => {
+      this.planned = action;
+      return sendThen(dice.between(0.5 * timeout, 0.8 * timeout));
+    };
     return dice.weighted([
+      [3, () => afterSilence((same) => this.reconnectBriefly(same))],
+      [3, () => afterSilence((same) => this.overflowHeldResponses(same))],
       [4, () => sendThen(nearExpiry())],
       [3, () => sendThen(anyTime())],
       [4, () => sendThen(dice.between(0.25 * timeout, 0.5 * timeout))],
       [2, () => this.send(link, 1, dice.below(200 * millisecond))],
       [2, () => this.disconnect(dice.oneIn(2) ? nearExpiry() : anyTime())],
-      [5, () => this.disconnect(0) + this.connect(link.address)],
+      [3, () => this.disconnect(0) + this.connect(link.address)],
       [2, () => this.move(link)],
       [1, () => this.onlyPing()],
       [1, () => this.leave(link)],
     ]);
+  }
+
+  /** The connect response renews its lease, but the server may yet report the silence of the old connection. */
+  private reconnectBriefly({ address }: Link): Micros {
+    const next = this.disconnect(0) + this.connect(address);
+    this.leavesOnceConnected = true;
+    return next;
+  }
+
+  /** After a silence, a follower holds back its responses until it has committed a heartbeat. */
+  private overflowHeldResponses(link: Link): Micros {
+    link.send({ op: "ping" });
+    link.send(this.requests.overflowingWatches(this.lastZxid));
+    return 200 * millisecond;
   }
 
   private send(link: Link, count: number, next: Micros): Micros {
@@ -220,6 +248,10 @@ export class Participant {
     ]);
   }
 
+  private maybeAbandon(): void {
+    if (this.options.temperament === "reader" && !this.dice.oneIn(4)) this.session = noSession;
+  }
+
   private disconnect(span: Micros): Micros {
     this.link?.wire.close();
     this.link = undefined;
@@ -230,6 +262,7 @@ export class Participant {
 
   private connect(address: Address): Micros {
     const { dice, lastZxid } = this;
+    this.leavesOnceConnected = false;
     if (this.session === noSession) this.requestedMs = dice.pick(timeoutsMs);
     const frame = connectFrame(this.session, {
       lastZxid,
@@ -254,6 +287,7 @@ export class Participant {
         closed: () => {
           if (link !== this.link) return;
           this.link = undefined;
+          this.maybeAbandon();
           // An idle client notices only when it wakes up.
           if (this.options.temperament !== "idle") this.actAfter(dice.below(200 * millisecond));
         },
@@ -269,6 +303,7 @@ export class Participant {
     this.session = session ?? noSession;
     if (session === undefined) return this.actAfter(this.disconnect(0));
     this.timeout = timeoutMs * millisecond;
+    if (this.leavesOnceConnected && !this.isEnding) return this.actAfter(this.disconnect(0.9 * this.timeout));
     if (this.options.temperament === "idle" && isResumed && !this.isEnding && dice.oneIn(2))
       return this.actAfter(this.fallSilent(dice.between(0.7 * this.timeout, 1.1 * this.timeout)));
     // The superuser also removes the znodes that no other client may.

@@ -167,6 +167,11 @@ export class RequestGenerator {
     };
   }
 
+  /** Its first event exceeds a scaled-down `answerBytesMax`, which can close the connection in mid-request. */
+  overflowingWatches(lastZxid: number): SetWatches {
+    return { ...this.setWatches(lastZxid), data: [`/${"gone".repeat(500)}`], exist: ["/gone"] };
+  }
+
   private maybeTruncated(request: Request): Request {
     return this.dice.oneIn(80) ? { ...request, isTruncated: true } : request;
   }
@@ -205,6 +210,7 @@ export class RequestGenerator {
       [isCrowded ? 6 : 20, () => this.create()],
       [isCrowded ? 24 : 8, () => ({ op: "delete", ...versioned(this.path()) })],
       [12, () => ({ op: "setData", data: this.data(), ...versioned(this.path()) })],
+      [3, () => this.renewTtl()],
       [3, () => ({ op: "check", ...versioned(this.path()) })],
       [
         1,
@@ -216,6 +222,14 @@ export class RequestGenerator {
         },
       ],
     ]);
+  }
+
+  /** Modifies a TTL znode, which restarts its TTL. */
+  private renewTtl(): Update {
+    const [path, data] = [`/ttl${this.dice.below(2)}`, this.data()];
+    return this.state().znodes.has(path)
+      ? { op: "setData", path, data, version: -1 }
+      : { op: "createTTL", path, data, acl: everyone, flags: 5, ttl: this.dice.between(300, 1_500) };
   }
 
   private create(): Create {

@@ -1,4 +1,5 @@
 import type { Micros } from "../../../core/base/units.ts";
+import { millisecond } from "../../../core/base/units.ts";
 import type { Command } from "../../../core/commitlog/application.ts";
 import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
 import { decodeEntry } from "../../../core/metadata/log-entry.ts";
@@ -21,8 +22,13 @@ interface Lifetime {
   activeAt: Micros;
   /** The session must not expire before this time. */
   promisedUntil: Micros;
+  /** When the log last showed it to be alive. Undefined if its server has since reported its silence. */
+  heartbeatAt?: Micros | undefined;
   expiredAt?: Micros;
 }
+
+/** The largest ratio between the rates of any two clocks in a run. */
+export const drift = 1.05;
 
 const tagOf = ({ origin, number }: MetadataEntry): string => `${origin} ${number}`;
 
@@ -67,6 +73,7 @@ export class MetadataHistory {
     this.steps.set(command.index, step);
     this.latest = step.after;
     this.trackSessions(step);
+    this.trackHeartbeats(step, decodeEntry(command.body));
     this.snapshots.apply(command, step.after);
     return step;
   }
@@ -97,6 +104,31 @@ export class MetadataHistory {
       const lifetime = this.lifetimes.get(id);
       if (lifetime !== undefined) lifetime.expiredAt = now;
       this.promised(id, 0);
+    }
+  }
+
+  /**
+   * A follower answers reads for a third of the timeout after a heartbeat, and may fail before it reports them.
+   * So the leader must wait that much longer, unless the follower has reported that the client is silent.
+   */
+  private trackHeartbeats({ before, after, ended }: Step, entry: MetadataEntry | undefined): void {
+    const now = this.now();
+    const record = (id: bigint, at: Micros | undefined): void => {
+      const lifetime = this.lifetimes.get(id);
+      if (lifetime !== undefined) lifetime.heartbeatAt = at;
+    };
+    for (const [id, { heardIndex }] of after.sessions) if (heardIndex === after.index) record(id, now);
+    if (entry?.kind === "alive") for (const { session } of entry.silent) record(session, undefined);
+    if (entry?.kind !== "expire") return;
+    for (const id of ended) {
+      const [session, heartbeatAt] = [before.sessions.get(id), this.lifetimes.get(id)?.heartbeatAt];
+      if (session === undefined || session.origin === entry.origin || heartbeatAt === undefined) continue;
+      if (now - heartbeatAt < (session.timeoutMs * millisecond * 4) / 3 / drift)
+        this.fail(
+          "sessions-last",
+          [sessionName(id)],
+          `it expired ${now - heartbeatAt} µs after its last heartbeat, although its server may have extended its lease of ${session.timeoutMs} ms since`,
+        );
     }
   }
 

@@ -312,13 +312,8 @@ export class ServerMonitor implements ServerView {
     for (const { model } of this.connections) model.observe(step);
     if (requester !== undefined && this.connections.has(requester)) requester.model.complete(step);
     this.turn(requester, () => machine.apply(command));
-    const written =
-      step.command.kind === "write" && "path" in step.command.request
-        ? [step.command.request.path ?? "/"]
-        : [];
-    this.compare(
-      index % entriesPerComparison === 0 ? undefined : [...written, ...step.triggers.map(({ path }) => path)],
-    );
+    const changed = [...pathsOf(step.command), ...step.triggers.map(({ path }) => path)];
+    this.compare(index % entriesPerComparison === 0 ? undefined : changed);
     return noOutcome;
   }
 
@@ -332,4 +327,10 @@ export class ServerMonitor implements ServerView {
         `on ${this.node}, after entry ${this.state.index}, ${found.text}`,
       );
   }
+}
+
+/** The znodes that a command names, whether or not the model changes them. */
+function pathsOf(command: ModelCommand): readonly string[] {
+  if (command.kind === "sweep") return command.paths;
+  return command.kind === "write" && "path" in command.request ? [command.request.path ?? "/"] : [];
 }
