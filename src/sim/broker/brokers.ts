@@ -81,7 +81,7 @@ class BrokerGroups implements SimService {
     new Administrator(client()).start();
     sendEdgeCases(client());
     probeAvailability(this.probe);
-    if (this.dice.oneIn(3)) {
+    if (this.dice.oneIn(2)) {
       const sender = client();
       world.at(2 * second + this.dice.below(8_000) * millisecond, () => sender.fork(sendLargest(sender)));
     }

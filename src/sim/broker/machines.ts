@@ -62,7 +62,7 @@ export function brokerRole({ world, setup, history, imported, brokers }: BrokerR
         group: () => node.groups.get(group),
         legacyStart: () => old?.retainedFrom(0) ?? 0,
         isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
-        isReadFailing: () => setup.hasReadErrors && dice.oneIn(150),
+        isReadFailing: (isDelayed) => setup.hasReadErrors && dice.oneIn(isDelayed ? 10 : 150),
       });
       const service: BrokerService = new BrokerService({
         ...shared,

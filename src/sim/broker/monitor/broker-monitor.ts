@@ -41,7 +41,7 @@ export interface MonitorOptions
   /** The commit log offset before which a legacy master's messages have expired. */
   readonly legacyStart: () => number;
   readonly isBufferFull: () => boolean;
-  readonly isReadFailing: () => boolean;
+  readonly isReadFailing: (isDelayed: boolean) => boolean;
 }
 
 /** Waiting is measured in ticks of the process's own clock, so that a pause counts as one tick. */
@@ -94,7 +94,7 @@ export class BrokerMonitor implements ServerModel {
         this.isServing();
         this.barrierTerm = undefined;
       },
-      isReadFailing,
+      isReadFailing: (commitLogOffset) => isReadFailing(this.replica.model.delayed.has(commitLogOffset)),
     });
     this.context = {
       ...options,

@@ -40,7 +40,7 @@ export interface LogObserver {
   unannounced(commands: readonly Command[]): ((result: AppendResult) => void) | string;
   /** Called after the broker has handled the result of an append. */
   appended(result: AppendResult): void;
-  isReadFailing(): boolean;
+  isReadFailing(commitLogOffset: number): boolean;
 }
 
 /** Sits between a broker and its log. Every append must have a reason, and its result is recorded. */
@@ -113,7 +113,9 @@ export class LogTap {
         group.get(index, linearizable, (real, entry) => {
           const error =
             real ??
-            (this.observer.isReadFailing() ? new LogError("unavailable", "injected read error") : undefined);
+            (this.observer.isReadFailing(base + index)
+              ? new LogError("unavailable", "injected read error")
+              : undefined);
           if (error instanceof LogError && error.firstIndex !== undefined)
             this.start = Math.max(this.start, base + error.firstIndex);
           this.endRead(base + index, error === undefined);

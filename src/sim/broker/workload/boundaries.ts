@@ -1,6 +1,6 @@
 import { concatBytes } from "../../../core/base/bytes.ts";
 import type { Task } from "../../../core/base/task.ts";
-import { mebibyte } from "../../../core/base/units.ts";
+import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import { requests } from "../../../core/broker/codes.ts";
 import { json, noBytes, u32, utf8 } from "../model/frames.ts";
 import { entryBytesMax } from "../monitor/sends.ts";
@@ -112,7 +112,12 @@ export function sendEdgeCases(client: BrokerClient): void {
 /** Sends a message at the size limit, or just past it. The simulated log refuses one that the broker accepts. */
 export function* sendLargest(client: BrokerClient): Task<void> {
   const overhead = 3 + '{"queues":1}'.length + 91 + sent.b.length;
-  const bytes = client.dice.pick([entryBytesMax - overhead, entryBytesMax - overhead + 1, 4 * mebibyte + 1]);
+  const largest = entryBytesMax - overhead;
+  const bytes = client.dice.pick([largest, largest + 1, largest + 1, 4 * mebibyte + 1]);
   const request = { code: requests.sendMessageV2, fields: sent, body: new Uint8Array(bytes) };
-  yield* client.sendToLeader(bytes > 4 * mebibyte ? invalid(13, request.code, sent, request.body) : request);
+  const marked = bytes > 4 * mebibyte ? invalid(13, request.code, sent, request.body) : request;
+  for (let attempts = 0; attempts < 8 && !client.clients.isFinished; attempts++) {
+    if ((yield* client.sendToLeader(marked)).code === 13) return;
+    yield* client.pause(500 * millisecond);
+  }
 }
