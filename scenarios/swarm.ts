@@ -15,6 +15,7 @@ import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
 import { streamFailover } from "./stream-failover.ts";
+import { streamOperations } from "./stream-operations.ts";
 import { streamPartition } from "./stream-partition.ts";
 
 /** If enabled in a run, the fault starts after the first second and recurs about this many seconds apart. */
@@ -44,6 +45,7 @@ export const swarm: Scenario = {
     brokerPartition,
     lostDisks,
     members,
+    streamOperations,
   ],
   duration: 60 * second,
   budget: "recoverable",

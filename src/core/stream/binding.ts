@@ -87,6 +87,8 @@ export interface Bound {
 
 /** @returns undefined if neither the namespace nor any ancestor is bound. */
 export function* findBinding(metadata: Metadata, namespace: string): Task<Bound | undefined> {
+  // The server may be a follower that has not applied the binding yet.
+  yield* wait<void>((done) => metadata.sync("/", done));
   for (let path = namespace; path !== ""; path = path.slice(0, path.lastIndexOf("/"))) {
     try {
       const { data } = yield* wait<Znode>((done) => metadata.get(path, done));
@@ -100,6 +102,7 @@ export function* findBinding(metadata: Metadata, namespace: string): Task<Bound 
 
 /** Creates a namespace with its binding, and any missing ancestors. @throws MetadataFault node-exists. */
 export function* createNamespace(metadata: Metadata, path: string, binding: Binding): Task<void> {
+  yield* wait<void>((done) => metadata.sync("/", done));
   for (let end = path.indexOf("/", 1); end !== -1; end = path.indexOf("/", end + 1)) {
     const above = path.slice(0, end);
     const stat = yield* wait<ZnodeStat | undefined>((done) => metadata.exists(above, done));

@@ -206,7 +206,6 @@ export class StreamReader {
   /** Fixes the segments and the last entry that a reader without `follow` delivers. */
   private *findBound(begin: ReadFrom): Task<void> {
     const { store } = this.ports;
-    yield* store.sync();
     this.segments = (yield* store.read(this.stream)).all;
     if (begin === "end") this.isFinished = true;
     const last = this.segments.at(-1);

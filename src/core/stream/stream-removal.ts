@@ -24,13 +24,11 @@ const removalRoundsMax = 10;
 export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<Dlsn> {
   const { all } = yield* store.read(stream);
   for (const segment of all) {
-    const { sequence, completed, truncation, minActive } = segment;
+    const { sequence, completed, truncation } = segment;
     if (completed === undefined || truncation === "truncated" || sequence > before.segment) continue;
     const { entryId, slot } = before;
-    const isFurther = entryId > minActive.entryId || (entryId === minActive.entryId && slot > minActive.slot);
     if (sequence < before.segment) yield* store.replace(stream, { ...segment, truncation: "truncated" });
-    else if (isFurther)
-      yield* store.replace(stream, { ...segment, truncation: "partially", minActive: { entryId, slot } });
+    else yield* store.replace(stream, { ...segment, truncation: "partially", minActive: { entryId, slot } });
   }
   const lastCompleted = all.findLast(({ completed }) => completed !== undefined)?.sequence ?? 0;
   return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };

@@ -128,31 +128,43 @@ export function* countRecords(
     const nextSegment = { segment: segment.sequence + 1, entryId: 0, slot: 0 };
     const end = compareDlsn(nextSegment, before) < 0 ? nextSegment : before;
     if (start.segment !== segment.sequence || compareDlsn(start, end) >= 0) continue;
-    count += (yield* recordsBefore(ports, segment, end)) - (yield* recordsBefore(ports, segment, start));
+    count += yield* countInSegment(ports, segment, start, end);
   }
   return count;
 }
 
+/** Uses one reader for both positions, because the last add confirmed of an open ledger moves. */
+function* countInSegment(ports: StreamPorts, segment: Segment, start: Dlsn, end: Dlsn): Task<number> {
+  let reader: LedgerReader | undefined;
+  function* open(): Task<LedgerReader> {
+    reader ??= yield* openLedger(ports, segment.ledgerId, false);
+    return reader;
+  }
+  try {
+    const upToEnd = yield* recordsBefore(open, segment, end);
+    // A failed read refreshes the reader's metadata, so the last add confirmed can still move.
+    return Math.max(0, upToEnd - (yield* recordsBefore(open, segment, start)));
+  } finally {
+    reader?.close();
+  }
+}
+
 /** The number of a segment's records before a position. Each record stores its position in the segment. */
-function* recordsBefore(ports: StreamPorts, segment: Segment, position: Dlsn): Task<number> {
+function* recordsBefore(open: () => Task<LedgerReader>, segment: Segment, position: Dlsn): Task<number> {
   const isPastSegment = position.segment > segment.sequence;
   if (isPastSegment && segment.completed !== undefined) return segment.completed.records;
   if (!isPastSegment && position.entryId === 0 && position.slot === 0) return 0;
-  const reader = yield* openLedger(ports, segment.ledgerId, false);
-  try {
-    const { lastAddConfirmed } = reader;
-    for (
-      let entryId = isPastSegment ? lastAddConfirmed + 1 : position.entryId;
-      entryId <= lastAddConfirmed;
-      entryId++
-    ) {
-      const records = yield* recordsAt(reader, entryId);
-      const next = records[entryId === position.entryId ? position.slot : 0];
-      if (next !== undefined) return next.position - (next.control || next.endOfStream ? 0 : 1);
-    }
-    if (lastAddConfirmed < 0) return 0;
-    return (yield* recordsAt(reader, lastAddConfirmed)).at(-1)?.position ?? 0;
-  } finally {
-    reader.close();
+  const reader = yield* open();
+  const { lastAddConfirmed } = reader;
+  for (
+    let entryId = isPastSegment ? lastAddConfirmed + 1 : position.entryId;
+    entryId <= lastAddConfirmed;
+    entryId++
+  ) {
+    const records = yield* recordsAt(reader, entryId);
+    const next = records[entryId === position.entryId ? position.slot : 0];
+    if (next !== undefined) return next.position - (next.control || next.endOfStream ? 0 : 1);
   }
+  if (lastAddConfirmed < 0) return 0;
+  return (yield* recordsAt(reader, lastAddConfirmed)).at(-1)?.position ?? 0;
 }

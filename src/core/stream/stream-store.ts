@@ -1,7 +1,7 @@
 import type { Call, Task } from "../base/task.ts";
 import { runTask, wait } from "../base/task.ts";
 import type { Metadata, MetadataOperation, MetadataResult, Watch, Znode, ZnodeStat } from "../io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../io/metadata.ts";
+import { anyVersion, isMetadataFault, MetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "./fault.ts";
 import { createParents } from "./parents.ts";
 import type { Segment } from "./segment.ts";
@@ -28,7 +28,8 @@ const text = (value: string | number | bigint): Uint8Array => encoder.encode(Str
  * fails.
  */
 export interface StreamCounters {
-  readonly segments: { readonly last: number; readonly version: number };
+  /** `createdIn` is the zxid that created the stream. Versions restart in a new stream of the same name. */
+  readonly segments: { readonly last: number; readonly version: number; readonly createdIn: bigint };
   readonly txid: { readonly last: bigint; readonly version: number };
 }
 
@@ -135,11 +136,13 @@ export class StreamStore {
   /** Whether a writer holds the stream's lock, or waits for it. */
   *isLocked(stream: string): Task<boolean> {
     const path = `${this.pathOf(stream)}/lock`;
+    yield* this.sync();
     return (yield* retried<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
   }
 
   /** @param path as `pathOf` returns it, in any namespace. */
   *existsAt(path: string): Task<boolean> {
+    yield* this.sync();
     return (yield* retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
   }
 
@@ -190,10 +193,11 @@ export class StreamStore {
 
   /**
    * @throws MetadataFault no-node when there is no such stream. @param watch fires once when a segment is
-   * added or removed.
+   * added or removed. Without one, the result includes every change that was committed before this call.
    */
   *read(stream: string, watch?: Watch): Task<StreamSegments> {
     const base = this.pathOf(stream);
+    if (watch === undefined) yield* this.sync();
     // Read the counters first, so that any later change makes the next conditional write fail.
     const segments = yield* retried<Znode>((done) => this.metadata.get(`${base}/ledgers`, done));
     const txid = yield* retried<Znode>((done) => this.metadata.get(`${base}/maxtxid`, done));
@@ -212,9 +216,10 @@ export class StreamStore {
       (a, b) =>
         a.sequence - b.sequence || Number(b.completed !== undefined) - Number(a.completed !== undefined),
     );
+    const { version, createdIn } = segments.stat;
     return {
       all: all.filter((one, at) => all[at - 1]?.sequence !== one.sequence),
-      segments: { last: Number(counterOf(stream, segments)), version: segments.stat.version },
+      segments: { last: Number(counterOf(stream, segments)), version, createdIn },
       txid: { last: counterOf(stream, txid), version: txid.stat.version },
     };
   }
@@ -245,6 +250,7 @@ export class StreamStore {
     const count = { type: "set" as const, path: `${base}/ledgers`, data: text(last), version };
     const allocation = { path: `${base}/allocation`, data: text(ledgerId) };
     let set: MetadataResult | undefined;
+    yield* this.checkNotReplaced(stream, segments);
     try {
       [set] = yield* this.multi([count, { ...allocation, type: "set", version: anyVersion }]);
     } catch (fault) {
@@ -252,7 +258,7 @@ export class StreamStore {
       if (!isMetadataFault(fault, "no-node") || fault.path !== allocation.path) throw fault;
       [set] = yield* this.multi([count, { ...allocation, type: "create", kind: "persistent" }]);
     }
-    return { last, version: versionOf(set) };
+    return { ...segments, version: versionOf(set) };
   }
 
   /** The reserved ledger, whose segment has not started. */
@@ -271,6 +277,7 @@ export class StreamStore {
   /** Adds an in-progress segment. @throws MetadataFault bad-version if another writer got there first. */
   *begin(stream: string, segment: Segment, { segments }: StreamCounters): Task<StreamCounters["segments"]> {
     const base = `${this.pathOf(stream)}/ledgers`;
+    yield* this.checkNotReplaced(stream, segments);
     const [, set] = yield* this.multi([
       {
         type: "create",
@@ -282,7 +289,7 @@ export class StreamStore {
       // Clear the reservation, or DistributedLog's next writer would delete this ledger.
       { type: "set", path: `${this.pathOf(stream)}/allocation`, data: nothing, version: anyVersion },
     ]);
-    return { last: segment.sequence, version: versionOf(set) };
+    return { ...segments, last: segment.sequence, version: versionOf(set) };
   }
 
   /** Replaces the in-progress segment with a completed one. @throws MetadataFault as `begin`. */
@@ -291,6 +298,7 @@ export class StreamStore {
     const { segments, txid } = counters;
     const last = segment.completed?.lastTxid ?? txid.last;
     const open = segmentName({ ...segment, completed: undefined });
+    yield* this.checkNotReplaced(stream, segments);
     const results = yield* this.multi([
       {
         type: "create",
@@ -303,9 +311,21 @@ export class StreamStore {
       { type: "set", path: `${base}/maxtxid`, data: text(last), version: txid.version },
     ]);
     return {
-      segments: { last: segments.last, version: versionOf(results[2]) },
+      segments: { ...segments, version: versionOf(results[2]) },
       txid: { last, version: versionOf(results[3]) },
     };
+  }
+
+  /**
+   * A transaction can check only versions, and a new stream of the same name may have reached the same ones.
+   * This check is not atomic with the transaction that follows it.
+   * @throws MetadataFault bad-version if the stream has been deleted and created again.
+   */
+  private *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<void> {
+    const path = `${this.pathOf(stream)}/ledgers`;
+    yield* this.sync();
+    const { stat } = yield* retried<Znode>((done) => this.metadata.get(path, done));
+    if (stat.createdIn !== createdIn) throw new MetadataFault("bad-version", path);
   }
 
   /**
@@ -348,15 +368,15 @@ export class StreamStore {
 
   /**
    * Atomically deletes a stream that has no segments. Nested streams and namespaces are kept.
-   * @returns false if something, such as a segment, was added concurrently.
+   * @returns false if something, such as a segment or a lock, was added or deleted concurrently.
    */
   *remove(stream: string): Task<boolean> {
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
-    const below = yield* this.treeOf(base);
-    const siblings = yield* wait<readonly string[]>((done) => this.metadata.children(root, done));
-    const paths = siblings.length > 1 ? below : [...below, root];
     try {
+      const below = yield* this.treeOf(base);
+      const siblings = yield* wait<readonly string[]>((done) => this.metadata.children(root, done));
+      const paths = siblings.length > 1 ? below : [...below, root];
       yield* this.multi(paths.map((path) => ({ type: "remove", path, version: anyVersion })));
       return true;
     } catch (fault) {

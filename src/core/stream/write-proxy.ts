@@ -112,6 +112,7 @@ export class WriteProxy {
     const locks = `${namespace}/${stream}/<default>/lock`;
     const yielded = this.yieldedAt.get(stream);
     if (yielded !== undefined && ports.clock.monotonic() - yielded < yieldTime) {
+      yield* ports.store.sync();
       const owner = yield* this.ownerOf(locks);
       if (owner !== undefined && owner !== self) return owner;
     }

@@ -125,7 +125,6 @@ export class StreamClient {
     checkName(stream);
     const dlsn = checkedPosition("before", before);
     function* truncate(ports: StreamPorts): Task<Dlsn> {
-      yield* ports.store.sync();
       return yield* truncateStream(ports, stream, dlsn);
     }
     const effect = "the stream may or may not have been truncated, and calling truncate again is safe";
@@ -139,7 +138,6 @@ export class StreamClient {
   async delete(stream: string, options?: CallOptions): Promise<boolean> {
     checkName(stream);
     function* remove(ports: StreamPorts): Task<boolean> {
-      yield* ports.store.sync();
       if (!(yield* ports.store.existsAt(ports.store.pathOf(stream)))) return false;
       yield* deleteStream(ports, stream);
       return true;

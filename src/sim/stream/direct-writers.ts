@@ -1,6 +1,7 @@
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
+import type { Events } from "../../core/io/events.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
 import type { Segment } from "../../core/stream/segment.ts";
@@ -35,27 +36,39 @@ export class DirectWriters {
       plan.hasDirectWriters === true ? (plan.weight === 0 ? 3 : 1) : 0,
     );
     if (target === undefined) return;
-    if (process.draw(2) === 0) yield* this.write(target, process.pick(["close", "close", "die"]));
+    if (process.draw(2) === 0) yield* this.write(target, process.pick(["close", "close", "die", "abort"]));
     else isFault(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
   }
 
   /**
    * Opens a `StreamWriter` and appends a burst, whose refusals are known exactly.
-   * @param end "close" closes the writer with its records in flight; "die" stops it before it confirms them.
+   * @param end "close" closes the writer with its records in flight; "die" stops it before it confirms them;
+   * "abort" closes its ledger client while its first entry is in flight.
    * @returns whether a record was acknowledged, and the writer ended as planned.
    */
-  *write(target: Target, end: "close" | "die", store: StreamStore = this.process.store): Task<boolean> {
+  *write(
+    target: Target,
+    end: "close" | "die" | "abort",
+    store: StreamStore = this.process.store,
+  ): Task<boolean> {
     const { process } = this;
     const { model } = target;
-    const { clock, events, run } = process;
-    const ledgers = end === "die" ? process.newLedgers() : process.ledgers;
+    const { clock, run } = process;
+    const ledgers = end === "close" ? process.ledgers : process.newLedgers();
+    const events: Events = {
+      emit: (event) => {
+        process.events.emit(event);
+        if (end === "abort" && event.action === "starts")
+          clock.at(clock.monotonic() + process.draw(millisecond), () => ledgers.close());
+      },
+    };
     const ports: StreamPorts = { clock, store, events, ledgers };
     const opening = wait<StreamWriter>((done) =>
       StreamWriter.open(ports, model.name, run.settings.config, done),
     );
     const writer = yield* attempt(model.name, opening);
     if (isFault(model, writer, model.isEnded ? [...lostCodes, "end-of-stream"] : lostCodes)) {
-      if (end === "die") ledgers.close();
+      if (end !== "close") ledgers.close();
       return false;
     }
     const burst = {
@@ -106,7 +119,7 @@ export class DirectWriters {
     const idle = wait<void>((done) => {
       onIdle = () => done(undefined, undefined);
     });
-    if (end === "die") {
+    if (end !== "close") {
       yield* idle;
       ledgers.close();
       return burst.acked > 0;

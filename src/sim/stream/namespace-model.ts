@@ -1,3 +1,4 @@
+import type { Micros } from "../../core/base/units.ts";
 import { millisecond } from "../../core/base/units.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
@@ -22,6 +23,8 @@ export class NamespaceModel {
   readonly ledgers: Set<bigint> = new Set();
   /** Ledgers that another writer looked for before they were created. A race can leak them. */
   readonly overlooked: Set<bigint> = new Set();
+  /** Since when each locked stream has had a lock without interruption. */
+  readonly lockedSince: Map<string, Micros> = new Map();
   /** Called when a lock of a stream is created or deleted. */
   onLocks: (stream: string) => void = () => undefined;
   private readonly owners = new Map<
@@ -115,6 +118,8 @@ export class NamespaceModel {
     const holder = this.read(path);
     if (holder === undefined) locks.delete(path);
     else locks.set(path, holder);
+    if (locks.size === 0) this.lockedSince.delete(stream);
+    else if (!this.lockedSince.has(stream)) this.lockedSince.set(stream, this.world.now());
     this.onLocks(stream);
   }
 

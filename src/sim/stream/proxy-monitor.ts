@@ -3,6 +3,7 @@ import { millisecond, second } from "../../core/base/units.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
+import { LockMonitor } from "./lock-monitor.ts";
 import { textOf } from "./stream-formats.ts";
 import type { StreamModel } from "./stream-model.ts";
 import { recordName } from "./stream-model.ts";
@@ -12,6 +13,8 @@ import type { StreamProcess } from "./stream-process.ts";
 const writeWithin: Micros = 4 * second;
 /** A session reports a lost connection only after the calls that it fails. */
 const verdictDelay: Micros = 50 * millisecond;
+/** The results with which a proxy keeps a stream. */
+const servedResults = ["ok", "pending-full", "txid-too-low"];
 const never = Number.POSITIVE_INFINITY;
 
 interface PendingWrite {
@@ -50,6 +53,8 @@ export class ProxyMonitor {
       this.wasDisconnected ||= state !== "connected";
     });
     process.onTakeover = (model) => this.checkTakeover(model);
+    const locks = new LockMonitor(process);
+    const latest = new Map<string, PendingWrite>();
     const write = proxy.write.bind(proxy);
     proxy.write = (stream, payload, txid, done) => {
       const model = models.streams.get(stream);
@@ -59,6 +64,7 @@ export class ProxyMonitor {
       let bytes = payload.length;
       for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;
       this.pending.add(one);
+      latest.set(stream, one);
       write(stream, payload, txid, (error, written) => {
         if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
         const result =
@@ -70,7 +76,10 @@ export class ProxyMonitor {
         if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
         if (result === "a redirect") this.taken.delete(stream);
         if (result === "ok") this.ackedAt.set(model, world.now());
-        else if (!["pending-full", "txid-too-low"].includes(result)) this.ackedAt.delete(model);
+        else if (!servedResults.includes(result)) this.ackedAt.delete(model);
+        // A later write may have made the proxy lock the stream again.
+        if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
+          locks.expectRelease(model, result);
         this.checkProgress(one, ackedAt, result);
         done(error, written);
       });
@@ -105,7 +114,7 @@ export class ProxyMonitor {
   private checkProgress(one: PendingWrite, ackedAt: Micros, result: string): void {
     const { clock, run, host, name } = this.process;
     const elapsed = run.world.now() - one.since;
-    const isServed = ["ok", "pending-full", "txid-too-low"].includes(result);
+    const isServed = servedResults.includes(result);
     if ((isServed && elapsed <= writeWithin) || ackedAt < 0 || one.model.lastWriter !== name) return;
     clock.at(clock.monotonic() + verdictDelay, () => {
       if (

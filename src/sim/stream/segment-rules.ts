@@ -15,6 +15,7 @@ export function startSegment(model: StreamModel, node: SegmentNode): ModelSegmen
   if (model.isEnded) model.fail("end-is-final", "it starts after the end of the stream", sequence);
   const segment = { node, first: model.records.length, entries: [], isClosed: false };
   model.segments.push(segment);
+  model.segmentsStarted += 1;
   return segment;
 }
 

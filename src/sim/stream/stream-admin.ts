@@ -8,11 +8,12 @@ import { createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
-import { deleteStream } from "../../core/stream/stream-removal.ts";
+import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
 import { bytesOf } from "./stream-formats.ts";
+import { startOf } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 import { attempt } from "./stream-process.ts";
 import { namespace, plans } from "./stream-settings.ts";
@@ -103,6 +104,9 @@ export class StreamAdmin {
     if (!isRetry) this.expect(name, "the result of its creation", result, true);
     this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
     run.created.add(model);
+    if (this.process.draw(3) !== 0) return;
+    const [again] = yield* this.retried(name, "creates the existing", () => store.create(name));
+    this.expect(name, "the result of creating it again", again, false);
   }
 
   private *delete(name: string): Task<void> {
@@ -120,6 +124,14 @@ export class StreamAdmin {
       .map(({ node }) => node.ledgerId)
       .filter((id) => models.ledgers.has(id));
     this.expect(name, "the list of its ledgers after its deletion", ledgers.map(String), []);
+    const stale = process.pick<() => Task<unknown>>([
+      () => deleteStream(process, name),
+      () => truncateStream(process, name, startOf(2)),
+      () => wait((done) => StreamWriter.open(process, name, process.run.settings.config, done)),
+    ]);
+    const [late] = yield* this.retried(name, "uses the deleted", stale);
+    const found = late instanceof StreamFault ? late : "success";
+    this.expect(name, "the result of a call after its deletion", found, "no-such-stream");
   }
 
   /** Does what a writer does that crashes just before it starts a segment. */

@@ -41,6 +41,8 @@ export class StreamModel {
   /** The records at the end may still be dropped by a recovery. */
   readonly records: ModelRecord[] = [];
   readonly segments: ModelSegment[] = [];
+  /** Includes the empty segments that have been deleted since. */
+  segmentsStarted = 0;
   /** How many records are durable, are known to bookies as confirmed, and were acknowledged to a client. */
   stored = 0;
   confirmed = 0;

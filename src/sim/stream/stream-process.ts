@@ -58,6 +58,12 @@ export class StreamProcess implements StreamPorts {
   readonly openLedgers: Set<bigint> = new Set();
   onTakeover: (model: StreamModel) => void = () => undefined;
   private draws = 0;
+  private takeovers = 0;
+  /** The segment of each stream that it last closed before it was full, and its takeovers until that began. */
+  private readonly closedEarly = new Map<
+    StreamModel,
+    { readonly sequence: number; readonly takeovers: number }
+  >();
 
   constructor(run: StreamRun, host: MachinePorts | ClientHost) {
     const { clock, process } = host;
@@ -77,6 +83,7 @@ export class StreamProcess implements StreamPorts {
       emit: (event) => {
         host.events.emit(event);
         if (event.action !== "starts to take over" && event.action !== "recovers the abandoned") return;
+        this.takeovers += 1;
         const model = run.models.streams.get(event.about.at(-1)?.slice("stream ".length) ?? "");
         if (model === undefined) return;
         model.lastWriter = this.name;
@@ -117,7 +124,12 @@ export class StreamProcess implements StreamPorts {
     const { ledgerId } = writer;
     let [bytes, storedHere] = [0, 0];
     let startedAt: Micros | undefined;
+    const { takeovers } = this;
     writer.close = (done) => {
+      const owner = models.ownerOf(ledgerId);
+      const age = this.clock.monotonic() - (startedAt ?? 0);
+      if (owner !== undefined && bytes < segmentBytesMax && age < segmentSpan - millisecond)
+        this.closedEarly.set(owner.model, { sequence: owner.segment.node.sequence, takeovers });
       this.openLedgers.delete(ledgerId);
       close(done);
     };
@@ -128,6 +140,9 @@ export class StreamProcess implements StreamPorts {
       const foreign = this.foreignEntries.get(entry);
       const slots = foreign ?? parseEntry(entry);
       if (startedAt === undefined) this.openLedgers.add(ledgerId);
+      const early = this.closedEarly.get(model);
+      if (early?.takeovers === this.takeovers && early.sequence === segment.node.sequence - 1)
+        model.fail("stream-limits", "its writer rolls it before it is full or old", early.sequence);
       startedAt ??= this.clock.monotonic();
       const age = this.clock.monotonic() - startedAt;
       const isTooLarge = slots.length > 1 && entry.length - envelopeBytes > entryBytesTarget;

@@ -7,6 +7,7 @@ import { dlsnOfText, dlsnText, encodeDlsn } from "../../core/stream/dlsn.ts";
 import type { ReadFrom } from "../../core/stream/stream-reader.ts";
 import { StreamReader } from "../../core/stream/stream-reader.ts";
 import type { ScanFrom } from "../../core/stream/stream-scan.ts";
+import { OperationPorts } from "./operation-ports.ts";
 import { ReadCheck } from "./read-check.ts";
 import type { StreamModel } from "./stream-model.ts";
 import { compare, positionText, recordName, startOf } from "./stream-model.ts";
@@ -37,6 +38,7 @@ export class CheckedReader {
   readonly check: ReadCheck;
   private readonly process: StreamProcess;
   private readonly model: StreamModel;
+  private readonly ports: OperationPorts;
   private readonly reader: StreamReader;
   private readonly from: ReadFrom;
   private readonly follow: boolean;
@@ -48,13 +50,19 @@ export class CheckedReader {
     this.from = from;
     this.follow = follow;
     this.check = new ReadCheck(model, from, follow ? model.confirmed : model.acked);
+    const { world, models } = process.run;
+    const startedAt = world.now();
     const events: Events = {
       emit: (event) => {
         if (event.action === "starts to read") this.check.positioned();
+        const isLocked = (models.lockedSince.get(model.name) ?? startedAt) < startedAt;
+        if (event.action === "recovers the abandoned" && isLocked)
+          model.fail("owner-holds-the-lock", `${this.check.description} fences a writer that has the lock`);
         process.events.emit(event);
       },
     };
-    const { clock, store, ledgers } = process;
+    this.ports = new OperationPorts(process);
+    const { clock, store, ledgers } = this.ports;
     this.reader = new StreamReader({ clock, store, ledgers, events }, model.name, from, { follow });
   }
 
@@ -103,11 +111,17 @@ export class CheckedReader {
     });
     const isComplete = yield* this.readAll();
     timer.cancel();
-    this.close();
+    this.end();
     return isComplete;
   }
 
-  close(): void {
+  /** Closes the reader after `readAll` has returned. */
+  end(): void {
+    this.close();
+    this.ports.checkReleased(this.model, this.check.description);
+  }
+
+  private close(): void {
     this.isClosed = true;
     this.reader.close();
   }
@@ -139,7 +153,7 @@ export class StreamFollower {
     for (let from = start; !this.isEnded && !model.isDeleted; yield* process.sleep(retryAfter)) {
       this.reader = new CheckedReader(process, model, from, true);
       this.isEnded = yield* this.reader.readAll();
-      this.reader.close();
+      this.reader.end();
       const last = this.reader.check.last?.dlsn;
       if (last !== undefined) from = { dlsn: { ...last, slot: last.slot + 1 } };
     }

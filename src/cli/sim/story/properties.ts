@@ -280,6 +280,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "An undisturbed proxy keeps acknowledging records, and every write has a result in time.",
   },
+  "stream-resources-are-released": {
+    subject: "service",
+    sentence: "An operation on a stream releases what it has acquired.",
+  },
   "owner-holds-the-lock": {
     subject: "service",
     sentence: "A proxy takes a stream over only with its oldest lock.",
