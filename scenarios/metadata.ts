@@ -6,7 +6,7 @@ import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 /** Metadata servers fail and restart while clients use the whole ZooKeeper API. */
 export const metadata: Scenario = serviceScenario({
   name: "metadata",
-  summary: "metadata servers fail while clients use the whole ZooKeeper API",
+  summary: "metadata servers fail while clients use their whole API",
   roles: { server: [1, 3, 3, 3, 3, 5] },
   rolesMin: { server: 1 },
   createService: metadataClients,

@@ -6,7 +6,7 @@ import { noWorkload } from "#sim/workload/loads";
 /** The log's storage by itself: appends, truncations, trims, snapshots and repairs, through constant crashes. */
 export const store: Scenario = {
   name: "store",
-  summary: "one log's storage is compared with a model through crashes and corruption",
+  summary: "one log's storage crashes, and is compared with a model",
   nodes: [],
   roles: { store: 1 },
   createService: storeAgainstModel,

@@ -8,6 +8,7 @@ export { millisecond, second } from "../core/base/units.ts";
 export type { Clock, Timer } from "../core/io/clock.ts";
 export type { Disk, DiskFaultCode, DiskFile, DiskLock } from "../core/io/disk.ts";
 export { DiskFault } from "../core/io/disk.ts";
+export type { Events, ObjectEvent } from "../core/io/events.ts";
 export type {
   Address,
   CloseReason,

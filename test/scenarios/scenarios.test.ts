@@ -17,7 +17,7 @@ describe("the scenarios", () => {
     const names = scenarios.map((scenario) => scenario.name);
     expect(new Set(names).size).to.equal(names.length);
     for (const { name, nodes, roles = {}, duration, reaches = [] } of scenarios) {
-      const sizes = nodes.length > 0 ? nodes : [...new Set(Object.values(roles).flat())];
+      const sizes = nodes.length > 0 ? nodes : [...new Set([Object.values(roles)[0]].flat())];
       expect(files, name).to.include(`${name}.ts`);
       const row = readme.split("\n").find((line) => line.startsWith(`| \`${name}\` |`)) ?? "";
       expect(row, name).to.contain(`| ${sizes.join(", ")} |`);

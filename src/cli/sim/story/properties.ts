@@ -233,7 +233,7 @@ export const properties: { readonly [checker: string]: Property } = {
   "bounded-backlog": { subject: "clients", sentence: "Every backlog on a node stays within its limit." },
   "acknowledged-is-there": {
     subject: "service",
-    sentence: "An acknowledged record stays in its stream, at the position that was returned.",
+    sentence: "An acknowledged entry or record stays at the position that was returned.",
   },
   "refused-is-not-there": { subject: "service", sentence: "A record that was refused is not in its stream." },
   "written-once": { subject: "service", sentence: "A record is written at most once, and has one result." },
