@@ -85,6 +85,7 @@ function nodeLane({ groups, course, events }: Run, node: string): Lane {
 
 /**
  * The whole run from left to right, with one lane per node: leaders, outages, append stalls and every fault.
+ * Empty if the run had none of these.
  */
 export function lanes(run: Run): string {
   const { until } = run;
@@ -99,6 +100,7 @@ export function lanes(run: Run): string {
   const kinds = new Set(
     all.flatMap(({ bars, faults }) => [...bars.map(({ kind }) => kind), ...faults.map(() => "tick")]),
   );
+  if (kinds.size === 0) return "";
   const drawn = all.map((lane, i) => laneShapes(lane, top + i * laneHeight, x));
   return `<svg class="lanes" viewBox="0 0 ${width + 12} ${bottom + 6}" role="img" aria-label="The whole run">${[...axis, ...drawn].join("")}</svg>
 <p class="legend">${legend

@@ -69,6 +69,7 @@ export function page(options: PageOptions): string {
   const standstills = longerThan(histories.flatMap(stallsOf), stallMin);
   const title = `${result.scenario}, seed ${result.seed}`;
   const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
+  const overview = lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros });
   const changed = settings(result);
   const script = fs
     .readFileSync(path.join(root, "dist/page/page.js"), "utf8")
@@ -80,7 +81,7 @@ ${headline(result)}
 <p class="soft">${escaped(`${title}: ${summary}.${of}`)}</p>
 <div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>
 ${short === undefined ? "" : story(short)}
-<h2>The whole run</h2><div class="wide">${lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros })}</div>
+${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</div>`}
 ${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
 ${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}
 <script type="module">${script}</script></body></html>
