@@ -253,8 +253,9 @@ export class EntryStore {
       this.frozen = undefined;
       // A full disk loses nothing. The checkpoint is retried when space is available.
       this.isFull = isFull(error);
-      if (this.isFull) this.unfreeze(frozen);
-      else if (error !== undefined) this.fail(error);
+      // A bookie that has failed still serves reads, so it keeps the entries after any error.
+      if (error !== undefined) this.unfreeze(frozen);
+      if (error !== undefined && !this.isFull) this.fail(error);
       for (const done of this.onIdle.splice(0)) done();
       if (error === undefined) this.checkpointIfFull();
     });

@@ -50,6 +50,9 @@ export class BookieRig {
   bookie!: Bookie;
   store!: EntryStore;
   clock!: Clock;
+  onFailure = (error: Error): void => {
+    throw error;
+  };
 
   constructor(seed = 1, memtableBytesMax = 4 * kibibyte) {
     this.world = new World({ seed, settings: calmSettings() });
@@ -66,9 +69,7 @@ export class BookieRig {
     const ports = { disk: new SimDisk(this.disk), random: this.world.randomPort(this.process) };
     const options = { journalDirectory: "journal", ledgerDirectory: "ledgers", journal, limits };
     const events = {
-      failed: (error: Error): void => {
-        throw error;
-      },
+      failed: (error: Error): void => this.onFailure(error),
       spaceChanged: (): void => undefined,
     };
     let opened: EntryStore | undefined;

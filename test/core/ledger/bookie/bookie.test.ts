@@ -21,6 +21,18 @@ describe("a bookie", () => {
     expect(rig.read(5n, -1), "the last one").to.equal("5/199");
   });
 
+  it("still returns the entries that it failed to flush", () => {
+    const rig = new BookieRig();
+    rig.onFailure = () => undefined;
+    rig.add(5n, 0);
+    rig.disk.onNewFile = () => {
+      rig.disk.failNext = "write";
+    };
+    rig.store.checkpoint();
+    rig.settle(() => rig.store.hasFailed);
+    expect(rig.read(5n, 0)).to.equal("5/0");
+  });
+
   it("lists a ledger's entries, in memory and in entry logs", () => {
     const rig = new BookieRig();
     const ids = Array.from({ length: 300 }, (_, at) => at).filter((id) => id % 3 !== 1);
