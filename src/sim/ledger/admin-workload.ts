@@ -105,6 +105,7 @@ export class AdminWorkload {
       client.fail("ledger-metadata", writer, `the chosen id was ${ledgerId}`);
     const model = new LedgerModel(registry, writer.ledgerId, options);
     models.push(model);
+    for (const tell of client.workload.onCreated.values()) tell(model);
     return [writer, model];
   }
 

@@ -150,8 +150,9 @@ export class BookieModel {
     const read: Read = { ledger, known, tick, at, isOpaque, mayFail: conditions.mayFailReads };
     if (request.type === "add") return this.flawOfAdd(exchange, request, response, at);
     if (request.type === "read" && response.type === "read") {
+      // A batch waits in the queue of reads before its fence takes effect, so later adds may overtake it.
       if (isFence(request) && (response.status === "EOK" || response.status === "ENOENTRY"))
-        ledger.learn({ key: request.masterKey?.slice(), fencedAt: tick }, true);
+        ledger.learn({ key: request.masterKey?.slice(), fencedAt: batch === undefined ? tick : at }, true);
       const isEarly = now < exchange.deadline && !conditions.isStopping;
       return (
         (isLongPoll(request)

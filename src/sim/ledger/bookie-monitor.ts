@@ -74,16 +74,20 @@ export class BookieMonitor {
     if (bookie === undefined || entries === undefined) return;
     this.isLost = false;
     this.model.restarted();
-    for (const [ledgerId, bounds] of this.model.ledgers)
-      if (!bounds.isCollected) this.checkRecovered(entries, ledgerId, bounds, checkedEntriesMax);
+    this.checkEntries(entries, checkedEntriesMax);
     this.checkSyncs(bookie, entries);
     this.watchDeletions(node, bookie);
   }
 
-  /** Reads back every entry that the bookie must have. */
-  checkEntries(store: EntryStore): void {
+  /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */
+  failed({ bookie, entries }: BookieNode): void {
+    if (bookie !== undefined && entries !== undefined) this.checkEntries(entries, checkedEntriesMax);
+  }
+
+  /** Reads back the entries that the bookie must have. @param entriesMax only the newest of each ledger. */
+  checkEntries(store: EntryStore, entriesMax: number = never): void {
     for (const [ledgerId, bounds] of this.model.ledgers)
-      if (!bounds.isCollected) this.checkRecovered(store, ledgerId, bounds, never);
+      if (!bounds.isCollected) this.checkRecovered(store, ledgerId, bounds, entriesMax);
   }
 
   private checkRecovered(
@@ -106,10 +110,10 @@ export class BookieMonitor {
     const { explicitLac = new Uint8Array(0) } = state;
     if (bounds.lacBodies.findLastIndex((one) => sameBytes(one, explicitLac)) < lacBody)
       lost("bookie-lac", "the explicit LAC");
-    for (const entryId of [...bounds.entries.keys()].slice(-entriesMax)) {
+    const durableIds = [...bounds.entries.keys()].filter((entryId) => bounds.isDurable(entryId));
+    for (const entryId of durableIds.slice(-entriesMax)) {
       const versions = bounds.entries.get(entryId) ?? [];
       const oldest = versions.findLastIndex(({ isDurable }) => isDurable);
-      if (oldest < 0) continue;
       store.read(ledgerId, entryId, (error, body) => {
         const isIntact =
           body !== undefined && versions.slice(oldest).some((one) => sameBytes(one.body, body));

@@ -284,7 +284,7 @@ export class BookieProbe {
     const { draws } = this;
     const { entryBytesMax } = this.limits;
     if (!draws.oneIn(20)) return 40 + draws.below(draws.oneIn(10) ? 2_000 : 100);
-    const mayBeLargest = entryBytesMax < 100 * kibibyte || (draws.oneIn(4) && this.hugeLeft-- > 0);
-    return mayBeLargest && draws.oneIn(2) ? entryBytesMax + draws.of([0, 0, 1]) : draws.of([31, 32]);
+    const isLargest = draws.oneIn(2) && (entryBytesMax < 100 * kibibyte || this.hugeLeft-- > 0);
+    return isLargest ? entryBytesMax + draws.of([0, 0, 0, 1]) : draws.of([31, 32]);
   }
 }

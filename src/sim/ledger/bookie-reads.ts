@@ -164,7 +164,7 @@ export function flawOfList(read: Read, { status, availability }: ListEntriesResp
 }
 
 /** Expands the groups of a list of entries, until there are more than `countMax`. */
-function listedIn(availability: Uint8Array, countMax: number): ReadonlySet<number> {
+export function listedIn(availability: Uint8Array, countMax: number): ReadonlySet<number> {
   const view = viewOf(availability);
   const ids = new Set<number>();
   for (let group = 0; group < view.getUint32(4); group++) {

@@ -21,6 +21,7 @@ import type { BookieMonitor } from "./bookie-monitor.ts";
 import type { Conditions } from "./bookie-refusals.ts";
 import type { MonitoredBookie } from "./connection-monitor.ts";
 import { ConnectionMonitor } from "./connection-monitor.ts";
+import { watchCopies } from "./copy-monitor.ts";
 import { Disturbances } from "./disturbances.ts";
 import { hangAfterFence } from "./hanging-bookie.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
@@ -68,6 +69,7 @@ export interface BookieProcess {
   readonly metadata: Metadata;
   readonly monitor: BookieMonitor;
   readonly node: BookieNode;
+  readonly clock: MachinePorts["clock"];
   /** It was started in read-only mode. */
   readonly isReadOnly: boolean;
   readonly isRunning: boolean;
@@ -241,9 +243,11 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private create(): BookieNode {
     const { id, host, metadata, ports } = this;
     const { clock, disk, random, events } = ports;
+    const watched = watchCopies(ports.wire, clock, this.monitor);
     const wire: WireNetwork = {
       listen: (...on) => this.listen(...on),
-      connect: (...to) => ports.wire.connect(...to),
+      // A bookie refills itself and repairs itself independently, so both may copy the same entry.
+      connect: (...to) => (to[0] === id ? ports.wire.connect(...to) : watched(...to)),
     };
     return new BookieNode(
       {
@@ -282,6 +286,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
       failed: (error) => {
         report("stops writing as", error.message, disk.hadError);
         this.hasFailed = true;
+        this.clock.soon(() => {
+          if (!this.isStopping) monitor.failed(this.node);
+        });
         this.exitAfter(this.ports.random.draw("bookie.failedFor", 0) % failedForMax);
       },
       readOnly: (readOnly, reason) => report("changes the mode of", reason, disk.wasFull || !readOnly),

@@ -1,4 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
+import { ByteReader } from "../../core/base/bytes.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
@@ -17,11 +18,17 @@ const accidents = [
   "lost-file",
   "lost-checkpoint",
   "lost-watermark",
-  "old-journal",
-  "old-disk",
+  "lost-watermark",
   "wrong-directories",
 ] as const;
-type Kind = (typeof accidents)[number];
+/** A backup serves for all of these, one after another. */
+const rollbacks = [
+  "old-journal",
+  "old-disk",
+  "old-disk-with-watermark",
+  "old-journal-without-watermark",
+] as const;
+type Kind = (typeof accidents)[number] | (typeof rollbacks)[number];
 /** How long corruption that a bookie can run with lasts. */
 const corruptFor: Micros = 4 * second;
 
@@ -73,11 +80,17 @@ export class DiskAccidents implements BookieObserver {
       if (this.current !== undefined) return;
       const decided = world.world.decisions.decide({ kind, key: `${kind}#${n}` }, () => {
         const ready = [...this.processes.values()].filter(isReady);
+        const outgrown = ready.find((one) => this.outgrownBackupOf(one) !== undefined);
+        if (outgrown !== undefined && world.draw(`${kind}.rollback`, n) % 2 === 0)
+          return `${outgrown.machine} ${rollbacks[0]}`;
         const bookie = ready[world.draw(`${kind}.who`, n) % ready.length];
         return bookie && `${bookie.machine} ${accidents[world.draw(kind, n) % accidents.length]}`;
       });
       const [machine = "", name] = decided?.split(" ") ?? [];
-      const [bookie, accident] = [this.processes.get(machine), accidents.find((one) => one === name)];
+      const [bookie, accident] = [
+        this.processes.get(machine),
+        [...accidents, ...rollbacks].find((one) => one === name),
+      ];
       if (bookie === undefined || accident === undefined || !isReady(bookie)) return;
       this.current = { kind: accident, machine: bookie.machine, drawn: world.draw(`${kind}.where`, n) };
       if (accident === "corrupt-entry-log") this.strike(bookie, this.current);
@@ -105,7 +118,9 @@ export class DiskAccidents implements BookieObserver {
     else if (accident.undo === undefined) this.strike(bookie, accident);
     else if (accident.isRefused === true || accident.kind.startsWith("corrupt")) {
       accident.undo();
-      this.current = undefined;
+      const next = rollbacks.find((_, at) => rollbacks[at - 1] === accident.kind);
+      this.current = next && { kind: next, machine, drawn: accident.drawn };
+      if (this.current !== undefined) this.strike(bookie, this.current);
     }
   }
 
@@ -146,6 +161,14 @@ export class DiskAccidents implements BookieObserver {
 
   private cookieVersion(id: string): number {
     return this.cluster.ensemble.view(`${this.cluster.root}/cookies/${id}`)?.znode.version ?? -1;
+  }
+
+  /** The watermark is saved between any two writes of the cookie, so by now it proves that the copy is old. */
+  private outgrownBackupOf({ machine, id }: BookieProcess): Backup | undefined {
+    const backup = this.backups.get(machine);
+    const isProven =
+      backup?.cookieVersion !== undefined && this.cookieVersion(id) >= backup.cookieVersion + 3;
+    return isProven ? backup : undefined;
   }
 
   private strike(bookie: BookieProcess, accident: Accident): void {
@@ -217,15 +240,33 @@ export class DiskAccidents implements BookieObserver {
           () => mount(journal, new SimDirectory()),
         ][drawn % 3]?.();
       default: {
-        // The watermark is saved between any two writes of the cookie, so by now it proves that the copy is old.
-        const backup = this.backups.get(bookie.machine);
-        if (backup?.cookieVersion === undefined || this.cookieVersion(bookie.id) < backup.cookieVersion + 3)
-          return undefined;
-        this.backups.delete(bookie.machine);
-        return mount(backup.journal, accident.kind === "old-disk" ? backup.ledgers : ledgers);
+        const backup = this.outgrownBackupOf(bookie);
+        if (accident.kind === rollbacks.at(-1)) this.backups.delete(bookie.machine);
+        const directory = backup && ledgerDirectoryFor(accident.kind, backup, disk);
+        return backup && directory && mount(backup.journal, directory);
       }
     }
   }
+}
+
+/** The ledger directory that goes with the old journal; undefined if nothing in it would reveal the rollback. */
+function ledgerDirectoryFor(accident: Kind, backup: Backup, disk: DiskWorld): SimDirectory | undefined {
+  if (accident === "old-journal") return disk.tree.directory("ledgers");
+  if (accident === "old-disk") return backup.ledgers;
+  const copy = copyOf(disk, "ledgers");
+  const [watermark, checkpoint] = [copy.entries.get("watermark"), copy.entries.get("checkpoint")];
+  if (!(watermark instanceof SimFile)) return undefined;
+  if (accident === "old-disk-with-watermark") {
+    backup.ledgers.entries.set("watermark", watermark);
+    backup.ledgers.durable.set("watermark", watermark);
+    return backup.ledgers;
+  }
+  if (!(checkpoint instanceof SimFile)) return undefined;
+  // The number of journal records that the checkpoint covers follows its magic number and version.
+  const mark = new ByteReader(checkpoint.read(8, 8)).u64() - 1;
+  copy.entries.delete("watermark");
+  copy.durable.delete("watermark");
+  return mark > (backup.journalIndex ?? mark) ? copy : undefined;
 }
 
 function isReady({ isRunning, node }: BookieProcess): boolean {

@@ -4,13 +4,15 @@ import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { EventValue } from "../../core/io/events.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
+import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { ledgerEvent, ledgerName } from "../../core/ledger/events.ts";
 import type { LedgerFaultCode } from "../../core/ledger/fault.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
+import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import type { Disturbances } from "./disturbances.ts";
+import type { JournalCrashes } from "./journal-crashes.ts";
 import type { ClusterPorts, LedgerCluster } from "./ledger-cluster.ts";
 import type { LedgerModel } from "./ledger-model.ts";
 import type { LedgerRegistry } from "./ledger-registry.ts";
@@ -33,6 +35,9 @@ export interface Workload {
   readonly models: LedgerModel[];
   /** The ledgers of which a bookie has returned a corrupt entry. */
   readonly corrupted: ReadonlySet<bigint>;
+  readonly crashes: JournalCrashes;
+  /** By the name of a reader: tells it about a new ledger. */
+  readonly onCreated: Map<string, (model: LedgerModel) => void>;
 }
 
 /** A call that has not completed. */
@@ -60,6 +65,8 @@ export class LedgerClient {
   readonly ledgers: Ledgers;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
+  /** When a metadata server last answered a read of each ledger's znode. */
+  private readonly metadataReadAt = new Map<bigint | undefined, Micros>();
   private isClosed = false;
 
   constructor(workload: Workload, ports: ClusterPorts) {
@@ -76,7 +83,24 @@ export class LedgerClient {
       { root: cluster.root, limits },
     );
     disturbances.follow(this.name, metadata);
+    this.watchMetadataReads();
     this.watchProgress();
+  }
+
+  private watchMetadataReads(): void {
+    const { metadata, workload } = this;
+    const get = metadata.get.bind(metadata);
+    metadata.get = (path, done, watch) => {
+      const answered: typeof done = (error, znode) => {
+        if (error === undefined || isMetadataFault(error, "no-node"))
+          this.metadataReadAt.set(
+            ledgerIdOf("hierarchical", path.slice(workload.cluster.root.length + 1)),
+            this.now,
+          );
+        done(error, znode);
+      };
+      get(path, answered, watch);
+    };
   }
 
   get isRunning(): boolean {
@@ -112,7 +136,7 @@ export class LedgerClient {
   }
 
   /** Errors of calls end the task. They have been checked by then. */
-  spawn(task: Task<void>, then?: () => void): void {
+  spawn(task: Task<unknown>, then?: () => void): void {
     runTask(task, (error) => {
       if (error !== undefined && !(error instanceof LedgerFault) && !(error instanceof MetadataFault))
         throw error;
@@ -163,6 +187,10 @@ export class LedgerClient {
     return (error, value) => {
       if (!this.pending.delete(call)) return this.fail("ledger-errors", model, `${what} completed twice`);
       if (error !== undefined && !isFault(error, ...allowed)) this.checkError(what, model, error);
+      const isUnproven =
+        model !== undefined && (this.metadataReadAt.get(model.ledgerId) ?? 0) < call.startedAt;
+      if (isUnproven && isFault(error, "no-such-entry") && !model.isDeleted && this.isRunning)
+        this.fail("ledger-errors", model, `${what} reported a missing entry without current metadata`);
       done(error, value);
     };
   }

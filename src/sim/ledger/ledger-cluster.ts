@@ -50,6 +50,11 @@ export class LedgerCluster {
   private readonly bookies = new Map<NodeId, BookieId>();
   /** The ensemble that the bookies reach instead of `ensemble`. */
   private wrongMetadata: SimEnsemble | undefined;
+  /** Whether writes of ledger znodes lose their responses. Set it before the machines start. */
+  losesResponses = false;
+  /** The partitions that begin when a znode changes. */
+  private readonly dueCuts = new Map<string, () => void>();
+  private ledgerWrites = 0;
   private fences = 0;
   private isFormatted = false;
   private isHealed = false;
@@ -72,6 +77,10 @@ export class LedgerCluster {
       },
     });
     this.ensemble = this.servers ?? this.singleTree;
+    this.singleTree.observe((path) => {
+      if (!this.isHealed) this.dueCuts.get(path)?.();
+      this.dueCuts.delete(path);
+    });
     world.trace.add({
       kinds: ["fault"],
       onEvent: (event) => {
@@ -114,15 +123,8 @@ export class LedgerCluster {
           return names[draw("metadata.cut", n) % names.length];
         });
         const session = this.sessions.get(name ?? "");
-        if (session !== undefined) {
-          world.count(kind);
-          world.trace.fault(name ?? "", kind, "");
-          session.partitioned = true;
-          const lasts = draw("metadata.cut.lasts", n) % (12 * second);
-          world.scheduler.call(world.scheduler.now + lasts, () => {
-            session.partitioned = false;
-          });
-        }
+        if (session !== undefined)
+          this.cut(name ?? "", session, draw("metadata.cut.lasts", n) % (12 * second));
         this.scheduleMetadataPartition(n + 1);
       },
     );
@@ -205,7 +207,41 @@ export class LedgerCluster {
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
     const session = new SimMetadata(wrong ?? this.singleTree, process, clock, sessionTimeout);
     this.sessions.set(process.id, session);
+    if (this.losesResponses) this.aimAtWrites(session, process.id);
     return session;
+  }
+
+  /** Sometimes partitions a client just as its creation or deletion of a ledger takes effect. */
+  private aimAtWrites(session: SimMetadata, name: string): void {
+    const { world, draw } = this.world;
+    const kind = "metadata-cut";
+    const aim = (path: string): void => {
+      if (this.isHealed || !/\/L\d+$/.test(path)) return;
+      const n = this.ledgerWrites++;
+      const isCut = world.decisions.decide({ kind, key: `${kind}.write#${n}` }, () =>
+        draw("metadata.cut.write", n) % 25 === 0 ? name : undefined,
+      );
+      if (isCut !== undefined) this.dueCuts.set(path, () => this.cut(name, session, 2 * sessionTimeout));
+    };
+    const [create, remove] = [session.create.bind(session), session.remove.bind(session)];
+    session.create = (path, ...rest) => {
+      aim(path);
+      create(path, ...rest);
+    };
+    session.remove = (path, ...rest) => {
+      aim(path);
+      remove(path, ...rest);
+    };
+  }
+
+  private cut(name: string, session: SimMetadata, span: Micros): void {
+    const { world } = this.world;
+    world.count("metadata-cut");
+    world.trace.fault(name, "metadata-cut", "");
+    session.partitioned = true;
+    world.scheduler.call(world.scheduler.now + span, () => {
+      session.partitioned = false;
+    });
   }
 
   ledgers({ clock, random, wire, events }: ClusterPorts, metadata: Metadata): Ledgers {

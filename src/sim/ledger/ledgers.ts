@@ -12,7 +12,10 @@ import { CorruptResponses } from "./corrupt-responses.ts";
 import { DiskAccidents } from "./disk-accidents.ts";
 import { Disturbances } from "./disturbances.ts";
 import { Draws } from "./draws.ts";
+import { FailedCopies } from "./failed-copies.ts";
 import { FinalState } from "./final-state.ts";
+import { JournalCrashes } from "./journal-crashes.ts";
+import { LateAcknowledgements } from "./late-acknowledgements.ts";
 import type { Workload } from "./ledger-client.ts";
 import { LedgerClient } from "./ledger-client.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
@@ -20,6 +23,7 @@ import type { LedgerModel } from "./ledger-model.ts";
 import { LedgerRegistry } from "./ledger-registry.ts";
 import { drawBookieLimits, drawClientLimits } from "./limits.ts";
 import { MetadataAccidents } from "./metadata-accidents.ts";
+import { ReadErrors } from "./read-errors.ts";
 import { ReaderWorkload } from "./reader-workload.ts";
 import { RepairMonitor } from "./repair-monitor.ts";
 import { RestoreOperator } from "./restore-operator.ts";
@@ -60,10 +64,12 @@ class LedgerService implements SimService {
       world,
       hasLongIds ? (metadata) => ensureNode(metadata, "/ledgers", "idgen-long") : undefined,
     );
+    cluster.losesResponses = true;
     const registry = new LedgerRegistry(world, cluster);
     const disturbances = new Disturbances(world);
     const limits = drawBookieLimits(world);
     const corruption = new CorruptResponses(world, registry, () => cluster.areFaultsOver);
+    const crashes = new JournalCrashes(cluster);
     const { entryBytesMax } = limits;
     this.workload = {
       cluster,
@@ -74,6 +80,8 @@ class LedgerService implements SimService {
       losesDisks,
       models: [],
       corrupted: corruption.affected,
+      crashes,
+      onCreated: new Map(),
     };
     this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
@@ -81,6 +89,10 @@ class LedgerService implements SimService {
     const observers = [
       new RepairMonitor(world, cluster, registry),
       corruption,
+      crashes,
+      new ReadErrors(cluster, registry),
+      new FailedCopies(this.workload),
+      new LateAcknowledgements(this.workload),
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
       ...(this.accidents ? [this.accidents] : []),
@@ -196,6 +208,7 @@ function startWriter(client: LedgerClient): void {
 function startReader(client: LedgerClient): void {
   const draws = new Draws(client.ports, "reader");
   const reader = new ReaderWorkload(client, draws);
+  reader.react();
   for (let n = 0; n < 2; n++)
     client.repeat(
       () => reader.run(),

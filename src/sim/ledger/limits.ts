@@ -13,7 +13,7 @@ function pick(world: ServiceWorld, name: string, choices: readonly number[]): nu
 export function drawBookieLimits(world: ServiceWorld): BookieLimits {
   return {
     entryBytesMax: pick(world, "entry", [
-      ...[2, 2, 4, 4, 8].map((n) => n * kibibyte),
+      ...[2, 4, 8].map((n) => n * kibibyte),
       defaultBookieLimits.entryBytesMax,
     ]),
     memtableBytesMax: pick(world, "memtable", [8, 16, 16, 96]) * kibibyte,

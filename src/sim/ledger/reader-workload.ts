@@ -26,6 +26,29 @@ export class ReaderWorkload {
     this.draws = draws;
   }
 
+  /**
+   * Opens a ledger as soon as it is created, when a metadata server may not know it yet, and looks for a missing
+   * entry as soon as the metadata is unreachable.
+   */
+  react(): void {
+    const { client, draws, kept } = this;
+    client.workload.onCreated.set(client.name, (model) => {
+      if (!client.isActive || draws.oneIn(2)) return;
+      client.ports.clock.soon(() => client.spawn(this.openAndKeep(model, false)));
+    });
+    client.metadata.onSession((state) => {
+      if (state !== "connected" && kept.length > 0 && client.isActive)
+        client.spawn(this.readBeyondEnd(...draws.of(kept)));
+    });
+  }
+
+  private *openAndKeep(model: LedgerModel, recover: boolean): Task<LedgerReader> {
+    const { draws, kept } = this;
+    const reader = yield* this.open(model, recover);
+    kept[draws.below(Math.min(kept.length + 1, 6))] = [model, reader];
+    return reader;
+  }
+
   *run(): Task<void> {
     const { client, draws, kept } = this;
     const { models } = client.workload;
@@ -34,8 +57,7 @@ export class ReaderWorkload {
     const model =
       old?.[0] ?? draws.of(draws.oneIn(5) ? models : models.slice(draws.oneIn(4) ? -1 : -readWindow));
     if (model.isDeleted) return;
-    const reader = old?.[1] ?? (yield* this.open(model, draws.oneIn(3)));
-    if (old === undefined) kept[draws.below(Math.min(kept.length + 1, 6))] = [model, reader];
+    const reader = old?.[1] ?? (yield* this.openAndKeep(model, !model.isLeftOpen && draws.oneIn(3)));
     const last = reader.lastAddConfirmed;
     const from = draws.oneIn(2) ? Math.max(0, last + 1 - draws.below(4)) : draws.below(last + 2);
     const to = draws.oneIn(3) ? from - 1 + draws.below(12) : all;
@@ -75,7 +97,11 @@ export class ReaderWorkload {
         yield* client.retried<Entry>(`read ${entryId}`, model, (done) => reader.read(entryId, done)),
       );
     }
-    yield* client.expectRefusal<Entry>("read beyond the end", model, "no-such-entry", (done) =>
+    yield* this.readBeyondEnd(model, reader);
+  }
+
+  private readBeyondEnd(model: LedgerModel, reader: LedgerReader): Task<void> {
+    return this.client.expectRefusal<Entry>("read beyond the end", model, "no-such-entry", (done) =>
       reader.read(1_000_000, done),
     );
   }

@@ -20,6 +20,9 @@ const noticedWithin: Micros = 1.25 * sessionTimeout;
 /** An auditor may be paused between its decision and its write. */
 const decisionAgeMax: Micros = 10 * second;
 
+/** An auditor may miss a change of a registration for this long. */
+const unobservedMax: Micros = 3 * repair.interval;
+
 /** A period in which a bookie was not registered. */
 interface Absence {
   readonly bookie: BookieId;
@@ -47,6 +50,7 @@ interface Loss {
  *   any bookie.
  * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
  *   was registered.
+ * - `no-needless-copy`: repair replaces a bookie only if it was absent for a long time.
  * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves.
  */
 export class RepairMonitor implements BookieObserver {
@@ -55,6 +59,9 @@ export class RepairMonitor implements BookieObserver {
   private readonly register: LedgerRegistry;
   private readonly losses = new Map<BookieId, Loss>();
   private absences: Absence[] = [];
+  /** The last absence of each bookie, including earlier ones that an auditor may take for part of it. */
+  private readonly outages = new Map<BookieId, { readonly first: Micros; readonly last: Absence }>();
+  private readonly wereLost = new Set<BookieId>();
 
   constructor(world: ServiceWorld, cluster: LedgerCluster, register: LedgerRegistry) {
     this.world = world;
@@ -87,11 +94,23 @@ export class RepairMonitor implements BookieObserver {
       writable.includes(bookie) || ensemble.view(`${root}/available/readonly/${bookie}`) !== undefined;
     this.absences = this.absences.filter(({ until = now }) => now - until <= decisionAgeMax);
     const current = this.absences.find((one) => one.bookie === bookie && one.until === undefined);
+    if (this.mayHaveBeenLost(bookie)) this.wereLost.add(bookie);
     if (current !== undefined && isRegistered) current.until = now;
-    if (current === undefined && !isRegistered)
-      this.absences.push({ bookie, from: now, until: undefined, writableMax: 0 });
+    if (current === undefined && !isRegistered) {
+      const absence = { bookie, from: now, until: undefined, writableMax: 0 };
+      const outage = this.outages.get(bookie);
+      const continues = outage !== undefined && now - (outage.last.until ?? now) <= unobservedMax;
+      this.outages.set(bookie, { first: continues ? outage.first : now, last: absence });
+      this.absences.push(absence);
+    }
     for (const absence of this.absences)
       if (absence.until === undefined) absence.writableMax = Math.max(absence.writableMax, writable.length);
+  }
+
+  private mayHaveBeenLost(bookie: BookieId): boolean {
+    const outage = this.outages.get(bookie);
+    const span = outage === undefined ? 0 : (outage.last.until ?? this.now) - outage.first;
+    return this.wereLost.has(bookie) || span >= repair.lostAfter - unobservedMax;
   }
 
   private isClosedOn(bookie: BookieId, ledgerId: bigint): boolean {
@@ -99,7 +118,7 @@ export class RepairMonitor implements BookieObserver {
     return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
   }
 
-  /** Notices when a serving bookie starts to recover a ledger. */
+  /** Notices when a serving bookie starts to recover a ledger, or replaces one of its bookies. */
   booted(bookie: BookieProcess): void {
     const { metadata } = bookie;
     const set = metadata.set.bind(metadata);
@@ -108,6 +127,8 @@ export class RepairMonitor implements BookieObserver {
       if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
         const written = decodeLedgerMetadata(data);
         if (written.state === "IN_RECOVERY") this.fences(bookie.id, ledgerId, written);
+        else if (this.cluster.ensemble.view(path)?.znode.version === version)
+          this.replaces(bookie.id, ledgerId, written);
       }
       set(path, data, version, done);
     };
@@ -159,6 +180,19 @@ export class RepairMonitor implements BookieObserver {
           `${missing.text}, but ${bookie} reports that no ledger is under-replicated`,
         );
     }
+  }
+
+  private replaces(auditor: BookieId, ledgerId: bigint, { state, fragments }: LedgerMetadata): void {
+    const before = this.register.of(ledgerId);
+    if (before?.state !== state || this.cluster.hadWrongMetadata) return;
+    for (const [at, { bookies }] of before.fragments.entries())
+      for (const bookie of bookies)
+        if (fragments[at]?.bookies.includes(bookie) === false && !this.mayHaveBeenLost(bookie))
+          this.fail(
+            "no-needless-copy",
+            ledgerId,
+            `${auditor} replaces ${bookie} in ledger ${ledgerId}, although it was never lost`,
+          );
   }
 
   private fences(auditor: BookieId, ledgerId: bigint, metadata: LedgerMetadata): void {

@@ -11,8 +11,8 @@ import type { LedgerCluster } from "./ledger-cluster.ts";
 import type { LedgerRegistry } from "./ledger-registry.ts";
 
 const interval: Micros = 700 * millisecond;
-/** Longer than a round of garbage collection. */
-const keepFor: Micros = 8 * second;
+/** Longer than a round of garbage collection, even if a restart interrupts the first. */
+const keepFor: Micros = 15 * second;
 
 /**
  * Does what `bkshell acceptrestore` does whenever a bookie cannot prove that the metadata is current. It keeps
@@ -61,7 +61,7 @@ export class RestoreOperator {
     }
     const { reports } = yield* records.census(new Map());
     if (reports.size === 0) return;
-    const keeps = world.draw("restore.keeps", 0) % 3 !== 0;
+    const keeps = world.draw("restore.keeps", 0) % 5 !== 0;
     if (keeps) this.releaseAt = world.now() + keepFor;
     const models = new Map(bookieIds.map((id) => [id, cluster.watch(id).model]));
     yield* records.accept(reports, keeps ? "keep" : "delete");

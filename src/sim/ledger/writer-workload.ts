@@ -39,8 +39,10 @@ export class WriterWorkload {
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
   *run(): Task<void> {
     const { client, draws } = this;
+    const isAbandoned = draws.oneIn(3);
+    this.model.isLeftOpen = isAbandoned && draws.oneIn(2);
     yield* this.appendBursts(draws.below(10));
-    if (!draws.oneIn(3)) return yield* this.close();
+    if (!isAbandoned) return yield* this.close();
     client.spawn(this.resume());
   }
 
@@ -48,7 +50,7 @@ export class WriterWorkload {
     const { client, draws } = this;
     yield* client.pause(draws.below(silentMax));
     yield* this.appendBursts(1 + draws.below(2));
-    if (client.isActive && draws.oneIn(2)) yield* this.close();
+    if (client.isActive && !this.model.isLeftOpen && draws.oneIn(2)) yield* this.close();
   }
 
   private *appendBursts(count: number): Task<void> {
@@ -61,7 +63,8 @@ export class WriterWorkload {
         yield* this.append(entryId, this.payloadOf(entryId, size <= 4 && model.options.ownEntryIds));
       if (draws.oneIn(8)) this.appendInvalid();
       if (draws.oneIn(2)) yield* this.drain();
-      if (draws.oneIn(model.options.deferredSync ? 3 : 20)) client.spawn(this.force());
+      if (model.options.deferredSync && draws.oneIn(16)) yield* this.forceAfterCrash();
+      else if (draws.oneIn(model.options.deferredSync ? 2 : 20)) client.spawn(this.force());
       if (draws.oneIn(10)) client.spawn(this.readOwn());
       if (burst + 1 < count || draws.oneIn(2))
         yield* client.pause(draws.below(draws.oneIn(3) ? 5 * millisecond : thinkTimeMax));
@@ -206,6 +209,16 @@ export class WriterWorkload {
     } catch (error) {
       if (!isFault(error, code, "pending-full")) this.refused(error);
     }
+  }
+
+  /** The writer is idle while one of its bookies restarts, so no append tells it about the restart. */
+  private *forceAfterCrash(): Task<void> {
+    const { client, draws, model } = this;
+    yield* this.drain();
+    const bookies = model.metadata?.fragments.at(-1)?.bookies;
+    if (bookies !== undefined) client.workload.crashes.crash(draws.of(bookies));
+    yield* client.pause(thinkTimeMax);
+    client.spawn(this.force());
   }
 
   private *force(): Task<void> {

@@ -436,6 +436,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "No bookie reports full replication while a lost entry has not been copied.",
   },
+  "no-needless-copy": {
+    subject: "service",
+    sentence: "Repair replaces only lost bookies, and copies only the entries that a bookie lacks.",
+  },
   "no-needless-fence": {
     subject: "service",
     sentence: "Repair fences a writer only if one of its bookies is lost and a spare is available.",
