@@ -1,5 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
+import { kibibyte } from "../base/units.ts";
 import type { ClientResponse, Entries } from "../commitlog/protocol.ts";
 import { errorOf } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
@@ -7,6 +8,12 @@ import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
 import type { Link, Waiter } from "./link.ts";
 import type { Router } from "./router.ts";
+
+/**
+ * A response that takes longer than a ping's timeout makes a slow link look dead. After a lost connection, a
+ * tail therefore requests only this much, and this much more with each response.
+ */
+const cautiousBytes = 64 * kibibyte;
 
 interface TailState extends Waiter {
   readonly call: number;
@@ -20,6 +27,8 @@ interface TailState extends Waiter {
    */
   attempt: number;
   notBefore: Micros;
+  /** The size of the next request, at most the plan's. */
+  bytesMax: number;
   /** The node that responded last. The tail stays with it. */
   link: Link | undefined;
   /** Whether a request is in flight. */
@@ -73,13 +82,17 @@ export class Tailer {
       next: plan.from,
       attempt: 0,
       notBefore: 0,
+      bytesMax: plan.bytesMax,
       link: undefined,
       inFlight: false,
       hasResponse: false,
       paused: false,
       buffered: undefined,
       onResponse: (response, link, turn) => this.onResponse(tail, response, link, turn),
-      lost: (_link, turn) => scheduleRetry(tail, turn.now),
+      lost: (_link, turn) => {
+        tail.bytesMax = Math.min(plan.bytesMax, cautiousBytes);
+        scheduleRetry(tail, turn.now);
+      },
     };
     this.tails.set(call, tail);
   }
@@ -97,7 +110,7 @@ export class Tailer {
         tail.buffered = undefined;
       }
       if (!wantsEntries(tail) || turn.now < tail.notBefore) continue;
-      const { target, entriesMax, bytesMax, wait } = tail.plan;
+      const { target, entriesMax, wait } = tail.plan;
       const stays = target === "any" && tail.link?.state === "ready";
       const link = stays ? tail.link : this.router.readLink(target, tail.attempt, turn);
       if (link === undefined) continue;
@@ -106,7 +119,7 @@ export class Tailer {
         type: "tail",
         from: tail.next,
         entriesMax,
-        bytesMax,
+        bytesMax: tail.bytesMax,
         waitMicros: wait,
         // Committed entries need no confirmation, and an empty result is never shown to the caller. A stale
         // node rejects the request.
@@ -151,6 +164,7 @@ export class Tailer {
     tail.hasResponse = true;
     tail.link = link;
     tail.backoff.reset();
+    tail.bytesMax = Math.min(tail.plan.bytesMax, tail.bytesMax + cautiousBytes);
     // Without a wait, the node would be polled in a tight loop.
     if (response.next === tail.next && tail.plan.wait === 0) {
       tail.notBefore = turn.now + this.config.retryDelayMin;

@@ -162,6 +162,21 @@ describe("client tails", () => {
     expect(first).to.include({ entriesMax: 1, bytesMax: 77, waitMicros: 5, linearizable: false });
   });
 
+  it("requests little after a lost connection, and more with each response", () => {
+    const sizes: number[] = [];
+    const h = new Harness([
+      (request, link, node) => {
+        if (request.type !== "tail") return undefined;
+        if (sizes.push(request.bytesMax / 1_024) > 1) return logOf({ size: 10 })(request, link, node);
+        link.reset();
+        return undefined;
+      },
+    ]);
+    follow(h, 0, { bytesMax: 200 * 1_024 });
+    h.run(2 * second);
+    expect(sizes).to.deep.equal([200, 64, 128, 192, 200, 200, 200]);
+  });
+
   it("waits for a long poll to end before it considers the node silent", () => {
     const h = new Harness([() => undefined], { requestTimeout: 500 * millisecond });
     follow(h, 0, { wait: 4 * second });

@@ -256,4 +256,9 @@ export class CorruptedRecords implements Checker {
     if (this.lostSnapshots.has(`${node}/${group}`)) return true;
     return this.mayHaveSilentLoss(node) || this.of(node, group).length > 0;
   }
+
+  /** Whether records of any of the node's groups are corrupt. */
+  hasAny(node: NodeId): boolean {
+    return [...this.corrupted].some(([key, ranges]) => key.startsWith(`${node}/`) && ranges.length > 0);
+  }
 }
