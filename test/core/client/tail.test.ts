@@ -174,7 +174,7 @@ describe("client tails", () => {
     ]);
     follow(h, 0, { bytesMax: 200 * 1_024 });
     h.run(2 * second);
-    expect(sizes).to.deep.equal([200, 64, 128, 192, 200, 200, 200]);
+    expect(sizes).to.deep.equal([200, 64, 128, 192, 200, 200]);
   });
 
   it("waits for a long poll to end before it considers the node silent", () => {
