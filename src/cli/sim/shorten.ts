@@ -103,7 +103,9 @@ const stoppedEarly = ", but shrinking was stopped early, so a smaller run may ex
 function sizeText({ decisions, nodes, runs, minimal }: Smallest, before: number): string {
   const left =
     decisions.length === 0
-      ? `None of ${count(before, "fault")} is needed`
+      ? before === 0
+        ? "No fault is needed"
+        : `None of ${count(before, "fault")} is needed`
       : `${count(decisions.length, "fault")} of ${before} ${decisions.length === 1 ? "is" : "are"} left`;
   const size = nodes === 0 ? "" : `, with ${count(nodes, "node")}`;
   return `${left}${size}; ${count(runs, "run")} tried${minimal ? "." : stoppedEarly}`;

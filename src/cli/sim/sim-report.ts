@@ -49,7 +49,8 @@ export function rate(events: number, wallMs: number): number {
 /** The shell command that repeats this seed, with every option that affected it. */
 export function replayCommand(plan: SimPlan, seed: number, replayed?: string): string {
   const parts = [`${simulatorFrom(process.cwd())} --seed ${seed} --scenario ${quoted(plan.scenario)}`];
-  if (plan.nodes !== undefined) parts.push(`--nodes ${plan.nodes}`);
+  // A replayed service has no log nodes.
+  if (plan.nodes !== undefined && plan.nodes > 0) parts.push(`--nodes ${plan.nodes}`);
   if (plan.duration !== undefined) parts.push(`--duration ${formatMicros(plan.duration)}`);
   for (const [path, value] of Object.entries(plan.overrides)) parts.push(`--override ${path}=${value}`);
   if (plan.checkDeterminism) parts.push("--check-determinism");

@@ -15,7 +15,7 @@ import type { Coverage } from "./file-coverage.ts";
 import { mergeInto } from "./file-coverage.ts";
 import { byFolder, coverageTable, unexecuted, unexecutedText } from "./report.ts";
 
-const singleRunOptions = ["trace", "decisions", "replay", "report", "settings"] as const;
+const singleRunOptions = ["trace", "decisions", "replay", "report", "settings", "shrinkRuns"] as const;
 
 /**
  * `quorumlog sim --coverage`: runs seeds of some or all scenarios, and reports what they executed of
@@ -23,12 +23,18 @@ const singleRunOptions = ["trace", "decisions", "replay", "report", "settings"] 
  */
 export async function measureCoverage(raw: RawSimOptions, interrupt: Interrupt): Promise<number | undefined> {
   for (const name of singleRunOptions)
-    if (raw[name] !== undefined) throw new UsageError(`--${name} cannot be used with --coverage`);
+    if (raw[name] !== undefined)
+      throw new UsageError(`--${name.replace("Runs", "-runs")} cannot be used with --coverage`);
+  if (raw.shrink === true) throw new UsageError("--shrink cannot be used with --coverage");
   const prefix = typeof raw.coverage === "string" ? checkedPrefix(raw.coverage) : undefined;
-  const names = raw.scenario?.split(",") ?? scenarios.map(({ name }) => name);
+  const names =
+    raw.scenario?.match(/[^,]+/g)?.map((name) => name.trim()) ?? scenarios.map(({ name }) => name);
   const batches = await Promise.all(names.map((scenario) => parseSimArguments({ ...raw, scenario })));
   const { coverage, runs, failed } = await runAll(batches, interrupt);
-  if (interrupt.requested) return undefined;
+  if (interrupt.requested) {
+    process.stderr.write(`interrupted after ${count(runs, "run")}, of which ${failed.length} failed\n`);
+    return undefined;
+  }
   const folders = byFolder(coverage);
   const missed = unexecuted(coverage, prefix ?? "");
   const lines = [

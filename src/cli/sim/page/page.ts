@@ -77,7 +77,7 @@ export function page(options: PageOptions): string {
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
 <title>${escaped(title)}</title><style>${style}</style></head><body>
-${headline(result)}
+${headline(short?.violation ?? result.violation, result.acked)}
 <p class="soft">${escaped(`${title}: ${summary}.${of}`)}</p>
 <div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>
 ${short === undefined ? "" : story(short)}
@@ -88,7 +88,8 @@ ${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}
 `;
 }
 
-function headline({ violation, acked }: RunResult): string {
+/** @param violation that of the shrunk run if there is one, because the steps below are its own. */
+function headline(violation: RunViolation | undefined, acked: number): string {
   if (violation === undefined)
     return `<h1><b class="good">Passed.</b> ${count(acked, "client operation")} acknowledged; no invariant was violated.</h1>`;
   const { sentence } = propertyOf(violation);

@@ -8,9 +8,22 @@ import type { Moment } from "./sentences.ts";
  */
 export function objectsOf(violation: RunViolation, moments: readonly Moment[]): readonly string[] {
   const { about, checker, atMicros } = violation;
-  if (about !== undefined || (checker !== "assertion" && checker !== "exception")) return about ?? [];
+  if (about !== undefined) return withOwners(about, moments);
+  if (checker !== "assertion" && checker !== "exception") return [];
   const last = moments.findLast(({ event }) => event.kind === "service");
   return last?.event.kind === "service" && last.at === atMicros ? last.event.about.slice(0, 1) : [];
+}
+
+/** Objects with fewer events than this explain too little. */
+const eventsMin = 3;
+
+/** Adds the objects that these belong to, if they have too few events: `stream a` for `segment 1 of a`. */
+function withOwners(objects: readonly string[], moments: readonly Moment[]): readonly string[] {
+  const events = moments.flatMap(({ event }) => (event.kind === "service" ? [event] : []));
+  if (events.filter((event) => concerns(event, objects)).length >= eventsMin) return objects;
+  const owns = (owner: string): boolean =>
+    objects.some((object) => object.endsWith(` of ${owner.slice(owner.indexOf(" ") + 1)}`));
+  return [...new Set([...objects, ...events.flatMap(({ about }) => about.filter(owns))])];
 }
 
 export function concerns({ about }: ServiceEvent, objects: readonly string[]): boolean {

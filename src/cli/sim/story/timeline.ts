@@ -30,13 +30,13 @@ export function timelineLines({ course, stalls, groups, nodes, until }: Timeline
     `  ${label.padEnd(labelWidth)}${columns.map(mark).join("")}`.trimEnd();
   const each = width === second ? "a second" : `${width / second} seconds`;
   const lines = [
-    `Each column is ${each}; 1 is n1, - is no leader, or no append acknowledged.`,
+    `Each column is ${each}; 1 is ${course.leaderships[0]?.node.replace(/\d+$/, "") ?? "n"}1, - is no leader, or no append acknowledged.`,
     rulerLine(columns.length, width),
   ];
   for (const group of groups) {
     const of = groups.length === 1 ? "" : ` ${group}`;
     const reigns = course.leaderships.filter((one) => one.group === group);
-    lines.push(row(`leader${of}`, (column) => longest(reigns, column)?.node.replace(/^n/, "") ?? "-"));
+    lines.push(row(`leader${of}`, (column) => longest(reigns, column)?.node.replace(/^\D+/, "") ?? "-"));
     const waits = stalls.filter((one) => one.group === group);
     lines.push(
       row(`appends${of}`, (column) =>

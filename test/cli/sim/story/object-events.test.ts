@@ -43,6 +43,15 @@ describe("the steps of a failure in a service", () => {
     expect([steps.length, omitted]).to.deep.equal([24, 78]);
   });
 
+  it("include the owner of an object that has no events", () => {
+    const moments = [
+      event(1, "proxy0", "takes over", "stream a"),
+      event(2, "proxy0", "takes over", "stream b"),
+    ];
+    const { objects } = focusOf({ ...violation, about: ["segment 1 of a"] }, moments);
+    expect(objects).to.deep.equal(["segment 1 of a", "stream a"]);
+  });
+
   it("take the object of a failed assertion from the same instant only", () => {
     const failed = { checker: "assertion", message: "m", explanation: "", atMicros: 9 };
     expect(focusOf(failed, [event(9, "bookie0", "fences", "ledger 7")]).objects).to.deep.equal(["ledger 7"]);
