@@ -70,6 +70,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "package:seedrandom",
   ],
   "src/prod/": ["src/prod/", "src/core/", "package:"],
+  "src/guest/": ["src/guest/", "src/sim/", "src/core/", "package:"],
   "src/cli/": ["src/", "scenarios/", "package:"],
   // It runs in a browser.
   "src/page/": [],
@@ -141,7 +142,7 @@ function under(source: Source, folders: readonly string[]): boolean {
 /** `src/core/raft/x.ts` for a module of ours, `package:name` or `package:node:name` for any other. */
 function resolveSpecifier(from: string, specifier: string): string {
   if (specifier.startsWith(".")) return new URL(specifier, `file:///${from}`).pathname.slice(1);
-  const own = /^#(core|sim|prod|cli|scenarios|bench)\/(.*)$/.exec(specifier);
+  const own = /^#(core|sim|prod|guest|cli|scenarios|bench)\/(.*)$/.exec(specifier);
   if (own === null) return `package:${specifier}`;
   const [, name = "", rest = ""] = own;
   return name === "scenarios" || name === "bench" ? `${name}/${rest}` : `src/${name}/${rest}`;

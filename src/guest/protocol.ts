@@ -1,0 +1,143 @@
+/**
+ * The messages between `simulate` and the child process that runs its simulations. All are plain data. Other
+ * folders import only these types from `src/guest`, never its code.
+ */
+import type { Micros } from "../core/base/units.ts";
+import type { NemesisPlan } from "../sim/nemesis/plan.ts";
+import type { FaultRanges, FaultSettings } from "../sim/settings.ts";
+import type { Decision } from "../sim/world/decisions.ts";
+
+/** What a simulated process runs. */
+export interface ProgramPlan {
+  /** The real, absolute path of the main module. */
+  readonly entry: string;
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  /** The absolute working directory. It is created if it does not exist. */
+  readonly cwd: string;
+  /** Files that are durable on the disk before the first start, by path relative to `cwd` or absolute. */
+  readonly files: Readonly<Record<string, string | Uint8Array>>;
+}
+
+export interface HostPlan extends ProgramPlan {
+  /** A DNS label, other than `client`, `localhost` and the names of the metadata servers. */
+  readonly name: string;
+  /** Whether a supervisor restarts the process when it exits. If not, an exit fails the run. */
+  readonly restart: boolean;
+}
+
+export interface ClientPlan extends ProgramPlan {
+  /**
+   * An ES module whose default export is the client. It replaces the contents of `entry`, which then only
+   * locates its imports and names it in stack traces.
+   */
+  readonly source?: string;
+  /** Passed to the client as `sim.data`. */
+  readonly data?: unknown;
+}
+
+/** What to simulate, already validated. */
+export interface Plan {
+  readonly name: string;
+  readonly hosts: readonly HostPlan[];
+  /** The number of metadata servers, `metadata0:2181` and so on. */
+  readonly metadata: number;
+  readonly client: ClientPlan;
+  /** Real directories that every process sees at the same path. Changes stay on the simulated disk. */
+  readonly mounts: readonly string[];
+  /** How long faults are injected. */
+  readonly duration: Micros;
+  /** How long the client may run after that. */
+  readonly clientWithin: Micros;
+  readonly faults: FaultRanges;
+  readonly disturbances: NemesisPlan;
+}
+
+/** One run. The optional fields are those of the shrinker's `Attempt`. */
+export interface RunRequest {
+  readonly plan: Plan;
+  readonly seed: number;
+  readonly duration?: Micros;
+  readonly settings?: Readonly<FaultSettings>;
+  /** Replayed instead of random decisions. */
+  readonly decisions?: readonly Decision[];
+  readonly faultKinds?: readonly string[];
+}
+
+export interface Failure {
+  /**
+   * - `client`: the client threw or exited.
+   * - `timeout`: the client did not return.
+   * - `exit`: a host without `restart` exited.
+   * - `refused`: a process used something that is not simulated.
+   * - `simulator`: the simulator itself failed, or one of its own checkers did.
+   */
+  readonly kind: "client" | "timeout" | "exit" | "refused" | "simulator";
+  readonly host: string;
+  /** One sentence. */
+  readonly message: string;
+  /** The inspected error with its stack, or other details. May be empty. */
+  readonly detail: string;
+  readonly at: Micros;
+}
+
+/** An HTTP/1 request as it appeared on the wire. Bodies are truncated. */
+export interface HttpExchange {
+  readonly kind: "http";
+  readonly at: Micros;
+  readonly host: string;
+  readonly to: string;
+  readonly method: string;
+  readonly path: string;
+  body: string;
+  /** Set once the server has sent a response, which may still be lost. */
+  response?: { readonly at: Micros; readonly status: number; body: string };
+  /** When the response arrived, or the connection ended without one. Unset if neither happened. */
+  end?: { readonly at: Micros; readonly error?: string };
+}
+
+export type TimelineEvent =
+  | HttpExchange
+  /** One line that a process printed. */
+  | {
+      readonly kind: "log";
+      readonly at: Micros;
+      readonly host: string;
+      readonly stream: "stdout" | "stderr";
+      readonly text: string;
+    }
+  /** A fault, as the simulator's trace names it. `host` is empty if it affects several. */
+  | {
+      readonly kind: "fault";
+      readonly at: Micros;
+      readonly host: string;
+      readonly fault: string;
+      readonly detail: string;
+    }
+  /** A remark of the simulator, as a predicate whose subject is the host: `exits with code 1`. */
+  | { readonly kind: "note"; readonly at: Micros; readonly host: string; readonly text: string };
+
+export interface RunOutcome {
+  readonly seed: number;
+  readonly failure: Failure | undefined;
+  /** What the client returned, and when. */
+  readonly returned: { readonly value: unknown; readonly at: Micros } | undefined;
+  /** Set if the client's requests all failed, so that passing would prove nothing. One sentence. */
+  readonly idle: string | undefined;
+  /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
+  readonly missingPaths: readonly string[];
+  readonly traceHash: string;
+  readonly events: number;
+  readonly simulatedMicros: Micros;
+  /** HTTP/1 requests that received a response. */
+  readonly requests: number;
+  /** Starts of hosts, including the first. */
+  readonly starts: number;
+  /** How often each kind of fault occurred. */
+  readonly faults: Readonly<Record<string, number>>;
+  readonly settings: Readonly<FaultSettings>;
+  readonly decisions: readonly Decision[];
+  /** In the order of time. If there are too many, the oldest logs and requests are dropped. */
+  readonly timeline: readonly TimelineEvent[];
+  readonly timelineDropped: number;
+}

@@ -1,0 +1,50 @@
+import type { Micros } from "../../core/base/units.ts";
+import type { HttpExchange, TimelineEvent } from "../protocol.ts";
+
+/** Older logs and requests are dropped when there are twice this many events. */
+const eventsKept = 10_000;
+const lineCharsMax = 2_000;
+const missingPathsMax = 20;
+
+/** What the processes of one run did, for its report. It has no effect on the run. */
+export class Timeline {
+  events: TimelineEvent[] = [];
+  dropped = 0;
+  readonly missingPaths: Set<string> = new Set();
+  private readonly now: () => Micros;
+
+  constructor(now: () => Micros) {
+    this.now = now;
+  }
+
+  log(host: string, stream: "stdout" | "stderr", line: string): void {
+    const text = line.length > lineCharsMax ? `${line.slice(0, lineCharsMax)}…` : line;
+    this.add({ kind: "log", at: this.now(), host, stream, text });
+  }
+
+  /** @param text a predicate whose subject is the host. */
+  note(host: string, text: string): void {
+    this.add({ kind: "note", at: this.now(), host, text });
+  }
+
+  fault(host: string, fault: string, detail: string): void {
+    this.add({ kind: "fault", at: this.now(), host, fault, detail });
+  }
+
+  /** The caller completes the exchange in place. */
+  request(exchange: HttpExchange): void {
+    this.add(exchange);
+  }
+
+  missing(host: string, path: string): void {
+    if (this.missingPaths.size < missingPathsMax) this.missingPaths.add(`${host}: ${path}`);
+  }
+
+  private add(event: TimelineEvent): void {
+    if (this.events.push(event) < 2 * eventsKept) return;
+    const older = this.events.slice(0, -eventsKept);
+    const faults = older.filter(({ kind }) => kind === "fault" || kind === "note").slice(-eventsKept / 2);
+    this.dropped += older.length - faults.length;
+    this.events = [...faults, ...this.events.slice(-eventsKept)];
+  }
+}
