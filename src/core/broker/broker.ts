@@ -80,6 +80,7 @@ export class Broker {
   private roleTimer: Timer | undefined;
   private isServing = false;
   private isPreparing = false;
+  private isStopped = false;
 
   constructor(options: BrokerOptions) {
     this.options = options;
@@ -126,6 +127,7 @@ export class Broker {
   }
 
   stop(): void {
+    this.isStopped = true;
     this.options.state.roleChanged = () => undefined;
     this.roleTimer?.cancel();
     this.stepDown();
@@ -171,7 +173,8 @@ export class Broker {
     this.isPreparing = true;
     this.context.log.append([barrier], (refusal, [applied]) => {
       this.isPreparing = false;
-      if (refusal !== undefined || group.leader !== self) return;
+      // The node outlives the broker during a graceful shutdown, and may still commit the barrier.
+      if (refusal !== undefined || group.leader !== self || this.isStopped) return;
       this.term = this.context.log.termAt(applied?.commitLogOffset ?? -1);
       this.isServing = true;
       this.pops.open();

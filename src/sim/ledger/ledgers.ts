@@ -171,11 +171,10 @@ class LedgerService implements SimService {
     for (let n = 0; n < 4; n++) work();
   }
 
+  /** Includes a ledger whose deletion failed: it still exists, so losing its last copy would block its repair forever. */
   private underReplicatedEntry(): string | undefined {
-    for (const { isDeleted, ledgerId, confirmed } of this.workload.models) {
-      const lacking = isDeleted
-        ? undefined
-        : this.workload.registry.underReplicatedEntry(ledgerId, confirmed);
+    for (const { ledgerId, confirmed } of this.workload.models) {
+      const lacking = this.workload.registry.underReplicatedEntry(ledgerId, confirmed);
       if (lacking !== undefined) return lacking;
     }
     return undefined;

@@ -45,6 +45,12 @@ describe("a leading broker", () => {
     expect(broker.clock.fired - fired).to.be.below(100);
   });
 
+  it("does not start serving if it is stopped while its barrier entry is in flight", () => {
+    const broker = new InProcessBroker();
+    broker.elect("n2" as NodeId);
+    expect(broker.stopWhileElected()).to.equal(false);
+  });
+
   it("reports messages received and delivered per second, over ten seconds, one minute and ten minutes", () => {
     const broker = new InProcessBroker();
     expect(broker.rates).to.deep.equal({ taken: "0.00 0.00 0.00", deliveryRate: "0.00 0.00 0.00" });

@@ -55,6 +55,15 @@ export class InProcessBroker {
     return this.broker.rates;
   }
 
+  /** Elects this node, and stops the broker before its barrier entry is applied. @returns whether it serves afterwards. */
+  stopWhileElected(): boolean {
+    this.leader = self;
+    this.state.roleChanged();
+    this.broker.stop();
+    this.clock.settle();
+    return this.broker.isLeaderReady;
+  }
+
   /** Elects another node, or this one again. */
   elect(leader: NodeId): void {
     this.leader = leader;
