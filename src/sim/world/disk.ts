@@ -170,6 +170,13 @@ export class DiskWorld {
     );
   }
 
+  /** Whether an operation that takes no time fails with an injected error. The caller performs it. */
+  failsNow(work: DiskOperation, path: string): boolean {
+    const failed = this.fails(work, this.operations++, path);
+    if (failed) this.trace.fault(this.host.id, "io-failed", `${work} ${path}`);
+    return failed;
+  }
+
   private fails(work: DiskOperation, n: number, path: string): boolean {
     const { settings } = this;
     const named = work === "sync" && this.failSyncOf === path;
@@ -232,18 +239,22 @@ export class DiskWorld {
     if (isFree) this.refused.onSpaceFreed();
   }
 
-  private get used(): number {
+  get used(): number {
     let used = 0;
     for (const file of this.tree.files()) used += file.length;
     return used;
   }
 
-  /** @throws DiskFault full if the disk has no space for `more` bytes. */
-  reserve(more: number): void {
+  /** Infinity if the disk has no limit. */
+  get freeBytes(): number {
     const setting = this.settings["disk.capacityBytes"];
     const capacity = Math.min(this.filledTo, setting === 0 ? Number.POSITIVE_INFINITY : setting);
-    if (capacity === Number.POSITIVE_INFINITY || more <= 0) return;
-    if (this.used + more > capacity)
+    return capacity === Number.POSITIVE_INFINITY ? capacity : Math.max(0, capacity - this.used);
+  }
+
+  /** @throws DiskFault full if the disk has no space for `more` bytes. */
+  reserve(more: number): void {
+    if (more > 0 && more > this.freeBytes)
       throw new DiskFault("full", `no room for ${more} bytes on ${this.host.id}`);
   }
 

@@ -13,9 +13,9 @@ interface Change {
   readonly remove:
     | { readonly directory: SimDirectory; readonly name: string; readonly file: SimFile }
     | undefined;
-  readonly add:
-    | { readonly directory: SimDirectory; readonly name: string; readonly file: SimFile }
-    | undefined;
+  /** Whether a sync of the new entry's directory alone makes that entry durable, as on Linux. */
+  addsFirst?: boolean;
+  add: { readonly directory: SimDirectory; readonly name: string; readonly file: SimFile } | undefined;
 }
 
 /**
@@ -103,11 +103,40 @@ export class DirectoryTree {
     return this.changed([directory], { directory, name, file }, undefined);
   }
 
+  /**
+   * Puts a directory at a path, or removes the one that is there. This is durable immediately, and so are the
+   * earlier changes that it depends on: those of the same name, and those inside a replaced directory.
+   */
+  setDirectory(path: string, directory: SimDirectory | undefined): void {
+    const { parent, name } = split(path);
+    const within = this.directory(parent);
+    const replaced = within.entries.get(name);
+    const affects = (entry: Change["add"]): boolean =>
+      entry !== undefined &&
+      (entry.directory === replaced || (entry.directory === within && entry.name === name));
+    this.settle(({ add, remove }) => affects(add) || affects(remove));
+    within.durable.delete(name);
+    if (directory === undefined) within.entries.delete(name);
+    else within.entries.set(name, directory);
+  }
+
+  /** Like `setDirectory`, for both paths. */
+  renameDirectory(from: string, to: string): void {
+    this.setDirectory(to, this.directory(from));
+    this.removeRecursively(from);
+  }
+
   /** A directory sync has completed. It was submitted when the disk's completion counter was `mark`. */
   synced(directory: SimDirectory, mark: number): void {
     const left: Change[] = [];
     for (const change of this.changes) {
-      if (change.stamp <= mark) change.waiting.delete(directory);
+      if (change.stamp <= mark) {
+        change.waiting.delete(directory);
+        if (change.addsFirst === true && change.add?.directory === directory) {
+          directory.durable.set(change.add.name, change.add.file);
+          change.add = undefined;
+        }
+      }
       if (change.waiting.size === 0) makeDurable(change);
       else left.push(change);
     }
@@ -184,6 +213,22 @@ export class DirectoryTree {
   removeRecursively(path: string): void {
     const { parent, name } = split(path);
     this.directory(parent).entries.delete(name);
+  }
+
+  /** Makes the selected changes durable, and every earlier change of the same entries. */
+  private settle(selected: (change: Change) => boolean): void {
+    const names = new Map<SimDirectory, Set<string>>();
+    const settled = new Set<Change>();
+    for (const change of [...this.changes].reverse()) {
+      const entries = [change.add, change.remove].filter((entry) => entry !== undefined);
+      if (!selected(change) && !entries.some(({ directory, name }) => names.get(directory)?.has(name)))
+        continue;
+      settled.add(change);
+      for (const { directory, name } of entries)
+        names.set(directory, (names.get(directory) ?? new Set()).add(name));
+    }
+    for (const change of this.changes) if (settled.has(change)) makeDurable(change);
+    this.changes = this.changes.filter((change) => !settled.has(change));
   }
 
   private changed(waiting: SimDirectory[], remove: Change["remove"], add: Change["add"]): Change {

@@ -68,6 +68,11 @@ export class SimFile {
     return this.dirty.size;
   }
 
+  /** Whether a power loss would leave the content and the length unchanged. */
+  get isDurable(): boolean {
+    return this.dirty.size === 0 && this.lengths.length === 0;
+  }
+
   /** The number of allocated chunks. */
   get chunkCount(): number {
     return this.chunks.count;
@@ -144,13 +149,16 @@ export class SimFile {
 
   /** The write of [offset, offset + length) has completed. Syncs submitted from now on cover it. */
   completed(offset: number, length: number, writer: number, stamp: number): void {
-    const last = Math.floor((offset + length - 1) / sectorBytes);
-    for (let n = Math.floor(offset / sectorBytes); n <= last; n++) {
-      const sector = this.dirty.get(n);
-      if (sector !== undefined) this.sectorCompleted(sector, writer, stamp);
-    }
+    this.sectorsCompleted(offset, length, writer, stamp);
     for (const entry of this.lengths)
       if (entry.stamp === pending && entry.length <= offset + length) entry.stamp = stamp;
+  }
+
+  /** A write that completes immediately. Its cost does not grow with the number of unsynced appends. */
+  writeNow(offset: number, bytes: Uint8Array, stamp: number): void {
+    this.write(offset, [bytes], stamp);
+    this.sectorsCompleted(offset, bytes.length, stamp, stamp);
+    this.lengthCompleted(stamp);
   }
 
   truncate(length: number, writer: number, stamp: number): void {
@@ -167,8 +175,7 @@ export class SimFile {
       }
     }
     if (length !== this.length) this.setLength(length);
-    const newest = this.lengths[this.lengths.length - 1];
-    if (newest !== undefined && newest.stamp === pending) newest.stamp = stamp;
+    this.lengthCompleted(stamp);
   }
 
   onSyncStarted(): void {
@@ -244,6 +251,19 @@ export class SimFile {
     if (durableAt < 0) return;
     this.durableLength = (this.lengths[durableAt] as PendingLength).length;
     this.lengths = durableAt + 1 === this.lengths.length ? noLengths : this.lengths.slice(durableAt + 1);
+  }
+
+  private lengthCompleted(stamp: number): void {
+    const newest = this.lengths[this.lengths.length - 1];
+    if (newest !== undefined && newest.stamp === pending) newest.stamp = stamp;
+  }
+
+  private sectorsCompleted(offset: number, length: number, writer: number, stamp: number): void {
+    const last = Math.floor((offset + length - 1) / sectorBytes);
+    for (let n = Math.floor(offset / sectorBytes); n <= last; n++) {
+      const sector = this.dirty.get(n);
+      if (sector !== undefined) this.sectorCompleted(sector, writer, stamp);
+    }
   }
 
   private sectorCompleted(sector: Sector, writer: number, stamp: number): void {
@@ -326,7 +346,7 @@ function copy(from: Uint8Array, start: number, to: Uint8Array, at: number, size:
   else to.set(size === from.length ? from : from.subarray(start, start + size), at);
 }
 
-function allZero(bytes: Uint8Array, start: number, end: number): boolean {
+export function allZero(bytes: Uint8Array, start: number, end: number): boolean {
   if (bytes[start] !== 0 || bytes[end - 1] !== 0) return false;
   let i = start;
   if (end - start >= 4_096) {
