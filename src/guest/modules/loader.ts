@@ -1,0 +1,219 @@
+/**
+ * Loads a guest's own modules. Each guest has its own instances; files are resolved, read and rewritten once per
+ * thread. They are read from the real file system, never from the simulated disk.
+ */
+import { fileURLToPath } from "node:url";
+import type { Guest, Realm } from "../guest.ts";
+import { terminated } from "../guest.ts";
+import { completeModuleApi, loadBuiltin } from "./builtins.ts";
+import { CommonJs } from "./commonjs.ts";
+import { guestError, translating } from "./errors.ts";
+import { Evaluator } from "./evaluate.ts";
+import { Memo } from "./memo.ts";
+import type { ModuleFile } from "./module-file.ts";
+import { moduleFile } from "./module-file.ts";
+import type { ModuleRecord } from "./record.ts";
+import { BuiltinRecord, createNamespace, SnapshotRecord } from "./record.ts";
+import { isPublicBuiltin, resolveImport } from "./resolve.ts";
+import type { ModuleRequest } from "./rewrite.ts";
+import type { ModuleHost } from "./source-record.ts";
+import { SourceRecord } from "./source-record.ts";
+
+/** The names under which `import` offers `module.exports`. */
+const commonJsNames =
+  Number.parseInt(process.versions.node, 10) >= 23 ? ["default", "module.exports"] : ["default"];
+const importableExtension = /^(?:\.[cm]?[jt]s|\.json|\.node|)$/;
+const paths = new Memo<string>(50_000);
+
+export class Loader {
+  readonly #guest: Guest;
+  readonly #realm: Realm;
+  readonly #commonJs: CommonJs;
+  readonly #evaluator: Evaluator;
+  readonly #host: ModuleHost;
+  /** By URL. */
+  readonly #records = new Map<string, ModuleRecord>();
+  #main: ModuleRecord | undefined;
+
+  constructor(guest: Guest) {
+    this.#guest = guest;
+    this.#realm = guest.realm;
+    this.#evaluator = new Evaluator(guest);
+    const importer = (parentURL: string) => (specifier: unknown, options: unknown) =>
+      this.#import(() => this.#request(specifier, options), parentURL);
+    this.#host = {
+      realm: guest.realm,
+      record: (request, parentURL) => this.#resolve(request, parentURL),
+      importer,
+      meta: (record) => this.#meta(record),
+    };
+    this.#commonJs = new CommonJs(guest, {
+      builtin: (specifier) => this.#builtin(specifier),
+      requireModule: (file) => this.#requireModule(file),
+      importer,
+    });
+    completeModuleApi(guest, this.#commonJs.Module, () => this.#syncBuiltins());
+    const getBuiltinModule = (name: unknown): unknown => {
+      if (typeof name === "string") return isPublicBuiltin(name) ? this.#builtin(name) : undefined;
+      const message = 'The "id" argument must be of type string';
+      throw guestError(this.#realm, "TypeError", message, "ERR_INVALID_ARG_TYPE");
+    };
+    Object.assign(guest.process, { getBuiltinModule: guest.realm.own(getBuiltinModule) });
+  }
+
+  /**
+   * Loads the main module. Call it inside a turn.
+   * @param source an ES module that replaces the contents of `entry`.
+   * @returns the module's namespace, or a promise of the guest for it.
+   */
+  runMain(entry: string, source?: string): unknown {
+    const file = translating(this.#realm, () => moduleFile(entry, source));
+    if (file.format !== "module") {
+      const exports = this.#commonJs.load(file, null, true);
+      return createNamespace(new Map([["default", { read: () => exports, final: "evaluated" }]])).object;
+    }
+    const main = new SourceRecord(this.#host, file.url, file);
+    this.#main = main;
+    // A replacement is not registered, so importing `entry` loads the real file.
+    if (source === undefined) this.#records.set(file.url, main);
+    return new this.#realm.Promise((resolve, reject) => this.#run(main, resolve, reject));
+  }
+
+  /** Links a module now and evaluates it in a microtask. Node, too, evaluates ES modules in a microtask. */
+  #run(
+    record: ModuleRecord,
+    resolve: (namespace: unknown) => void,
+    rejected: (error: unknown) => void,
+  ): void {
+    SourceRecord.link(record);
+    const fulfilled = (): void => resolve(record.namespace());
+    this.#realm.when(undefined, () => this.#evaluator.evaluate(record, { fulfilled, rejected }), rejected);
+  }
+
+  #import(request: () => ModuleRequest, parentURL: string): Promise<unknown> {
+    return new this.#realm.Promise((resolve, reject) => {
+      if (this.#guest.alive) this.#run(this.#resolve(request(), parentURL), resolve, reject);
+    });
+  }
+
+  /** Checks the arguments of `import()`. */
+  #request(specifier: unknown, options: unknown = {}): ModuleRequest {
+    const attributes = Object(options) === options ? ((options as { with?: unknown }).with ?? {}) : undefined;
+    if (Object(attributes) !== attributes) {
+      throw guestError(this.#realm, "TypeError", "The options of import() and their 'with' must be objects");
+    }
+    return { specifier: String(specifier), attributes: attributes as ModuleRequest["attributes"] };
+  }
+
+  #resolve({ specifier, attributes }: ModuleRequest, parentURL: string): ModuleRecord {
+    if (!this.#guest.alive) throw terminated;
+    const url = translating(this.#realm, () => resolveImport(specifier, parentURL));
+    this.#checkAttributes(url, attributes);
+    return this.#record(url);
+  }
+
+  #checkAttributes(url: string, attributes: ModuleRequest["attributes"]): void {
+    const fail = (code: string, message: string): never => {
+      throw guestError(this.#realm, "TypeError", message, `ERR_IMPORT_ATTRIBUTE_${code}`);
+    };
+    for (const [key, value] of Object.entries(attributes)) {
+      if (key === "type" && value === "json") continue;
+      fail("UNSUPPORTED", `Import attribute "${key}" with value "${value}" is not supported`);
+    }
+    const isJson = /^[^?#]*\.json(?:$|[?#])/.test(url);
+    if (isJson === (attributes["type"] === "json")) return;
+    if (isJson) fail("MISSING", `Module "${url}" needs an import attribute of "type: json"`);
+    fail("TYPE_INCOMPATIBLE", `Module "${url}" is not of type "json"`);
+  }
+
+  #record(url: string): ModuleRecord {
+    const record = this.#records.get(url) ?? this.#createRecord(url);
+    this.#records.set(url, record);
+    return record;
+  }
+
+  #createRecord(url: string): ModuleRecord {
+    const realm = this.#realm;
+    if (url.startsWith("node:")) return new BuiltinRecord(url, this.#builtin(url) as Record<string, unknown>);
+    if (url.startsWith("data:")) this.#guest.refuse("importing a data: URL");
+    if (!url.startsWith("file:")) {
+      const message = `Only file: and node: URLs can be imported. Received ${url}`;
+      throw guestError(realm, "Error", message, "ERR_UNSUPPORTED_ESM_URL_SCHEME");
+    }
+    const file = translating(realm, () => moduleFile(paths.get(url, () => fileURLToPath(url))));
+    if (!importableExtension.test(file.extension)) {
+      const message = `Unknown file extension "${file.extension}" for ${file.path}`;
+      throw guestError(realm, "TypeError", message, "ERR_UNKNOWN_FILE_EXTENSION");
+    }
+    if (file.format === "module") return new SourceRecord(this.#host, url, file);
+    const load = (): unknown => this.#commonJs.load(file, undefined);
+    if (file.format === "json") return new SnapshotRecord(url, [], ["default"], load);
+    return new SnapshotRecord(url, file.exportNames(), commonJsNames, load);
+  }
+
+  #builtin(specifier: string): unknown {
+    if (!this.#guest.alive) throw terminated;
+    return loadBuiltin(this.#guest, this.#commonJs.Module, specifier);
+  }
+
+  #syncBuiltins(): void {
+    for (const record of this.#records.values()) if (record instanceof BuiltinRecord) record.execute();
+    for (const record of [this.#main, ...this.#records.values()]) {
+      if (record instanceof SourceRecord) record.rebind();
+    }
+  }
+
+  /** `require` of an ES module. */
+  #requireModule(file: ModuleFile): unknown {
+    const record = this.#record(file.url);
+    SourceRecord.link(record);
+    const graph = new Set([record]);
+    for (const member of graph) {
+      if (member.hasAwait) {
+        const message = `require() cannot be used on an ESM graph with top-level await. Use import() instead. The await is in ${member.url}`;
+        throw guestError(this.#realm, "Error", message, "ERR_REQUIRE_ASYNC_MODULE");
+      }
+      if (member.status === "evaluating") {
+        const message = `Cannot require() ES Module ${file.path} in a cycle with ${member.url}`;
+        throw guestError(this.#realm, "Error", message, "ERR_REQUIRE_CYCLE_MODULE");
+      }
+      for (const requested of member.requested) graph.add(requested);
+    }
+    this.#evaluator.evaluate(record, {
+      fulfilled() {},
+      rejected(error) {
+        throw error;
+      },
+    });
+    const cells = record.exported();
+    const replacement = cells.get("module.exports");
+    if (replacement !== undefined) return replacement.read();
+    if (!cells.has("default") || cells.has("__esModule")) return record.namespace();
+    // Compiled code uses this flag to find the default export.
+    const flagged = createNamespace(cells.set("__esModule", { read: () => true, final: "evaluated" }));
+    flagged.refresh();
+    return flagged.object;
+  }
+
+  #meta(record: SourceRecord): object {
+    const { url, file } = record;
+    const resolve = (specifier: unknown): string =>
+      translating(this.#realm, () => {
+        try {
+          return resolveImport(String(specifier), url);
+        } catch (error) {
+          // The file does not have to exist.
+          const missing = (error as { url?: string }).url;
+          if (missing === undefined) throw error;
+          return String(missing);
+        }
+      });
+    return Object.assign(Object.create(null), {
+      dirname: file.directory,
+      filename: file.path,
+      main: record === this.#main,
+      resolve: this.#realm.own(resolve),
+      url,
+    });
+  }
+}

@@ -1,0 +1,85 @@
+/** Node's own resolvers, applied to the real file system and cached for all guests of the thread. */
+import { createRequire, isBuiltin } from "node:module";
+import { pathToFileURL } from "node:url";
+import { realModule } from "../internals.ts";
+import { Memo } from "./memo.ts";
+
+const { defaultResolve } = realModule<{
+  defaultResolve(specifier: string, context: { parentURL: string }): { url: string };
+}>("internal/modules/esm/resolve");
+const { _nodeModulePaths } = realModule<{ _nodeModulePaths(directory: string): string[] }>("node:module");
+
+const resolutions = new Memo<string>(100_000);
+const searchPaths = new Memo<readonly string[]>(10_000);
+
+/** The simulator runs with `--expose-internals`, which makes these look like any other built-in module. */
+const internal = /^(?:node:)?internal\//;
+
+export function isPublicBuiltin(specifier: string): boolean {
+  return isBuiltin(specifier) && !internal.test(specifier);
+}
+
+export function isTypeScript(path: string): boolean {
+  return /\.[cm]?ts$/.test(path);
+}
+
+/** The `node_modules` directories that are searched from `directory`. */
+export function nodeModulePaths(directory: string): readonly string[] {
+  return searchPaths.get(directory, () => _nodeModulePaths(directory));
+}
+
+function failure(code: string, message: string): Error {
+  return Object.assign(new Error(message), { code });
+}
+
+function rejectUnknownBuiltin(specifier: string): void {
+  if (!specifier.startsWith("node:")) return;
+  throw failure("ERR_UNKNOWN_BUILTIN_MODULE", `No such built-in module: ${specifier}`);
+}
+
+/** TypeScript names a file by its compiled name, or without an extension. */
+function typeScriptAlternatives(specifier: string): string[] {
+  if (!/^[./#]|^file:/.test(specifier)) return [];
+  const source = specifier.replace(/\.([cm]?)js(?=$|\?)/, ".$1ts");
+  if (source !== specifier) return [source];
+  return [".ts", ".js", "/index.ts", "/index.js"].map((suffix) => specifier + suffix);
+}
+
+function resolveFrom(parent: string, specifier: string, resolve: (specifier: string) => string): string {
+  try {
+    return resolve(specifier);
+  } catch (error) {
+    for (const alternative of isTypeScript(parent) ? typeScriptAlternatives(specifier) : []) {
+      try {
+        return resolve(alternative);
+      } catch {
+        // The error to report is the one about the name that the user wrote.
+      }
+    }
+    throw error;
+  }
+}
+
+/** @returns a URL, whose scheme is `node:` for a built-in module. */
+export function resolveImport(specifier: string, parentURL: string): string {
+  return resolutions.get(`import\0${parentURL}\0${specifier}`, () => {
+    if (isPublicBuiltin(specifier)) return specifier.startsWith("node:") ? specifier : `node:${specifier}`;
+    rejectUnknownBuiltin(specifier);
+    if (internal.test(specifier)) {
+      throw failure("ERR_MODULE_NOT_FOUND", `Cannot find package 'internal' imported from ${parentURL}`);
+    }
+    const parent = new URL(parentURL).pathname;
+    return resolveFrom(parent, specifier, (name) => defaultResolve(name, { parentURL }).url);
+  });
+}
+
+/** @returns an absolute path, or `specifier` itself for a built-in module. */
+export function resolveRequire(specifier: string, parent: string, paths?: readonly string[]): string {
+  return resolutions.get(`require\0${parent}\0${specifier}\0${paths?.join("\0")}`, () => {
+    if (isPublicBuiltin(specifier)) return specifier;
+    rejectUnknownBuiltin(specifier);
+    if (internal.test(specifier)) throw failure("MODULE_NOT_FOUND", `Cannot find module '${specifier}'`);
+    const { resolve } = createRequire(pathToFileURL(parent));
+    return resolveFrom(parent, specifier, (name) => resolve(name, paths && { paths: [...paths] }));
+  });
+}
