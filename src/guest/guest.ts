@@ -26,7 +26,8 @@ export interface GuestEvents {
   /** @param error the uncaught exception, if that was the cause. */
   exited(code: number, error?: { readonly message: string; readonly detail: string }): void;
   refused(feature: string, stack: string): void;
-  listening(): void;
+  /** @param isReachable false if other hosts cannot connect, because the address is a loopback address. */
+  listening(port: number, isReachable: boolean): void;
 }
 
 /**

@@ -115,7 +115,14 @@ export type TimelineEvent =
       readonly detail: string;
     }
   /** A remark of the simulator, as a predicate whose subject is the host: `exits with code 1`. */
-  | { readonly kind: "note"; readonly at: Micros; readonly host: string; readonly text: string };
+  | {
+      readonly kind: "note";
+      readonly at: Micros;
+      readonly host: string;
+      readonly text: string;
+      /** Set for a failed connection, of which there may be many. */
+      readonly isRoutine?: boolean;
+    };
 
 export interface RunOutcome {
   readonly seed: number;
@@ -140,4 +147,27 @@ export interface RunOutcome {
   /** In the order of time. If there are too many, the oldest logs and requests are dropped. */
   readonly timeline: readonly TimelineEvent[];
   readonly timelineDropped: number;
+}
+
+/** The client's view of the simulation. Faults that it injects last until it ends them. */
+export interface Simulation<Data = unknown> {
+  readonly seed: number;
+  /** A copy of the option `data`. */
+  readonly data: Data;
+  /** True until the time for random faults is over. All hosts are then restarted and the network heals. */
+  readonly faulty: boolean;
+  /** Waits for simulated time. */
+  sleep(ms: number): Promise<void>;
+  /** Kills the host's process, or cuts the host's power, which also loses unsynced writes. Default: `kill`. */
+  crash(host: string, how?: "kill" | "power"): Promise<void>;
+  /** Starts the host, after killing it if it is running. Resolves when it listens, or after a second. */
+  restart(host: string): Promise<void>;
+  /** Suspends the host's process, as SIGSTOP does. */
+  pause(host: string): Promise<void>;
+  resume(host: string): Promise<void>;
+  /**
+   * Blocks all traffic between two sets of hosts, which may include `client`. The second defaults to all
+   * other hosts.
+   */
+  partition(side: readonly string[], otherSide?: readonly string[]): { heal(): void };
 }

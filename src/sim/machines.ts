@@ -48,6 +48,7 @@ export class Machines {
   private readonly slots: Machine[] = [];
   private readonly byId = new Map<NodeId, Machine>();
   private readonly cuts = new Set<{ readonly pairs: readonly (readonly [SimProcess, SimProcess])[] }>();
+  private readonly held = new Set<NodeId>();
   private clients = 0;
 
   constructor(world: World<FaultSettings>) {
@@ -117,7 +118,7 @@ export class Machines {
   start(node: NodeId): void {
     const slot = this.of(node);
     const { process } = slot;
-    if (process.up || process.barred) return;
+    if (process.up || process.barred || this.held.has(node)) return;
     this.world.begin(process);
     if (process.life > 1) {
       this.world.trace.fault(node, "restart", "");
@@ -154,6 +155,18 @@ export class Machines {
     this.world.trace.fault(node, "crash", how);
     this.onExit(slot, how);
     return true;
+  }
+
+  /** The process has exited of its own accord, which is not a fault. */
+  exited(node: NodeId): void {
+    const slot = this.of(node);
+    if (slot.process.up) this.onExit(slot, "kill");
+  }
+
+  /** A machine that is held is neither started nor resumed, not even by `recover`. */
+  hold(node: NodeId, isHeld: boolean): void {
+    if (isHeld) this.held.add(node);
+    else this.held.delete(node);
   }
 
   /** Crashes the process after the given number of turns. A second plan replaces the first. */
@@ -196,7 +209,7 @@ export class Machines {
 
   resume(node: NodeId): void {
     const { process } = this.of(node);
-    if (!process.paused) return;
+    if (!process.paused || this.held.has(node)) return;
     process.paused = false;
     this.world.trace.fault(node, "resume", "");
     // The events' turn order delivers the input that arrived during the pause before the timers that expired.
@@ -388,6 +401,7 @@ export class Machines {
     process.paused = false;
     process.turnsLeft = 0;
     process.onTurnsDone = undefined;
+    slot.instance?.ended?.(how);
     slot.instance = undefined;
     slot.clock = undefined;
     slot.started = false;

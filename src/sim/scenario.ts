@@ -79,6 +79,8 @@ export interface Scenario {
   readonly groups?: number | readonly number[];
   /** Machines of each of the service's kinds: a number, or a list that the seed picks from. */
   readonly roles?: { readonly [kind: string]: number | readonly number[] };
+  /** The names of a kind's machines, instead of `bookie0`, `bookie1` and so on. */
+  readonly machineNames?: { readonly [kind: string]: readonly string[] };
   /**
    * The fewest machines of each kind that the service works with. Shrinking goes down to these. Default: the
    * numbers picked.
@@ -189,6 +191,8 @@ export interface SimNode {
   stop(done: () => void): void;
   /** Sets read-only mode for all groups of the node, as an operator would. */
   setReadOnly?(on: boolean): void;
+  /** Called when the process has exited or crashed, before its disk loses unsynced data. */
+  ended?(how: "kill" | "power"): void;
 }
 
 export interface NodeSpec extends MachineAddress {

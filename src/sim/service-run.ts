@@ -70,7 +70,7 @@ export class ServiceRun {
     const machines: Record<string, readonly MachineAddress[]> = {};
     const clients = world.settings["load.clients"];
     for (const [at, [kind, count]] of drawRoles(scenario, random, roles).entries())
-      machines[kind] = addresses(kind, at + 1, count);
+      machines[kind] = addresses(kind, at + 1, count, scenario.machineNames?.[kind]);
     const base = workloadWorld(world, cluster, report);
     const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
     const faults = new ActiveFaults();
@@ -150,9 +150,14 @@ export class ServiceRun {
 }
 
 /** A subnet for each kind; the log's nodes have the first. */
-function addresses(kind: string, subnet: number, count: number): readonly MachineAddress[] {
+function addresses(
+  kind: string,
+  subnet: number,
+  count: number,
+  names: readonly string[] = [],
+): readonly MachineAddress[] {
   return Array.from({ length: count }, (_, i) => ({
-    node: nodeId(`${kind}${i}`),
+    node: nodeId(names[i] ?? `${kind}${i}`),
     address: `10.0.${subnet}.${i + 1}:40911`,
   }));
 }

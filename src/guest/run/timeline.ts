@@ -6,11 +6,22 @@ const eventsKept = 10_000;
 const lineCharsMax = 2_000;
 const missingPathsMax = 20;
 
+/** The client's host name. */
+export const clientName = "client";
+
 /** What the processes of one run did, for its report. It has no effect on the run. */
 export class Timeline {
   events: TimelineEvent[] = [];
   dropped = 0;
   readonly missingPaths: Set<string> = new Set();
+  /** HTTP/1 requests that received a response. */
+  requests = 0;
+  /** What the client attempted and achieved. */
+  readonly client: { connections: number; answers: number; successes: number } = {
+    connections: 0,
+    answers: 0,
+    successes: 0,
+  };
   private readonly now: () => Micros;
 
   constructor(now: () => Micros) {
@@ -36,6 +47,22 @@ export class Timeline {
     this.add(exchange);
   }
 
+  dialled(host: string): void {
+    if (host === clientName) this.client.connections += 1;
+  }
+
+  notConnected(host: string, text: string): void {
+    this.add({ kind: "note", at: this.now(), host, text, isRoutine: true });
+  }
+
+  /** A host received an answer on a connection that it opened. @param status undefined unless it is HTTP/1. */
+  answered(host: string, status: number | undefined): void {
+    if (status !== undefined) this.requests += 1;
+    if (host !== clientName) return;
+    this.client.answers += 1;
+    if (status === undefined || status < 400) this.client.successes += 1;
+  }
+
   missing(host: string, path: string): void {
     if (this.missingPaths.size < missingPathsMax) this.missingPaths.add(`${host}: ${path}`);
   }
@@ -43,8 +70,13 @@ export class Timeline {
   private add(event: TimelineEvent): void {
     if (this.events.push(event) < 2 * eventsKept) return;
     const older = this.events.slice(0, -eventsKept);
-    const faults = older.filter(({ kind }) => kind === "fault" || kind === "note").slice(-eventsKept / 2);
+    const faults = older.filter(isSignificant).slice(-eventsKept / 2);
     this.dropped += older.length - faults.length;
     this.events = [...faults, ...this.events.slice(-eventsKept)];
   }
+}
+
+function isSignificant(event: TimelineEvent): boolean {
+  if (event.kind === "fault") return event.fault !== "split-segment";
+  return event.kind === "note" && event.isRoutine !== true;
 }

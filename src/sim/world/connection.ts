@@ -98,6 +98,21 @@ export class SimConnection implements Connection, EventTarget {
     return this.host.up && this.host.life === this.generation;
   }
 
+  /** The other end, once the connection has been accepted. */
+  get peer(): SimConnection | undefined {
+    return this.other;
+  }
+
+  /** A TCP keep-alive probe, which detects a peer that is unreachable or has forgotten the connection. */
+  probe(): void {
+    const { other, world } = this;
+    if (this.ended || other === undefined) return;
+    if (this.link.cuts > 0 || other.link.cuts > 0 || !other.host.machineUp) this.markSilent();
+    else if (other.ended)
+      this.endLater(world.scheduler.now + this.link.controlLatency(world.settings), "reset");
+    else this.silentSince = -1;
+  }
+
   queuedBytes(): number {
     return this.bytes;
   }

@@ -24,6 +24,9 @@ type AcceptAny = (connection: SimConnection, service: string) => ConnectionEvent
 
 const logServices: readonly string[] = ["peer-control", "peer-bulk", "client"] satisfies Service[];
 
+/** The protocol of a plain TCP socket, which can connect to the listener of any wire protocol. */
+export const anyProtocol = "tcp";
+
 class SimListener implements Listener {
   readonly host: SimProcess;
   readonly generation: number;
@@ -49,7 +52,8 @@ class SimListener implements Listener {
   }
 
   speaks(service: string): boolean {
-    return this.protocol === undefined ? logServices.includes(service) : this.protocol === service;
+    if (this.protocol === undefined) return logServices.includes(service);
+    return service === this.protocol || service === anyProtocol;
   }
 
   close(): void {

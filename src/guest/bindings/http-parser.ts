@@ -1,0 +1,81 @@
+import type { Micros } from "../../core/base/units.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Binding } from "../internals.ts";
+import { realBinding } from "../internals.ts";
+import type { GuestProcess } from "../process/guest-process.ts";
+import { copyOf } from "./parts.ts";
+
+interface Parser {
+  initialize(...args: unknown[]): void;
+  close(): void;
+  incoming?: { readonly complete: boolean } | null;
+}
+
+interface TimedParser extends Parser {
+  readonly number: number;
+  /** When the present request began. */
+  readonly begunAt: Micros;
+}
+
+interface List {
+  all(): TimedParser[];
+  idle(): TimedParser[];
+  active(): TimedParser[];
+}
+
+const real = realBinding<{
+  HTTPParser: (new () => Parser) & { kOnMessageBegin: number };
+  ConnectionsList: new () => List;
+}>("http_parser");
+
+/** The real HTTP/1 parser. Its list of connections would time requests, and sort them, by the real clock. */
+export function httpParserBinding(guest: GuestProcess): Binding {
+  let parsers = 0;
+
+  class HTTPParser extends real.HTTPParser implements TimedParser {
+    readonly number = ++parsers;
+    begunAt: Micros = 0;
+
+    constructor() {
+      super();
+      guest.natives.set(this, () => this.close());
+    }
+
+    override initialize(...args: unknown[]): void {
+      const begin = (): void => {
+        this.begunAt = guest.micros();
+      };
+      begin();
+      Reflect.set(this, real.HTTPParser.kOnMessageBegin, begin);
+      super.initialize(...args);
+    }
+
+    override close(): void {
+      if (guest.natives.delete(this)) super.close();
+    }
+  }
+
+  const oldestFirst = (list: TimedParser[]): TimedParser[] =>
+    list.sort((a, b) => a.begunAt - b.begunAt || a.number - b.number);
+
+  class ConnectionsList extends real.ConnectionsList {
+    override all(): TimedParser[] {
+      return oldestFirst(super.all());
+    }
+
+    override idle(): TimedParser[] {
+      return oldestFirst(super.idle());
+    }
+
+    /** A timeout of 0 is disabled. */
+    expired(headersTimeoutMs: number, requestTimeoutMs: number): TimedParser[] {
+      return oldestFirst(this.active()).filter(({ incoming, begunAt }) => {
+        const exceeds = (timeoutMs: number): boolean =>
+          timeoutMs > 0 && guest.micros() - begunAt > timeoutMs * millisecond;
+        return exceeds(requestTimeoutMs) || (incoming?.complete !== false && exceeds(headersTimeoutMs));
+      });
+    }
+  }
+
+  return { ...copyOf("http_parser"), HTTPParser, ConnectionsList };
+}

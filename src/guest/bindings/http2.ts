@@ -1,0 +1,62 @@
+import { setImmediate as realTurn } from "node:timers/promises";
+import { millisecond } from "../../core/base/units.ts";
+import type { Binding } from "../internals.ts";
+import { realBinding } from "../internals.ts";
+import type { GuestProcess } from "../process/guest-process.ts";
+import { routeHttp2 } from "../process/thread-hooks.ts";
+import { copyOf } from "./parts.ts";
+
+type OnPing = (isAcknowledged: boolean, durationMs: number, payload: Uint8Array) => void;
+
+interface Session {
+  destroy(code: number, isSocketClosed: boolean): void;
+  ping(payload: Uint8Array | undefined, done: OnPing): boolean;
+}
+
+/** The real HTTP/2 library. See `settleHttp2` for the part of it that runs outside of turns. */
+export function http2Binding(guest: GuestProcess): Binding {
+  const real = realBinding<{ Http2Session: new (type: number) => Session }>("http2");
+
+  class Http2Session extends real.Http2Session {
+    constructor(type: number) {
+      super(type);
+      guest.http2.sessions += 1;
+      guest.natives.set(this, () => this.destroy(0, true));
+    }
+
+    override destroy(code: number, isSocketClosed: boolean): void {
+      if (guest.natives.delete(this)) super.destroy(code, isSocketClosed);
+    }
+
+    /** The default payload and the duration would come from the real clock. */
+    override ping(payload: Uint8Array | undefined, done: OnPing): boolean {
+      const sentAt = guest.micros();
+      return super.ping(payload ?? new Uint8Array(8), (isAcknowledged, _, echo) => {
+        if (guest.alive)
+          guest.loop.guarded(() => done(isAcknowledged, (guest.micros() - sentAt) / millisecond, echo));
+      });
+    }
+  }
+
+  const setCallbackFunctions = (...callbacks: ((...args: unknown[]) => void)[]): void => {
+    guest.callbacks.http2 = (index, target, args) => {
+      guest.http2.activity += 1;
+      if (guest.alive) guest.loop.guarded(() => callbacks[index]?.apply(target, args));
+    };
+    routeHttp2(callbacks.length);
+  };
+  return { ...copyOf("http2"), Http2Session, setCallbackFunctions };
+}
+
+/** The library defers some of its work by one turn of the real loop, and that work may defer more. */
+const quietTurns = 2;
+
+/** The library sends from the real event loop, so the simulated world must wait until it has finished. */
+export async function settleHttp2(guest: GuestProcess): Promise<void> {
+  for (let quiet = 0; quiet < quietTurns && guest.alive; ) {
+    const { activity } = guest.http2;
+    await realTurn();
+    guest.turn(() => undefined);
+    quiet = guest.http2.activity === activity ? quiet + 1 : 0;
+  }
+}

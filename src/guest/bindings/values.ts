@@ -1,0 +1,61 @@
+/** Bindings that only compute, but whose results or lookups would belong to the outer realm. */
+import type { Guest } from "../guest.ts";
+import type { Binding } from "../internals.ts";
+import { realBinding } from "../internals.ts";
+import { copyOf, ignoring, refusal } from "./parts.ts";
+
+export function utilBinding(guest: Guest): Binding {
+  const defineLazyProperties = (target: object, id: string, keys: readonly string[], enumerable = true) => {
+    for (const key of keys) {
+      const set = (value: unknown): unknown => {
+        Object.defineProperty(target, key, { value, writable: true, configurable: true, enumerable });
+        return value;
+      };
+      const get = (): unknown => set(guest.builtin<Binding>(id)[key]);
+      Object.defineProperty(target, key, { get, set, configurable: true, enumerable });
+    }
+  };
+  return {
+    ...copyOf("util"),
+    defineLazyProperties,
+    sleep: refusal(guest, "a blocking sleep"),
+    guessHandleType: refusal(guest, "a socket or terminal from a file descriptor"),
+    shouldAbortOnUncaughtToggle: new Uint32Array(1),
+  };
+}
+
+export function messagingBinding(guest: Guest, DOMException: unknown): Binding {
+  const { realm } = guest;
+  const real = realBinding<{ structuredClone(...args: unknown[]): unknown }>("messaging");
+  return {
+    ...ignoring(["setDeserializerCreateObjectFunction"]),
+    DOMException,
+    JSTransferable: class {},
+    MessageChannel: refusal(guest, "MessageChannel"),
+    structuredClone: realm.own((...args: unknown[]) => realm.adopt(real.structuredClone(...args))),
+    exposeLazyDOMExceptionProperty: () =>
+      Object.defineProperty(realm.global, "DOMException", {
+        value: DOMException,
+        writable: true,
+        configurable: true,
+      }),
+  };
+}
+
+interface Serdes {
+  readonly Serializer: new () => object;
+  readonly Deserializer: new (bytes: unknown) => { readValue(): unknown };
+}
+
+/** `node:v8` adds methods to these classes, so each guest needs its own. */
+export function serdesBinding({ realm }: Guest): Binding {
+  const { Serializer, Deserializer } = realBinding<Serdes>("serdes");
+  return {
+    Serializer: class extends Serializer {},
+    Deserializer: class extends Deserializer {
+      override readValue(): unknown {
+        return realm.adopt(super.readValue());
+      }
+    },
+  };
+}

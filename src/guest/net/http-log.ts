@@ -1,0 +1,98 @@
+import type { Host } from "../guest.ts";
+import type { HttpExchange } from "../protocol.ts";
+
+/** Only the start of a write is examined. */
+const headBytesMax = 2_048;
+const bodyCharsMax = 200;
+
+const requestLine = /^([A-Z]{3,12}) (\S+) HTTP\/1\.[01]\r\n/;
+const statusLine = /^HTTP\/1\.[01] ([2-5]\d\d|101)/;
+
+/**
+ * Records the traffic of one connection in the timeline. It recognizes HTTP/1 on the wire, so it works with
+ * every client library and cannot affect the run.
+ */
+export class HttpLog {
+  private readonly caller: Host;
+  private readonly to: string;
+  private exchange: HttpExchange | undefined;
+  private isOtherProtocol = false;
+
+  constructor(caller: Host, to: string) {
+    this.caller = caller;
+    this.to = to;
+  }
+
+  requestSent(bytes: Uint8Array): void {
+    if (this.isOtherProtocol) return;
+    const { exchange, caller } = this;
+    const text = headOf(bytes);
+    const [, method, path] = requestLine.exec(text) ?? [];
+    if (method !== undefined && path !== undefined) {
+      const body = bodyOf(text);
+      this.exchange = { kind: "http", at: this.now, host: caller.name, to: this.to, method, path, body };
+      caller.timeline.request(this.exchange);
+    } else if (exchange === undefined) this.isOtherProtocol = true;
+    else if (exchange.body === "") exchange.body = previewOf(text);
+  }
+
+  responseSent(bytes: Uint8Array): void {
+    const { exchange } = this;
+    if (exchange === undefined || this.isOtherProtocol || exchange.response?.body) return;
+    const text = headOf(bytes);
+    if (exchange.response !== undefined) {
+      exchange.response.body = previewOf(text);
+      return;
+    }
+    const [, status] = statusLine.exec(text) ?? [];
+    if (status === undefined) return;
+    this.isOtherProtocol = status === "101";
+    exchange.response = {
+      at: this.now,
+      status: Number(status),
+      body: this.isOtherProtocol ? "" : bodyOf(text),
+    };
+  }
+
+  /** The caller received bytes. */
+  received(): void {
+    const { exchange, caller } = this;
+    if (exchange === undefined) caller.timeline.answered(caller.name, undefined);
+    if (exchange?.response === undefined || exchange.end !== undefined) return;
+    exchange.end = { at: this.now };
+    caller.timeline.answered(caller.name, exchange.response.status);
+  }
+
+  /** The caller will receive nothing more. */
+  ended(error: string): void {
+    if (this.exchange !== undefined) this.exchange.end ??= { at: this.now, error };
+  }
+
+  notConnected(address: string, error: string): void {
+    const { timeline, name, peers } = this.caller;
+    const [, ip, port, loopback] = /^([^:]*):(\d+)(?:\/(.*))?$/.exec(address) ?? [];
+    const target = loopback ?? (peers.get(this.to)?.ip === ip ? this.to : ip);
+    timeline.notConnected(name, `cannot connect to ${target}:${port} (${error})`);
+  }
+
+  private get now(): number {
+    return this.caller.world.scheduler.now;
+  }
+}
+
+function headOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, headBytesMax)).toString();
+}
+
+function bodyOf(message: string): string {
+  const end = message.indexOf("\r\n\r\n");
+  return end < 0 ? "" : previewOf(message.slice(end + 4));
+}
+
+/** The start of a body, without the framing of its first chunk. */
+function previewOf(text: string): string {
+  const [, size, rest = ""] = /^([0-9a-f]{1,8})\r\n(.*)$/s.exec(text) ?? [];
+  const body = size === undefined ? text : rest.slice(0, Number.parseInt(size, 16)).replace(/\r\n0?\s*$/, "");
+  if (body.includes("\uFFFD") || body.includes("\0")) return "(binary)";
+  return body.length > bodyCharsMax ? `${body.slice(0, bodyCharsMax)}…` : body;
+}

@@ -1,0 +1,143 @@
+import type { Readable, Writable } from "node:stream";
+import { bindingsOf } from "../bindings/all.ts";
+import { fileBindings } from "../files/binding.ts";
+import type { Binding } from "../internals.ts";
+import { realBinding } from "../internals.ts";
+import { nodeSource } from "./builtins.ts";
+import type { GuestProcess } from "./guest-process.ts";
+
+type Functions = Record<string, (...args: unknown[]) => unknown>;
+
+const { privateSymbols } = realBinding<{ privateSymbols: { exit_info_private_symbol: symbol } }>("util");
+
+/** Runs Node's bootstrap scripts in the guest's realm, as the executable does before any user code. */
+export function boot(guest: GuestProcess): void {
+  const { realm, process } = guest;
+  const run = (name: string, args: Record<string, unknown>): void =>
+    void realm.compile(nodeSource(`internal/${name}`, Object.keys(args)))(...Object.values(args));
+
+  const primordials = realm.Object.create(null);
+  const exports: Binding = {};
+  const perIsolateSymbols = realBinding("symbols");
+  for (const name of ["primordials", "domexception"])
+    run(`per_context/${name}`, { exports, primordials, privateSymbols, perIsolateSymbols });
+
+  describeProcess(guest);
+  const files = fileBindings(guest);
+  let internalBinding: unknown;
+  const getInternalBinding = bindingsOf(guest, {
+    files,
+    DOMException: exports["DOMException"],
+    setLoaders: (binding, require) => {
+      internalBinding = binding;
+      guest.requireBuiltin = require;
+    },
+  });
+  const getLinkedBinding = (): never => guest.refuse("process._linkedBinding");
+  run("bootstrap/realm", { process, getLinkedBinding, getInternalBinding, primordials });
+  for (const name of ["node", "web/exposed-wildcard", "web/exposed-window-or-worker"])
+    run(`bootstrap/${name}`, { process, require: guest.requireBuiltin, internalBinding, primordials });
+
+  addProcessState(guest, files.chdir);
+  addStandardStreams(guest);
+  prepareExecution(guest);
+}
+
+/** The properties that native code gives `process`. */
+function describeProcess(guest: GuestProcess): void {
+  const { realm, host } = guest;
+  const { entry, args, env } = host.program;
+  const { version, versions, release, execPath } = process;
+  const variables = realm.adopt({ HOME: guest.cwd, HOSTNAME: host.name, PATH: "/usr/bin:/bin", ...env });
+  const properties = realm.adopt({
+    version,
+    versions: { ...versions },
+    release: { ...release },
+    execPath,
+    arch: "x64",
+    platform: "linux",
+    title: "node",
+    pid: 100 + (guest.draw() % 30_000),
+    ppid: 1,
+    execArgv: [],
+    argv: [execPath, entry, ...args],
+    argv0: "node",
+    env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, `${value}`) }),
+  });
+  Object.assign(guest.process, properties);
+  Reflect.set(guest.process, privateSymbols.exit_info_private_symbol, new Int32Array(3));
+}
+
+function addProcessState(guest: GuestProcess, chdir: (path: string) => void): void {
+  const { own } = guest.realm;
+  let mask = 0o022;
+  const umask = (next?: number | string): number => {
+    const before = mask;
+    if (next !== undefined) mask = typeof next === "string" ? Number.parseInt(next, 8) : next;
+    return before;
+  };
+  const abort = (): void => {
+    guest.exit(134);
+    guest.crashPoint();
+  };
+  Object.assign(guest.process, {
+    cwd: own(() => guest.cwd),
+    chdir: own(chdir),
+    umask: own(umask),
+    abort: own(abort),
+  });
+}
+
+/** As under a service manager: the input is empty, and the output is not a terminal. */
+function addStandardStreams(guest: GuestProcess): void {
+  const streams = (): { Readable: typeof Readable; Writable: typeof Writable } => guest.builtin("stream");
+  const output = (name: "stdout" | "stderr"): Writable =>
+    new (streams().Writable)({
+      write: (chunk, _encoding, done) => {
+        guest.print(name, chunk);
+        done();
+      },
+    });
+  const input = (): Readable =>
+    new (streams().Readable)({
+      read() {
+        guest.later(0, () => this.push(null));
+      },
+    });
+  const creators = { stdin: input, stdout: () => output("stdout"), stderr: () => output("stderr") };
+  for (const [fd, [name, create]] of Object.entries(creators).entries()) {
+    let stream: object | undefined;
+    const get = (): object => {
+      stream ??= Object.assign(create(), { fd, _isStdio: true });
+      return stream;
+    };
+    Object.defineProperty(guest.process, name, { get, configurable: true, enumerable: true });
+  }
+}
+
+/** The parts of Node's `pre_execution.js` that a program can observe. */
+function prepareExecution(guest: GuestProcess): void {
+  const { process, realm } = guest;
+  const { global } = realm;
+  const internal = (name: string): Functions => guest.builtin(`internal/${name}`);
+  internal("util/debuglog")["initializeDebugEnv"]?.(process.env["NODE_DEBUG"]);
+  internal("perf/utils")["refreshTimeOrigin"]?.();
+  internal("console/constructor")["initializeGlobalConsole"]?.(global.console);
+  const { onWarning } = internal("process/warning");
+  if (onWarning !== undefined && process.env["NODE_NO_WARNINGS"] !== "1") process.on("warning", onWarning);
+
+  // Depending on the version, these globals are added after the bootstrap.
+  const late = {
+    "crypto/webcrypto": ["crypto", "Crypto", "CryptoKey", "SubtleCrypto"],
+    event_target: ["CustomEvent"],
+    navigator: ["navigator", "Navigator"],
+  };
+  for (const [module, names] of Object.entries(late)) {
+    const missing = names.filter((name) => name in globalThis && !(name in global));
+    internal("util")["defineLazyProperties"]?.(global, `internal/${module}`, missing, false);
+  }
+  if (!("EventSource" in globalThis)) Reflect.deleteProperty(global, "EventSource");
+  for (const name of ["dispose", "asyncDispose"])
+    if (!(name in global.Symbol))
+      Object.defineProperty(global.Symbol, name, { value: Reflect.get(Symbol, name) });
+}

@@ -1,0 +1,91 @@
+/** Node's own JavaScript modules, as the running executable contains them, and our few changes to them. */
+import type { Socket } from "node:net";
+import type { FunctionSource, Guest } from "../guest.ts";
+import { realBinding, realModule } from "../internals.ts";
+import { bufferModule } from "./shared-buffers.ts";
+
+const { natives } = realBinding<{ natives: Record<string, string> }>("builtins");
+const sources = new Map<string, FunctionSource>();
+
+export function nodeSource(id: string, parameters: readonly string[]): FunctionSource {
+  let source = sources.get(id);
+  if (source === undefined) {
+    const body = natives[id];
+    if (body === undefined) throw new Error(`Node.js ${process.version} has no module ${id}`);
+    source = { filename: `node:${id}`, parameters, body };
+    sources.set(id, source);
+  }
+  return source;
+}
+
+interface Module {
+  exports: Record<string, unknown>;
+}
+
+const parameters = ["exports", "require", "module", "process", "internalBinding", "primordials"];
+
+const replacements: Readonly<Record<string, (guest: Guest) => unknown>> = {
+  buffer: bufferModule,
+  "internal/buffer": () => realModule("internal/buffer"),
+};
+
+/** Applied after a module has run. */
+const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> = {
+  // Node asks for a second realm only to run regular expressions without side effects.
+  vm: ({ exports }, guest) => {
+    exports["runInNewContext"] = (code: string) => (code === "this" ? globalThis : guest.refuse("node:vm"));
+  },
+  "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),
+  "internal/js_stream_socket": (module) => {
+    module.exports = forwardingWrapper(module.exports as never) as never;
+  },
+};
+
+/** @returns the function that Node's loader calls to run one of its modules. */
+export function compileBuiltin(guest: Guest, id: string): (...args: unknown[]) => unknown {
+  const replacement = replacements[id];
+  if (replacement !== undefined)
+    return (_exports, _require, module) => Object.assign(module as Module, { exports: replacement(guest) });
+  const run = guest.realm.compile(nodeSource(id, parameters));
+  const patch = patches[id];
+  if (patch === undefined) return run;
+  return (...args) => {
+    run(...args);
+    patch(args[2] as Module, guest);
+  };
+}
+
+interface Wrapped extends Socket {
+  _getpeername?(): object;
+  _getsockname?(): object;
+}
+
+/** HTTP/2 wraps a socket whose handle is not native. The wrapper must behave like the socket itself. */
+function forwardingWrapper(Wrapper: new (stream: Wrapped) => Socket & { stream: Wrapped }): unknown {
+  return class extends Wrapper {
+    constructor(stream: Wrapped) {
+      super(stream);
+      if (!stream.connecting) return;
+      Object.assign(this, { connecting: true });
+      stream.once("connect", () => Object.assign(this, { connecting: false }).emit("connect"));
+    }
+
+    _getpeername(): object {
+      return this.stream._getpeername?.() ?? {};
+    }
+
+    _getsockname(): object {
+      return this.stream._getsockname?.() ?? {};
+    }
+
+    override ref(): this {
+      this.stream.ref?.();
+      return this;
+    }
+
+    override unref(): this {
+      this.stream.unref?.();
+      return this;
+    }
+  };
+}

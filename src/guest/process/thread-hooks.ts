@@ -1,0 +1,87 @@
+/** The engine has only one of each of these hooks per thread. They are routed to the guest that is concerned. */
+import { realBinding, realModule } from "../internals.ts";
+
+type Callback = (...args: unknown[]) => unknown;
+
+/** The callbacks that a guest's copy of Node has registered. */
+export interface ThreadCallbacks {
+  rejection?: Callback;
+  prepareStackTrace?: Callback;
+  promiseHooks?: readonly (Callback | undefined)[];
+  http2?: (index: number, target: unknown, args: unknown[]) => void;
+}
+
+/** By the realm's `Object.prototype`. */
+const byRealm = new WeakMap<object, ThreadCallbacks>();
+
+export function register(objectPrototype: object, callbacks: ThreadCallbacks): void {
+  byRealm.set(objectPrototype, callbacks);
+}
+
+function ownerOf(object: unknown): ThreadCallbacks | undefined {
+  let root = object as object;
+  for (let up = Object.getPrototypeOf(root); up !== null; up = Object.getPrototypeOf(up)) root = up;
+  return byRealm.get(root);
+}
+
+const asyncWrap = realBinding<{ setPromiseHooks: Callback }>("async_wrap");
+let routesPromises = false;
+
+/** `AsyncLocalStorage` needs these before Node 24. They slow down all promises, so they are set on demand. */
+export function routePromiseHooks(): void {
+  if (routesPromises) return;
+  routesPromises = true;
+  const route = (index: number) => (promise: unknown, parent: unknown) =>
+    ownerOf(promise)?.promiseHooks?.[index]?.(promise, parent);
+  asyncWrap.setPromiseHooks(route(0), route(1), route(2), route(3));
+}
+
+let routesHttp2 = false;
+
+/** Each callback is called on a native session or stream, whose owner is an object of the guest. */
+export function routeHttp2(count: number): void {
+  if (routesHttp2) return;
+  routesHttp2 = true;
+  const { owner_symbol: owner } = realBinding<{ owner_symbol: symbol }>("symbols");
+  const route = (_: unknown, index: number) =>
+    function (this: Record<symbol, unknown>, ...args: unknown[]) {
+      if (this[owner]) ownerOf(this[owner])?.http2?.(index, this, args);
+    };
+  realBinding<{ setCallbackFunctions: Callback }>("http2").setCallbackFunctions(
+    ...Array.from({ length: count }, route),
+  );
+}
+
+/** Routes unhandled rejections during a run. @returns a function that ends all routing of promises. */
+export function routePromises(): () => void {
+  realBinding<{ setPromiseRejectCallback: Callback }>("task_queue").setPromiseRejectCallback(
+    (type: unknown, promise: unknown, reason: unknown) =>
+      ownerOf(promise)?.rejection?.(type, promise, reason),
+  );
+  return () => {
+    realModule<{ listenForRejections(): void }>("internal/process/promises").listenForRejections();
+    if (routesPromises) asyncWrap.setPromiseHooks(undefined, undefined, undefined, undefined);
+    routesPromises = false;
+  };
+}
+
+const simulatorFolder = new URL("..", import.meta.url).href;
+const { prepareStackTraceCallback } = realModule<{ prepareStackTraceCallback: Callback }>("internal/errors");
+
+function isSimulators(frame: NodeJS.CallSite): boolean {
+  const file = frame.getFileName();
+  return file === "node:vm" || file?.startsWith(simulatorFolder) === true;
+}
+
+// Programs print their stacks. What lies below a turn depends on how the run is driven, not on the seed.
+realBinding<{ setPrepareStackTraceCallback: Callback }>("errors").setPrepareStackTraceCallback(
+  (global: unknown, error: unknown, frames: unknown) => {
+    const trace = frames as NodeJS.CallSite[];
+    const turn = trace.findIndex((frame) => isSimulators(frame) && frame.getFunctionName() === "turn");
+    if (turn >= 0) trace.length = turn;
+    const prepare = ownerOf(global)?.prepareStackTrace;
+    if (prepare === undefined) return prepareStackTraceCallback(global, error, trace);
+    const ownFrames = trace.filter((frame) => !isSimulators(frame));
+    return prepare(global, error, ownFrames);
+  },
+);
