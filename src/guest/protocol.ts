@@ -64,6 +64,31 @@ export interface RunRequest {
   readonly faultKinds?: readonly string[];
 }
 
+/** What `simulate` sends to its child process, once that is ready. */
+export interface ChildRequest {
+  readonly request: RunRequest;
+  /** The CPU time that one turn of a simulated process may take. 0 disables the limit. */
+  readonly turnMsMax: number;
+}
+
+/** The child sends one message after its self-test, and one for each request. */
+export type ChildMessage =
+  | { readonly type: "ready" }
+  | { readonly type: "outcome"; readonly outcome: RunOutcome }
+  | { readonly type: "error"; readonly detail: string };
+
+/** Whose turn it is in the child process. */
+export interface ChildPosition {
+  readonly host: string;
+  readonly at: Micros;
+}
+
+/** What the watchdog found before it ended the child process. */
+export interface ChildHang {
+  /** Empty if the stack could not be read. */
+  readonly stack: string;
+}
+
 export interface Failure {
   /**
    * - `client`: the client threw or exited.

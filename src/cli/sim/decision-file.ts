@@ -13,6 +13,8 @@ export interface DecisionFile {
   readonly format: number;
   /** A scenario name, or the path of a module relative to this file. */
   readonly scenario: string;
+  /** Identifies the `simulate` call that made the run, if a test did. */
+  readonly call?: string | undefined;
   readonly seed: number;
   readonly nodes: number;
   /** Machines of a service. For files that predate this field, the seed picks the counts. */
@@ -24,12 +26,13 @@ export interface DecisionFile {
 
 /** JSON with one decision per line, so that deleting a line removes a decision. */
 export function formatDecisionFile(
-  result: RunResult,
-  { scenario, durationMicros }: Pick<DecisionFile, "scenario" | "durationMicros">,
+  result: Pick<RunResult, "seed" | "nodes" | "roles" | "traceHash" | "settings" | "decisions">,
+  { scenario, call, durationMicros }: Pick<DecisionFile, "scenario" | "call" | "durationMicros">,
 ): string {
   const head = [
     `"format": ${decisionFormat}`,
     `"scenario": ${JSON.stringify(scenario)}`,
+    ...(call === undefined ? [] : [`"call": ${JSON.stringify(call)}`]),
     `"seed": ${result.seed}`,
     `"nodes": ${result.nodes}`,
     ...(Object.keys(result.roles).length === 0 ? [] : [`"roles": ${JSON.stringify(result.roles)}`]),

@@ -8,7 +8,7 @@ import { isModule } from "./simulation.ts";
 import { propertyOf } from "./story/properties.ts";
 
 /** Where failing runs are saved, relative to the working directory. */
-const directory = "failures";
+export const failuresDirectory = "failures";
 
 export interface ShrunkFiles {
   /** For `--replay`. */
@@ -27,11 +27,11 @@ export function writeShrunk(
   const { scenario } = plan;
   const name = `${path.parse(scenario).name}-${result.seed}`;
   const files = {
-    decisions: path.join(directory, `${name}.json`),
-    test: path.join(directory, `${name}.test.mjs`),
+    decisions: path.join(failuresDirectory, `${name}.json`),
+    test: path.join(failuresDirectory, `${name}.test.mjs`),
   };
-  const relativeScenario = isModule(scenario) ? path.relative(directory, scenario) : scenario;
-  fs.mkdirSync(directory, { recursive: true });
+  const relativeScenario = isModule(scenario) ? path.relative(failuresDirectory, scenario) : scenario;
+  fs.mkdirSync(failuresDirectory, { recursive: true });
   fs.writeFileSync(
     files.decisions,
     formatDecisionFile(result, { scenario: relativeScenario, durationMicros }),
@@ -42,7 +42,7 @@ export function writeShrunk(
 
 function testText({ scenario, seed, violation }: RunResult, name: string, assertions: boolean): string {
   const title = violation === undefined ? "It passes." : propertyOf(violation).sentence;
-  const simulator = path.relative(directory, program).split(path.sep).join("/");
+  const simulator = path.relative(failuresDirectory, program).split(path.sep).join("/");
   const options = ["--no-shrink", ...(assertions ? [] : ["--no-assertions"])];
   return `import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -79,6 +79,17 @@ const durationMax: Micros = 24 * 3_600 * 1_000_000;
 
 /** @throws UsageError for the first invalid option. */
 export async function parseSimArguments(raw: RawSimOptions): Promise<SimArguments> {
+  const args = parseRunArguments(raw);
+  return { ...args, simulation: await findSimulation(args.plan.scenario) };
+}
+
+/** The scenario that the options name, directly or through a decision file. */
+export function scenarioName({ scenario, replay }: RawSimOptions): string {
+  return scenario ?? (replay === undefined ? defaultScenario : readDecisions(replay).scenario);
+}
+
+/** Everything that does not depend on the scenario. @throws UsageError for the first invalid option. */
+export function parseRunArguments(raw: RawSimOptions): Omit<SimArguments, "simulation"> {
   const replay = raw.replay === undefined ? undefined : readDecisions(raw.replay);
   const many = raw.seeds !== undefined;
   if (many && raw.seed !== undefined) throw new UsageError("--seed and --seeds cannot be used together");
@@ -102,7 +113,6 @@ export async function parseSimArguments(raw: RawSimOptions): Promise<SimArgument
       checkDeterminism: raw.checkDeterminism === true,
       assertions: raw.assertions !== false,
     },
-    simulation: await findSimulation(scenario),
     firstSeed,
     lastSeed,
     many,
@@ -191,7 +201,7 @@ function parseDuration(text: string): Micros {
   return duration;
 }
 
-function overridesOf(list: readonly string[]): Readonly<Record<string, string>> {
+export function splitOverrides(list: readonly string[]): Readonly<Record<string, string>> {
   const overrides: Record<string, string> = {};
   for (const item of list) {
     const match = /^([^=]+)=(.*)$/.exec(item);
@@ -199,6 +209,11 @@ function overridesOf(list: readonly string[]): Readonly<Record<string, string>> 
       throw new UsageError(`--override ${item}: expected a setting and a value, such as network.loss=0.1`);
     overrides[(match[1] as string).trim()] = match[2] as string;
   }
+  return overrides;
+}
+
+function overridesOf(list: readonly string[]): Readonly<Record<string, string>> {
+  const overrides = splitOverrides(list);
   try {
     parseOverrides(overrides);
   } catch (error) {
@@ -218,6 +233,8 @@ function readDecisions(name: string): DecisionFile {
   }
   const file = parseDecisionFile(text);
   if (typeof file === "string") throw new UsageError(`--replay ${name}: ${file}`);
+  if (file.call !== undefined)
+    throw new UsageError(`--replay ${name}: a test wrote it; run that test with QUORUMLOG_REPLAY=${name}`);
   const { scenario } = file;
   return isModule(scenario) ? { ...file, scenario: path.join(path.dirname(name), scenario) } : file;
 }

@@ -4,7 +4,8 @@ import { nodeCounts } from "../../sim/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { RawSimOptions } from "./sim-args.ts";
-import { defaultScenario, defaultShrinkRuns, parseSimArguments } from "./sim-args.ts";
+import { defaultScenario, defaultShrinkRuns, parseSimArguments, scenarioName } from "./sim-args.ts";
+import { findSimulateOptions } from "./simulation.ts";
 
 const exitUsage = 2;
 
@@ -76,6 +77,14 @@ async function simulate(options: RawSimOptions): Promise<number> {
   }
   const interrupt = new Interrupt();
   try {
+    const scenario = scenarioName(options);
+    const exported = await findSimulateOptions(scenario);
+    if (exported !== undefined) {
+      const { simulateModule } = await import("../simulate/command.ts");
+      return (
+        (await simulateModule({ scenario, options: exported }, options, interrupt)) ?? interrupt.exitCode
+      );
+    }
     if (options.coverage !== undefined) {
       const { measureCoverage } = await import("./coverage/coverage.ts");
       return (await measureCoverage(options, interrupt)) ?? interrupt.exitCode;

@@ -27,6 +27,7 @@ interface Exports {
   readonly scenario?: unknown;
   readonly createNode?: unknown;
   readonly createWorkload?: unknown;
+  readonly simulation?: unknown;
   readonly default?: unknown;
 }
 
@@ -50,7 +51,18 @@ export function findScenario(name: string): Scenario {
   throw new UsageError(`unknown scenario ${JSON.stringify(name)}.${suggestion(name, names)}`);
 }
 
-async function loadSimulation(name: string): Promise<Simulation> {
+/** The options of `simulate`, if the name is that of a module which exports them. @throws UsageError */
+export async function findSimulateOptions(name: string): Promise<unknown> {
+  if (!isModule(name)) return undefined;
+  const exported = await loadModule(name);
+  if (exported.scenario !== undefined) return undefined;
+  return (
+    exported.simulation ??
+    ("hosts" in exported || "client" in exported ? (exported.default ?? exported) : undefined)
+  );
+}
+
+async function loadModule(name: string): Promise<Exports> {
   const file = path.resolve(name);
   const usageError = (why: string): UsageError => new UsageError(`--scenario ${name}: ${why}`);
   if (!fs.existsSync(file)) throw usageError("no such file");
@@ -65,9 +77,13 @@ async function loadSimulation(name: string): Promise<Simulation> {
     throw usageError(`it cannot be loaded: ${error instanceof Error ? error.stack : String(error)}`);
   }
   // A CommonJS module's exports are its default export.
-  const exported: Exports = { ...(found.default as object | undefined), ...found };
+  return { ...(found.default as object | undefined), ...found };
+}
+
+async function loadSimulation(name: string): Promise<Simulation> {
+  const exported = await loadModule(name);
   const flaw = flawOf(exported.scenario) ?? flawOfService(exported);
-  if (flaw !== undefined) throw usageError(flaw);
+  if (flaw !== undefined) throw new UsageError(`--scenario ${name}: ${flaw}`);
   const { createNode, createWorkload } = exported as Service;
   const service: Service = {
     ...(createNode === undefined ? {} : { createNode }),

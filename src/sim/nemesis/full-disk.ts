@@ -12,7 +12,7 @@ export const freeBytesMax: number = 80 * 1_024;
 export function fullDisk(
   world: FaultControls,
   every: Every,
-  { last = defaultDuration }: DurationOption,
+  { last = defaultDuration, freeMax = freeBytesMax }: DurationOption & { readonly freeMax?: number },
 ): void {
   const name = "full-disk";
   world.repeat(name, every, (n) => {
@@ -21,7 +21,7 @@ export function fullDisk(
       const node = nodeNamed(world, who);
       if (node === undefined || world.isFull(node)) continue;
       const key = n * 16 + world.machines.indexOf(node);
-      world.fillDisk(node, within(world, { stream: `${name}.room`, key }, { low: 0, high: freeBytesMax }));
+      world.fillDisk(node, within(world, { stream: `${name}.room`, key }, { low: 0, high: freeMax }));
       world.after(durationOf(world, name, key, last), () => world.fillDisk(node, Number.POSITIVE_INFINITY));
     }
   });

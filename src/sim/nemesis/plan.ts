@@ -72,7 +72,7 @@ interface Details {
   readonly clog: DurationOption;
   readonly readOnly: DurationOption;
   readonly allReadOnly: DurationOption;
-  readonly fullDisk: DurationOption;
+  readonly fullDisk: DurationOption & { readonly freeMax?: number };
 }
 
 type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[Name] : object;

@@ -257,6 +257,6 @@ function kindsOf(decisions: readonly Decision[]): string[] {
 /**
  * Whether a decision is a nemesis fault, and not one of the many small network and disk faults.
  */
-function isNemesisFault({ kind, key }: Decision): boolean {
+export function isNemesisFault({ kind, key }: Decision): boolean {
   return key.startsWith(`${kind}#`);
 }

@@ -54,7 +54,7 @@ export interface PageOptions {
 }
 
 const stallMin = 100_000;
-const searchField = `<input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>`;
+export const searchField: string = `<input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>`;
 
 /** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
@@ -70,22 +70,32 @@ export function page(options: PageOptions): string {
   const title = `${result.scenario}, seed ${result.seed}`;
   const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
   const overview = lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros });
-  const changed = settings(result);
+  const changed = settingsRows(result.settings);
+  const body = `${headline(short?.violation ?? result.violation, result.acked)}
+<p class="soft">${escaped(`${title}: ${summary}.${of}`)}</p>
+${commandField(command)}
+${short === undefined ? "" : story(short)}
+${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</div>`}
+${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
+${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}`;
+  return htmlDocument(title, body);
+}
+
+/** A page with the style and the script that all reports share. */
+export function htmlDocument(title: string, body: string): string {
   const script = fs
     .readFileSync(path.join(root, "dist/page/page.js"), "utf8")
     .replace(/^\/\/# source.*$/m, "");
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
 <title>${escaped(title)}</title><style>${style}</style></head><body>
-${headline(short?.violation ?? result.violation, result.acked)}
-<p class="soft">${escaped(`${title}: ${summary}.${of}`)}</p>
-<div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>
-${short === undefined ? "" : story(short)}
-${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</div>`}
-${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
-${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}
+${body}
 <script type="module">${script}</script></body></html>
 `;
+}
+
+export function commandField(command: string): string {
+  return `<div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>`;
 }
 
 /** @param violation that of the shrunk run if there is one, because the steps below are its own. */
@@ -124,12 +134,13 @@ function story({ violation, nodes, moments, messages, needed, faults, minimal }:
   })}</div>${isOfService && omitted > 0 ? `<p class="note">${escaped(omittedText(omitted))}</p>` : ""}`;
 }
 
-function settings(result: RunResult): string {
+/** Table rows for the settings that differ from those of a run without faults. */
+export function settingsRows(settings: RunResult["settings"]): string {
   return knobPaths
-    .filter((name) => result.settings[name] !== knobs[name].calm)
+    .filter((name) => settings[name] !== knobs[name].calm)
     .map(
       (name) =>
-        `<tr><td>${name}</td><td>${formatKnob(name, result.settings[name])}</td><td class="soft">${escaped(knobs[name].about)}</td></tr>`,
+        `<tr><td>${name}</td><td>${formatKnob(name, settings[name])}</td><td class="soft">${escaped(knobs[name].about)}</td></tr>`,
     )
     .join("\n");
 }

@@ -1,0 +1,63 @@
+import type { DecisionFile } from "../sim/decision-file.ts";
+import { count } from "../sim/story/lines.ts";
+import type { Config } from "./config.ts";
+import { withDebugger } from "./debugging.ts";
+import { closeChildren } from "./pool.ts";
+import type { Origin, Report } from "./report.ts";
+import { report } from "./report.ts";
+import type { Shrunk } from "./shrinking.ts";
+import { shrinkTrial } from "./shrinking.ts";
+import type { Sweep } from "./sweep.ts";
+import { sweep } from "./sweep.ts";
+import type { FailedTrial } from "./trial.ts";
+
+/** A decision file, and the path that it was read from. */
+export interface Replay {
+  readonly path: string;
+  readonly file: DecisionFile;
+}
+
+export interface Result extends Omit<Sweep, "failed"> {
+  readonly failure: (Report & { readonly failed: FailedTrial; readonly shrunk: Shrunk }) | undefined;
+}
+
+interface Execution {
+  readonly replay: Replay | undefined;
+  /** False if the user is debugging another call. */
+  readonly mayDebug: boolean;
+  readonly progress?: (text: string) => void;
+}
+
+/** Runs the seeds or the replay, then shrinks and reports the first failure. */
+export async function execute(
+  given: Config,
+  origin: Origin,
+  { replay, mayDebug, progress }: Execution,
+): Promise<Result> {
+  const file = replay?.file;
+  const parameters = file && {
+    seed: file.seed,
+    duration: file.durationMicros,
+    settings: file.settings,
+    decisions: file.decisions,
+  };
+  const selected = file === undefined ? given : { ...given, firstSeed: file.seed, lastSeed: file.seed };
+  const config = mayDebug ? withDebugger(selected) : selected;
+  try {
+    const total = count(config.lastSeed - config.firstSeed + 1, "seed");
+    const { failed, ...rest } = await sweep(config, parameters, (seeds) =>
+      progress?.(`${seeds} of ${total} passed`),
+    );
+    if (failed === undefined) return { ...rest, failure: undefined };
+    const shrunk = await shrinkTrial(config, failed, (runs, faults) =>
+      progress?.(
+        `shrinking seed ${failed.parameters.seed}: ${count(faults, "fault")} after ${count(runs, "run")}`,
+      ),
+    );
+    const found = { failed, shrunk, replayed: replay?.path };
+    return { ...rest, failure: { failed, shrunk, ...report(config, origin, found) } };
+  } finally {
+    // Free the debugger's port.
+    if (config !== selected) closeChildren(config);
+  }
+}

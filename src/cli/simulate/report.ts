@@ -1,0 +1,140 @@
+/** The text and the files that describe a failure. */
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { pathToFileURL } from "node:url";
+import { formatDecisionFile } from "../sim/decision-file.ts";
+import { seconds } from "../sim/page/text.ts";
+import { failuresDirectory } from "../sim/shrunk-files.ts";
+import { count, wrapped } from "../sim/story/lines.ts";
+import type { Config } from "./config.ts";
+import { excerpt } from "./excerpt.ts";
+import { faultGroups } from "./fault-groups.ts";
+import { page } from "./page.ts";
+import type { Shrunk } from "./shrinking.ts";
+import { stepsOf } from "./steps.ts";
+import { isFrame, isUserFrame, printable, shortPath, truncated } from "./text.ts";
+import type { FailedTrial } from "./trial.ts";
+
+const detailLinesMax = 30;
+const framesMax = 6;
+
+/** Where a simulation was started, and how to start it again. */
+export interface Origin {
+  /** The test file or the scenario module. */
+  readonly file: string;
+  /** Identifies one `simulate` call. Undefined on the command line. */
+  readonly call?: string;
+  /** The start of the names of the files. */
+  readonly stem: string;
+  /** Overrides the path of the page. */
+  readonly page?: string | undefined;
+  /** The shell command that runs one seed, or the run in a decision file. */
+  command(run: { readonly seed: number } | { readonly replay: string }): string;
+}
+
+export interface Report {
+  /** Starts with one sentence. */
+  readonly text: string;
+  /** Undefined if the file was not written. */
+  readonly page: string | undefined;
+  readonly replay: string | undefined;
+}
+
+/** @param replayed the decision file that the failed run came from. */
+export function report(
+  { plan }: Config,
+  origin: Origin,
+  { failed, shrunk, replayed }: { failed: FailedTrial; shrunk: Shrunk; replayed: string | undefined },
+): Report {
+  const { seed } = failed.parameters;
+  const { problem, outcome, parameters } = shrunk.trial;
+  const unwritten: string[] = [];
+  const write = (file: string, contents: string): string | undefined => {
+    try {
+      fs.mkdirSync(path.dirname(file), { recursive: true });
+      fs.writeFileSync(file, contents);
+      return file;
+    } catch (error) {
+      // The failure matters more than its files.
+      unwritten.push(`Cannot write ${file}: ${(error as Error).message}`);
+      return undefined;
+    }
+  };
+  const stem = path.join(failuresDirectory, `${origin.stem.replace(/\W+/g, "-")}-${seed}`);
+  let replay = replayed;
+  if (outcome !== undefined && shrunk.trial !== failed) {
+    const scenario = path.relative(failuresDirectory, origin.file);
+    const head = { scenario, call: origin.call, durationMicros: parameters.duration ?? plan.duration };
+    replay = write(`${stem}.json`, formatDecisionFile({ ...outcome, nodes: 0, roles: {} }, head));
+  }
+  const ofSeed = origin.command({ seed });
+  const command = replay === undefined ? ofSeed : origin.command({ replay });
+  const sentence = printable(truncated(problem.message, 500)).replace(/(?<![.!?])$/, ".");
+  const detail = detailLines(problem.detail);
+  const size = sizeText(failed, shrunk);
+  const steps = stepsOf(outcome?.timeline ?? []);
+  const html =
+    outcome && page({ plan, outcome, steps, command, seed, failure: { ...problem, sentence, detail, size } });
+  const written = html && write(origin.page ?? `${stem}.html`, html);
+  const missing = outcome?.missingPaths ?? [];
+  const paragraphs = [
+    [
+      `Seed ${seed} failed at ${seconds(problem.at)} s: ${sentence.replace(/^(The|Two|All)\b/, (word) => word.toLowerCase())}`,
+    ],
+    excerpt(problem.kind === "nondeterminism" ? steps.filter(({ at }) => at <= problem.at) : steps),
+    detail,
+    problem.hint === undefined ? [] : wrapped("", problem.hint, 100),
+    missing.length === 0
+      ? []
+      : [
+          "Files that were looked for and not found:",
+          ...missing.slice(0, 8).map((one) => `  ${printable(one)}`),
+        ],
+    [
+      ...(size === "" ? [] : [size]),
+      `Replay: ${command}`,
+      `Debug:  QUORUMLOG_INSPECT=1 ${command}`,
+      ...(replay === undefined || replayed !== undefined ? [] : [`Before shrinking: ${ofSeed}`]),
+      ...(written === undefined ? [] : [`Page:   ${shortPath(path.resolve(written))}`]),
+      ...unwritten,
+    ],
+  ];
+  const text = paragraphs.filter((lines) => lines.length > 0).map((lines) => lines.join("\n"));
+  return {
+    text: text.join("\n\n"),
+    page: written && path.resolve(written),
+    replay: replay && path.resolve(replay),
+  };
+}
+
+function sizeText(failed: FailedTrial, { trial, runs, minimal }: Shrunk): string {
+  if (runs === 0) return "";
+  const [before = 0, after = 0] = [failed, trial].map(
+    ({ outcome }) => faultGroups(outcome?.decisions ?? []).length,
+  );
+  const size =
+    after === 0
+      ? "The failure needs no fault"
+      : `Shrunk from ${count(before, "fault")} to ${after} in ${count(runs, "run")}`;
+  return minimal || after === 0 ? `${size}.` : `${size}; a larger budget for shrinking may remove more.`;
+}
+
+/** An error with only the user's stack frames, and short paths. */
+function detailLines(detail: string): string[] {
+  const here = path.join(process.cwd(), path.sep);
+  let frames = 0;
+  const lines = printable(detail)
+    .split("\n")
+    .flatMap((line) => {
+      if (!isFrame(line)) {
+        frames = 0;
+        return [truncated(line, 300)];
+      }
+      // `util.inspect` opens an error's properties on its last frame.
+      if (!isUserFrame(line) || ++frames > framesMax) return line.endsWith(" {") ? ["{"] : [];
+      return [line.replace(pathToFileURL(here).href, "").replace(` ${here}`, " ").replace(`(${here}`, "(")];
+    });
+  if (lines.length <= detailLinesMax) return detail.trim() === "" ? [] : lines;
+  const omitted = `… ${count(lines.length - detailLinesMax, "line")}`;
+  return [...lines.slice(0, detailLinesMax - framesMax), omitted, ...lines.slice(-framesMax)];
+}

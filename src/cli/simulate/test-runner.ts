@@ -1,0 +1,115 @@
+/** What `simulate` knows about mocha, Vitest and node:test. It works without any of them. */
+import * as path from "node:path";
+import { fileURLToPath } from "node:url";
+import { quoted } from "../command/invocation.ts";
+import { shortPath, userFrames } from "./text.ts";
+
+/** The parts that we use of mocha's test, and of Vitest's task and worker state. */
+interface MochaTest {
+  readonly file?: string;
+  readonly state?: string;
+  fullTitle(): string;
+  timeout(ms?: number): number;
+}
+interface VitestTask {
+  readonly type?: string;
+  readonly name: string;
+  readonly concurrent?: boolean;
+  readonly context?: { readonly signal?: AbortSignal };
+}
+interface Globals {
+  readonly specify?: unknown;
+  readonly beforeEach?: (hook: (this: { readonly currentTest?: MochaTest }) => void) => void;
+  readonly __vitest_worker__?: {
+    readonly filepath?: string;
+    readonly current?: VitestTask;
+    readonly config?: { testTimeout?: number };
+  };
+}
+
+/** The test that is calling `simulate`. */
+export interface Test {
+  /** The file that holds the call. */
+  readonly callingFile: string;
+  /** The file that the runner was given. */
+  readonly file: string;
+  /** Empty if the runner does not reveal it. */
+  readonly title: string;
+  /** The shell command that runs this test, or at least its file. */
+  readonly command: string;
+  /** Aborted when the runner gives up on the test. */
+  readonly signal: AbortSignal | undefined;
+}
+
+const globals = globalThis as Globals;
+const isMocha = typeof globals.specify === "function" && typeof globals.beforeEach === "function";
+const defaultTimeoutsMs = { mocha: 2_000, vitest: 5_000 };
+/** A simulation has limits of its own, so this one only needs to be out of the way. */
+const timeoutMs = 600_000;
+let mochaTest: MochaTest | undefined;
+
+/**
+ * Call it while the test file loads. No simulation fits the runners' default timeouts, so they are raised: in
+ * mocha for each test that calls `simulate`, and in Vitest, which reads them earlier, for the whole file.
+ */
+export function joinTestRunner(isInspected: boolean): void {
+  if (isMocha) {
+    globals.beforeEach?.(function rememberTestForSimulate() {
+      mochaTest = this.currentTest;
+    });
+  }
+  const config = globals.__vitest_worker__?.config;
+  if (config !== undefined && isInspected) config.testTimeout = 0;
+  else if (config?.testTimeout === defaultTimeoutsMs.vitest) config.testTimeout = timeoutMs;
+}
+
+/** @param stack that of the call. */
+export function currentTest(stack: string, isInspected: boolean): Test {
+  const main = path.resolve(process.argv[1] ?? "simulation.js");
+  const vitest = globals.__vitest_worker__;
+  const test = mochaTest?.state === undefined ? mochaTest : undefined;
+  const frames = userFrames(stack).flatMap((frame) => fileOf(frame) ?? []);
+  const file = vitest?.filepath ?? test?.file ?? (isMocha ? frames.at(-1) : undefined) ?? main;
+  const common = { callingFile: frames[0] ?? file, file, title: "", signal: undefined };
+  const command = (...words: string[]): string => words.map(quoted).join(" ");
+  if (vitest !== undefined) {
+    // Among concurrent tests, the current one is only the one that started last.
+    const task =
+      vitest.current?.type === "test" && vitest.current.concurrent !== true ? vitest.current : undefined;
+    const filter = task === undefined ? [] : ["-t", `${task.name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`];
+    const run = command("npx", "vitest", "run", shortPath(file), ...filter);
+    return { ...common, title: task?.name ?? "", command: run, signal: task?.context?.signal };
+  }
+  if (isMocha) {
+    if (isInspected) test?.timeout(0);
+    else if (test?.timeout() === defaultTimeoutsMs.mocha) test.timeout(timeoutMs);
+    const flags = loaderFlags([...process.execArgv, ...process.argv.slice(2)]);
+    const filter = test === undefined ? [] : ["-f", test.fullTitle()];
+    return {
+      ...common,
+      title: test?.fullTitle() ?? "",
+      command: command("npx", "mocha", ...flags, shortPath(file), ...filter),
+    };
+  }
+  const runner = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ["--test"];
+  return {
+    ...common,
+    command: command("node", ...loaderFlags(process.execArgv), ...runner, shortPath(file)),
+  };
+}
+
+function fileOf(frame: string): string | undefined {
+  const file = /(?:\(|at (?:async )?)((?:file:|\/|[A-Z]:\\).*?):\d+:\d+\)?$/.exec(frame)?.[1];
+  return file?.startsWith("file:") ? fileURLToPath(file) : file;
+}
+
+/** The flags without which the test file may not load. */
+function loaderFlags(args: readonly string[]): string[] {
+  const flags = args.flatMap((arg, i) => {
+    if (/^--experimental-(strip|transform)-types$/.test(arg)) return [arg];
+    const [, name, value] =
+      /^(-r|--(?:require|import|loader|conditions|config|ui))(?:=(.*))?$/.exec(arg) ?? [];
+    return name === undefined ? [] : [`${name === "-r" ? "--require" : name}=${value ?? args[i + 1]}`];
+  });
+  return [...new Set(flags)];
+}

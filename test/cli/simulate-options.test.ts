@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect } from "chai";
+import { parseOptions } from "#cli/simulate/config";
+import { mountsFor } from "#cli/simulate/mounts";
+import { selfTestFailure, untestedVersion } from "#cli/simulate/node-version";
+import { createProject } from "../support/simulate-project.ts";
+import { projectRoot } from "../support/sources.ts";
+
+describe("the options of simulate", () => {
+  let root: string;
+  before(() => {
+    root = createProject({ "test/near.js": "", "near.js": "", "packages/p/package.json": "{}" });
+  });
+  after(() => fs.rmSync(root, { recursive: true }));
+
+  const parse = (options: object) =>
+    parseOptions(
+      { hosts: { a: "counter.cjs" }, client: "client.mjs", ...options },
+      path.join(root, "test/kv.test.js"),
+    );
+
+  const wrong: readonly (readonly [object, RegExp])[] = [
+    [{ fault: {} }, /Unknown key "fault" in the options of simulate\. Did you mean faults\?/],
+    [{ hosts: {} }, /hosts must name 1 to 64 hosts/],
+    [{ hosts: ["counter.cjs"] }, /hosts must be an object/],
+    [{ hosts: { My_Host: "counter.cjs" } }, /host name "My_Host" is invalid/],
+    [{ hosts: { metadata0: "counter.cjs" } }, /"metadata0" is reserved/],
+    [
+      { hosts: { a: "gone.js" } },
+      /hosts\.a, "gone\.js", is not a file\. Looked for \S+test\/gone\.js and \S+\/gone\.js/,
+    ],
+    [{ hosts: { a: { entry: "counter.cjs", arg: [] } } }, /in hosts\.a\. Did you mean args\?/],
+    [{ hosts: { a: { entry: "counter.cjs", args: [1] } } }, /hosts\.a\.args\[0\] must be a string, but is 1/],
+    [{ client: undefined }, /client must be a function or the path of a module, but is missing/],
+    [{ client: (() => 1).bind(null) }, /bound or native function/],
+    [{ data: { f() {} } }, /data must be plain data/],
+    [{ seed: 1, seeds: 2 }, /either seed or seeds/],
+    [{ seeds: "20" }, /seeds must be a whole number from 1 to 1000000, but is '20'/],
+    [{ seconds: Number.NaN }, /seconds must be a number of seconds/],
+    [{ faults: { crash: "1s" } }, /Did you mean crashNode\?/],
+    [{ faults: { crashNode: 3 } }, /faults\.crashNode must be a time such as/],
+    [{ faults: { partition: "1s" } }, /needs at least two hosts/],
+    [{ faults: { "load.clients": 2 } }, /applies only to quorumlog's own scenarios/],
+    [{ faults: { "disk.survive": [1, 0] } }, /one value or a range/],
+    [{ faults: { "network.loss": 2 } }, /a probability from 0 to 1, but is 2/],
+  ];
+  for (const [options, message] of wrong)
+    it(`reports ${message.source.replaceAll("\\", "")}`, () => assert.rejects(parse(options), message));
+
+  it("finds an entry next to the calling file, then in the root, or first in a root that is given", async () => {
+    const hosts = {
+      a: "./near.js",
+      b: "counter.cjs",
+      c: { entry: pathToFileURL(`${root}/near.js`), cwd: "data" },
+    };
+    const { plan } = await parse({ hosts });
+    expect(plan.name).to.equal("kv");
+    expect(plan.hosts.map(({ entry, cwd }) => [path.relative(root, entry), cwd])).to.deep.equal([
+      ["test/near.js", "/srv"],
+      ["counter.cjs", "/srv"],
+      ["near.js", `${root}/data`],
+    ]);
+    expect((await parse({ hosts, root })).plan.hosts[0]?.entry).to.equal(`${root}/near.js`);
+  });
+
+  it("mounts a package, the node_modules above it and the packages linked into those", () => {
+    expect(mountsFor([`${root}/packages/p`])).to.include.members([
+      `${root}/packages/p`,
+      `${root}/node_modules`,
+      projectRoot,
+    ]);
+    expect(mountsFor([`${root}/packages/p`])).to.not.include(root);
+  });
+
+  it("converts faults, and adds the settings that they need", async () => {
+    const faults = {
+      gracefulRestart: "2s",
+      clockJump: "1s",
+      "network.loss": 1e-7,
+      "disk.syncMax": ["1ms", "5ms"],
+    };
+    const { plan } = await parse({ faults });
+    expect(plan.disturbances.orderlyRestart).to.deep.equal({ min: 1e6, max: 3e6 });
+    expect(plan.faults).to.deep.include({
+      "clock.jumpMax": 1e7,
+      "network.loss": 1e-7,
+      "disk.syncMax": [1e3, 5e3],
+    });
+  });
+
+  it("names an untested or failing version of Node.js, and the supported ones", () => {
+    expect(untestedVersion("22.1.0")).to.equal(undefined);
+    expect(untestedVersion("25.0.1")).to.match(/not tested on Node\.js 25\.0\.1.*20\.19.*22.*24/);
+    expect(selfTestFailure("26.0.0", "why")).to.match(/self-test on Node\.js 26\.0\.0.*20\.19.*22.*24.*why/s);
+  });
+});

@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import { expect } from "chai";
+import { SimulationError, simulate } from "#cli/simulate/simulate";
+import { createProject } from "../support/simulate-project.ts";
+
+describe("simulate @slow", function () {
+  this.timeout(120_000);
+  const cwd = process.cwd();
+  let root: string;
+  before(() => {
+    root = createProject();
+    process.chdir(root);
+  });
+  after(() => {
+    process.chdir(cwd);
+    fs.rmSync(root, { recursive: true });
+  });
+
+  const run = (options: object) =>
+    simulate({ root, hosts: { a: "counter.cjs" }, client: "client.mjs", seeds: 1, seconds: 1, ...options });
+  const failureOf = async (options: object): Promise<SimulationError> => {
+    const error = await run(options).then(
+      () => undefined,
+      (thrown) => thrown,
+    );
+    if (error instanceof SimulationError) return error;
+    throw error ?? new Error("the simulation passed");
+  };
+
+  it("checks each seed, with the same runs for concurrent calls and any number of jobs", async () => {
+    const checked: number[] = [];
+    const check = (_: unknown, { seed }: { seed: number }) => void checked.push(seed);
+    const [one, two] = await Promise.all([run({ seeds: 3, check }), run({ seeds: 3, jobs: 2 })]);
+    expect(checked).to.deep.equal([1, 2, 3]);
+    expect(two).to.deep.equal(one);
+    expect(new Set(one.runs.map(({ traceHash }) => traceHash)).size).to.equal(3);
+    expect(one.runs[0]?.logs.join()).to.match(/^a: .*listening/);
+  });
+
+  it("reports the lowest failing seed, even if a higher one fails first", async () => {
+    const { promise, resolve } = withResolvers();
+    const check = async (_: unknown, { seed }: { seed: number }) => {
+      if (seed === 1) await promise;
+      else setImmediate(resolve);
+      return false;
+    };
+    expect(await failureOf({ seeds: 5, jobs: 2, shrink: false, check })).to.include({
+      seed: 1,
+      kind: "check",
+    });
+  });
+
+  it("shrinks a failure, and reports it with escaped logs", async () => {
+    const check = ({ acked, count }: { acked: number; count: number }) => {
+      assert.ok(acked > 0);
+      expect(count, "the count").to.be.at.least(acked);
+    };
+    const error = await failureOf({ seconds: 6, faults: { crashNode: "1s", pause: "1s" }, check });
+    expect(error.message).to.match(/^Seed 1 failed at [\d.]+ s: the client's result failed the check\.\n/);
+    expect(error.message).to.match(
+      /client > a: GET \/add -> 200 .*! a crashes\n.*AssertionError: the count/s,
+    );
+    expect(error.message).to.match(/Shrunk from \d+ faults to 1 in/);
+    expect(error.message).to.include("a | <b>listening</b>\ufffd\n").and.not.include("\x1b");
+    expect(fs.readFileSync(error.page ?? "", "utf8"))
+      .to.include("&#60;b&#62;listening")
+      .and.not.include("<b>listening");
+  });
+
+  it("runs a function in any syntax, with its data, on the lines of its file", async () => {
+    const { runs } = await run({
+      data: 4,
+      async client(sim: { data: number }) {
+        const { format } = await import("node:util");
+        const twice = (n: number): number => 2 * n;
+        return [format("%d", twice(sim.data)), new Error("here").stack?.split("\n")[1]];
+      },
+    });
+    const line = fs
+      .readFileSync(import.meta.filename, "utf8")
+      .split('new Error("here")')[0]
+      ?.split("\n").length;
+    expect(String(runs[0]?.value)).to.match(new RegExp(`^8,.*simulate\\.test\\.ts:${line}:`));
+    expect((await run({ client: () => 1 })).runs[0]?.value).to.equal(1);
+  });
+
+  it("explains a closure in the client", async () => {
+    const { message } = await failureOf({ client: () => cwd, shrink: false });
+    expect(message.replaceAll("\n", " ")).to.match(/cannot use variables.*`cwd`.*sim\.data/);
+  });
+
+  it("does not pass silently if nothing worked or no fault occurred", async () => {
+    expect(await failureOf({ hosts: { b: "counter.cjs" } })).to.include({ kind: "idle" });
+    const { warnings } = await run({ faults: { crashNode: "1h" } });
+    expect(warnings.join()).to.include("faults are configured, but none occurred");
+  });
+
+  for (const name of ["spin", "tick"]) {
+    it(`reports a turn that never ends, with its stack: ${name}`, async () => {
+      const error = await failureOf({ data: `/${name}`, watchdogSeconds: 1 });
+      expect(error).to.include({ kind: "hang", host: "a", seed: 1 });
+      expect(error.message).to.match(
+        new RegExp(`at 0\\.2\\d+ s: a did not return.*at ${name} \\(counter\\.cjs:`, "s"),
+      );
+    });
+  }
+
+  it("survives a simulation that runs out of memory", async () => {
+    const { message } = await failureOf({ data: "/leak", heapMiB: 64 });
+    expect(message).to.match(/^Seed 1 failed .* ran out of memory while a was running/);
+  });
+
+  it("stops at an abort, and refuses a signal that is aborted already", async () => {
+    const signal = AbortSignal.timeout(200);
+    await assert.rejects(run({ data: "/spin", signal }), { name: "TimeoutError" });
+    await assert.rejects(run({ signal }), { name: "TimeoutError" });
+  });
+});
+
+function withResolvers(): { promise: Promise<void>; resolve: () => void } {
+  let resolve = (): void => undefined;
+  const promise = new Promise<void>((settle) => {
+    resolve = settle;
+  });
+  return { promise, resolve };
+}
