@@ -10,8 +10,12 @@ import type { PathArgument } from "./values.ts";
 import { checkInteger, numberArray, statFields, statFsFields, textOf } from "./values.ts";
 import type { Inode } from "./volume.ts";
 
-const absent = ["ENOENT", "ENOTDIR"];
-const unresolvable = [...absent, "ELOOP", "ENAMETOOLONG"];
+/** The errors that `throwIfNoEntry: false` suppresses. */
+const absent = {
+  stat: process.versions.node.startsWith("20.") ? ["ENOENT"] : ["ENOENT", "ENOTDIR"],
+  lstat: ["ENOENT"],
+};
+const unresolvable = ["ENOENT", "ENOTDIR", "ELOOP", "ENAMETOOLONG"];
 /** `chown` leaves an ID unchanged if it is -1, signed or unsigned. */
 const unchangedId = 0xffff_ffff;
 
@@ -36,10 +40,11 @@ export function attributeCalls(context: Context): Binding {
     return { syscall, path, work, run: () => run(files.lookUp(path, !syscall.startsWith("l")).inode) };
   };
   const stat =
-    (syscall: string) => (path: PathArgument, isBigInt: boolean, request: Request, mustExist?: boolean) =>
+    (syscall: "stat" | "lstat") =>
+    (path: PathArgument, isBigInt: boolean, request: Request, mustExist?: boolean) =>
       requests.perform(request, () => ({
         ...onPath(syscall, path, "read", (inode) => stats(inode, isBigInt)),
-        tolerates: mustExist === false ? absent : [],
+        tolerates: mustExist === false ? absent[syscall] : [],
       }));
   /** These calls cannot report an error, so none is injected. */
   const probe = (path: PathArgument): unknown =>
