@@ -45,7 +45,7 @@ function programOf(given) {
  * Simulates one seed. A host or the client is a path relative to `programs`, or part of a `HostPlan`. The
  * client may also be an arrow function or the source of one.
  */
-export function run({ hosts = {}, client, seed = 1, seconds = 10, request = {}, ...rest }) {
+export function run({ hosts = {}, client, data, seed = 1, seconds = 10, request = {}, ...rest }) {
   const isSource = typeof client === "function" || /=>/.test(client);
   // tsx names functions through a helper, and wraps dynamic imports.
   const source = `const __name = (f) => f; export default ${String(client).replace(/\.then\(s=>\{const e="default".*?\}\)/g, "")}`;
@@ -53,7 +53,7 @@ export function run({ hosts = {}, client, seed = 1, seconds = 10, request = {}, 
     name: "test",
     hosts: Object.entries(hosts).map(([name, host]) => ({ name, restart: false, ...programOf(host) })),
     metadata: 0,
-    client: programOf(isSource ? { entry: "client.mjs", source } : client),
+    client: { data, ...programOf(isSource ? { entry: "client.mjs", source } : client) },
     mounts: [programs],
     duration: seconds * 1e6,
     clientWithin: 120e6,
