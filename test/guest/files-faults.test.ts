@@ -158,6 +158,18 @@ describe("a simulated kill @slow", () => {
   });
 });
 
+describe("a wiped disk @slow", () => {
+  it("has its initial files again at the next start", async () => {
+    const hosts = {
+      a: host((fs) => fs.appendFileSync("data", "+", { flush: true }), { files: { data: "1" } }),
+    };
+    const disturbances = { wipe: { min: 2e6, max: 3e6 } };
+    const outcome = passed(await run({ hosts, client: "() => 0", disturbances }));
+    expect(outcome.faults.wipe).to.be.above(0);
+    expect(valuesOf(outcome, "a").slice(0, 2)).to.deep.equal([{ data: "1" }, { data: "1" }]);
+  });
+});
+
 describe("injected disk errors @slow", () => {
   it("reach synchronous and asynchronous calls as EIO, and are replayed from their decisions", async () => {
     const steps = async (fs) => {
@@ -268,7 +280,9 @@ describe("a mounted directory @slow", () => {
     const steps = async (fs) => [
       await fs.promises.readFile(fs.realpathSync("inner/renamed"), "utf8"),
       fs.readFileSync("/etc/hostname", "utf8"),
-      ["/etc/app.conf", "/tmp/none", "none"].some((name) => fs.existsSync(name)),
+      ["/etc/app.conf", "/tmp/none", "none", "/var/app/lock"].some((name) => fs.existsSync(name)),
+      fs.mkdirSync("/var/app", { recursive: true }),
+      fs.existsSync("/var/app/data"),
     ];
     const hosts = { a: host(steps, { cwd: project }) };
     const { result, outcome } = await resultOf(steps, {
@@ -276,7 +290,7 @@ describe("a mounted directory @slow", () => {
       mounts: [programs, project],
       faults: { "disk.readError": 1 },
     });
-    expect(result).to.deep.equal(["real", "a\n", false]);
+    expect(result).to.deep.equal(["real", "a\n", false, "/var", false]);
     expect(outcome.missingPaths).to.deep.equal(["a: /etc/app.conf"]);
   });
 });

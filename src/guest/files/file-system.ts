@@ -80,6 +80,9 @@ export class FileSystem {
     const directory = this.volume.newDirectory(this.masked(mode) & 0o1777, this.guest.wallMs());
     this.guest.host.disk.tree.setDirectory(location.path, directory.node);
     this.modified(location.parent);
+    if (!this.isForeign(location.path)) return;
+    this.volume.ownDirectories.push(location.path);
+    this.guest.host.timeline.created(this.guest.host.name, location.path);
   }
 
   /** Also creates missing parents. @returns the first directory that it created. */
@@ -193,9 +196,8 @@ export class FileSystem {
 
   /** Whether a missing path suggests that the simulated machine lacks something that a real one has. */
   isForeign(path: string): boolean {
-    const { program, mounts } = this.guest.host;
     const absolute = posix.resolve(this.guest.cwd, path);
-    return ![program.cwd, "/tmp", "/proc/self/fd", ...mounts].some((known) => isWithin(absolute, known));
+    return !this.volume.ownDirectories.some((known) => isWithin(absolute, known));
   }
 
   /** Resolves a path whose entry is about to be created, removed or replaced. */

@@ -58,11 +58,14 @@ export type Inode = Directory | NonDirectory;
 export class Volume {
   readonly host: Host;
   readonly root: Directory;
+  /** Directories whose contents are up to the program. It adds those that it creates elsewhere. */
+  readonly ownDirectories: string[];
   private readonly inodes = new WeakMap<DirectoryNode, Inode>();
   private inodeCount = 1;
 
   constructor(host: Host) {
     this.host = host;
+    this.ownDirectories = [host.program.cwd, "/tmp", "/proc/self/fd", ...host.mounts];
     this.root = this.newDirectory(0o755, initialTimeMs, host.disk.tree.directory("/"));
   }
 

@@ -67,6 +67,12 @@ export class Timeline {
     if (this.missingPaths.size < missingPathsMax) this.missingPaths.add(`${host}: ${path}`);
   }
 
+  /** A process has created this directory, so it does not rely on the machine for anything in it. */
+  created(host: string, directory: string): void {
+    for (const entry of this.missingPaths)
+      if (`${entry}/`.startsWith(`${host}: ${directory}/`)) this.missingPaths.delete(entry);
+  }
+
   private add(event: TimelineEvent): void {
     if (this.events.push(event) < 2 * eventsKept) return;
     const older = this.events.slice(0, -eventsKept);

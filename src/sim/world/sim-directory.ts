@@ -217,6 +217,7 @@ export class DirectoryTree {
 
   /** Makes the selected changes durable, and every earlier change of the same entries. */
   private settle(selected: (change: Change) => boolean): void {
+    if (!this.changes.some(selected)) return;
     const names = new Map<SimDirectory, Set<string>>();
     const settled = new Set<Change>();
     for (const change of [...this.changes].reverse()) {
