@@ -59,6 +59,8 @@ export interface Realm {
 export interface FunctionSource {
   readonly filename: string;
   readonly parameters: readonly string[];
+  /** One line of code that runs before `body` without shifting its lines or columns. */
+  readonly prologue?: string;
   readonly body: string;
   /** The keyword that declares it. Default: `function`. */
   readonly kind?: "function" | "function*" | "async function" | "async function*";

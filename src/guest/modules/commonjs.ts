@@ -43,7 +43,7 @@ export interface CommonJsHost {
 
 /** The parts that need `new` or `this`. Node's `parent` is not enumerable either. */
 const classSource: FunctionSource = {
-  filename: "node:internal/modules/cjs/loader",
+  filename: import.meta.url,
   parameters: ["initialize", "load"],
   body: `"use strict";
     function Module(id = "", parent) { initialize(this, id, parent); }
@@ -98,9 +98,11 @@ export class CommonJs {
       this.#main = module;
       Object.assign(this.#guest.process, { mainModule: module });
     }
-    cache[file.path] = module;
+    // A cycle sees the unfinished exports of CommonJS, but never those of an ES module.
+    if (file.format !== "module") cache[file.path] = module;
     try {
       this.#run(module, file);
+      if (file.format === "module") cache[file.path] = module;
       module.loaded = true;
     } finally {
       if (!module.loaded) {

@@ -120,7 +120,7 @@ export class Loader {
       if (key === "type" && value === "json") continue;
       fail("UNSUPPORTED", `Import attribute "${key}" with value "${value}" is not supported`);
     }
-    const isJson = /^[^?#]*\.json(?:$|[?#])/.test(url);
+    const isJson = url.includes(".json") && new URL(url).pathname.endsWith(".json");
     if (isJson === (attributes["type"] === "json")) return;
     if (isJson) fail("MISSING", `Module "${url}" needs an import attribute of "type: json"`);
     fail("TYPE_INCOMPATIBLE", `Module "${url}" is not of type "json"`);

@@ -9,7 +9,10 @@ const { defaultResolve } = realModule<{
 }>("internal/modules/esm/resolve");
 const { _nodeModulePaths } = realModule<{ _nodeModulePaths(directory: string): string[] }>("node:module");
 
-const resolutions = new Memo<string>(100_000);
+// By parent, then by specifier. Joining the two into one key would be the largest cost of a restart.
+const imports = new Memo<Memo<string>>(20_000);
+const requires = new Memo<Memo<string>>(20_000);
+const bySpecifier = (): Memo<string> => new Memo(2_000);
 const searchPaths = new Memo<readonly string[]>(10_000);
 
 /** The simulator runs with `--expose-internals`, which makes these look like any other built-in module. */
@@ -62,7 +65,7 @@ function resolveFrom(parent: string, specifier: string, resolve: (specifier: str
 
 /** @returns a URL, whose scheme is `node:` for a built-in module. */
 export function resolveImport(specifier: string, parentURL: string): string {
-  return resolutions.get(`import\0${parentURL}\0${specifier}`, () => {
+  return imports.get(parentURL, bySpecifier).get(specifier, () => {
     if (isPublicBuiltin(specifier)) return specifier.startsWith("node:") ? specifier : `node:${specifier}`;
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) {
@@ -75,7 +78,8 @@ export function resolveImport(specifier: string, parentURL: string): string {
 
 /** @returns an absolute path, or `specifier` itself for a built-in module. */
 export function resolveRequire(specifier: string, parent: string, paths?: readonly string[]): string {
-  return resolutions.get(`require\0${parent}\0${specifier}\0${paths?.join("\0")}`, () => {
+  const key = paths === undefined ? specifier : `${specifier}\0${paths.join("\0")}`;
+  return requires.get(parent, bySpecifier).get(key, () => {
     if (isPublicBuiltin(specifier)) return specifier;
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) throw failure("MODULE_NOT_FOUND", `Cannot find module '${specifier}'`);

@@ -210,7 +210,8 @@ export function analyzeModule(source: string, filename: string): ModuleShape {
         filename: url,
         kind: hasAwait ? "async function*" : "function*",
         parameters: [`${prefix}Link`, `${prefix}Load`, `${prefix}Meta`],
-        body: header + applyEdits(source, [...edits, ...uses]),
+        prologue: header,
+        body: applyEdits(source, [...edits, ...uses]),
       };
     },
   };

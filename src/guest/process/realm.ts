@@ -57,10 +57,10 @@ export class GuestRealm implements Realm {
   compile(source: FunctionSource): (...args: unknown[]) => unknown {
     let script = scripts.get(source);
     if (script === undefined) {
-      const { filename, parameters, body, kind = "function" } = source;
+      const { filename, parameters, body, prologue = "", kind = "function" } = source;
       // Microtasks must not run in the middle of a `require`, so the script throws its result and never
       // completes.
-      script = new vm.Script(`throw (${kind} (${parameters}) {\n${body}\n})`, { filename, lineOffset: -1 });
+      script = new vm.Script(`throw (${kind} (${parameters}) {${prologue}\n${body}\n})`, { filename, lineOffset: -1 });
       scripts.set(source, script);
     }
     try {

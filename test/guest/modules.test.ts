@@ -1,0 +1,102 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import type { Files } from "./modules/graphs.ts";
+import { graphProgram } from "./modules/graphs.ts";
+import { programs, typeScript } from "./modules/programs.ts";
+import { bothOutputs, passed, printed, returnedBy, run } from "./support/run.ts";
+
+describe("modules in a simulated process", () => {
+  let root: string;
+
+  before(() => {
+    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-modules-")));
+  });
+  after(() => fs.rmSync(root, { recursive: true }));
+
+  /** @returns the path of the first file. */
+  function write(files: Files): string {
+    const directory = fs.mkdtempSync(path.join(root, "p"));
+    for (const [name, text] of Object.entries(files)) {
+      fs.mkdirSync(path.dirname(path.join(directory, name)), { recursive: true });
+      fs.writeFileSync(path.join(directory, name), text);
+    }
+    return path.join(directory, Object.keys(files)[0]);
+  }
+
+  async function expectAsInNode(files: Files): Promise<void> {
+    const { real, simulated } = await bothOutputs(write(files));
+    expect(real).not.to.equal("");
+    expect(simulated.split("\n")).to.deep.equal(real.split("\n"));
+  }
+
+  for (const [topic, files] of Object.entries(programs)) {
+    it(`match Node.js in ${topic}`, () => expectAsInNode(files));
+  }
+
+  it("match Node.js in generated graphs with cycles, top-level await and errors @slow", () =>
+    expectAsInNode(graphProgram(Array.from({ length: 100 }, (_, seed) => seed))));
+
+  it("can be TypeScript, whose lines are preserved", async () => {
+    expect(printed(passed(await run({ client: write(typeScript) })))).to.equal(
+      '[{"x":1},1,"Red","4",4,"untyped"]\n',
+    );
+  });
+
+  it("are new in every process, and behave the same when their files are cached", async () => {
+    const client = write({
+      "main.mjs": `let steps = 0;
+        (async () => { while (steps < 100) { await 0; steps++; } })();
+        const { next } = await import("./counter.ts");
+        const { default: shared } = await import("./shared.cjs");
+        console.log(next(), shared.count++, steps, Buffer.from("a").byteOffset, await import("none").catch((e) => e));`,
+      "counter.ts": "let count: number = await 0; export const next = () => count++;",
+      "shared.cjs": `exports.count = require("./data.json").count++;`,
+      "data.json": `{ "count": 0 }`,
+    });
+    const [first, second] = [passed(await run({ client })), passed(await run({ client }))];
+    expect(printed(first)).to.match(/^0 0 \d+ \d+ Error/);
+    expect(printed(second)).to.equal(printed(first));
+    expect(second.traceHash).to.equal(first.traceHash);
+  });
+
+  it("take the main module from a source, while its file can still be imported", async () => {
+    const entry = write({ "test.mjs": "export const main = import.meta.main;" });
+    for (const id of [1, 2]) {
+      const source = `import { main } from "./test.mjs"; export default () => [${id}, main, import.meta.main];`;
+      expect(await returnedBy({ client: { entry, source } })).to.deep.equal([id, false, true]);
+    }
+  });
+
+  it("name the file and line of a syntax error", async () => {
+    for (const name of ["a.mjs", "a.cjs", "a.js", "a.ts"]) {
+      const { failure } = await run({ client: write({ [name]: "1;\n2;\nlet = = 3;\n" }) });
+      expect(failure.message).to.contain(`/${name}:3`);
+    }
+  });
+
+  it("are not loaded after the process has exited", async () => {
+    const host = write({
+      "main.cjs": `try { process.exit(0); } finally { require("./addon.node"); }`,
+      "addon.node": "",
+    });
+    const { failure } = await run({ hosts: { a: host }, client: "() => new Promise((r) => setTimeout(r, 1000))" });
+    expect(failure.kind).to.equal("exit");
+  });
+
+  it("refuse by name what cannot be simulated, even if the error is caught", async () => {
+    const features = {
+      "addon.node": `require("./addon")`,
+      "node:test": `process.getBuiltinModule("node:test")`,
+      "module.register": `require("module").register("./hooks.mjs")`,
+      'require.extensions[".js"]': `require.extensions[".js"] = () => {}; require("./other")`,
+    };
+    for (const [feature, code] of Object.entries(features)) {
+      const client = write({ "main.cjs": `try { ${code} } catch {}`, "addon.node": "", "other.js": "" });
+      const { failure } = await run({ client });
+      expect(failure.kind).to.equal("refused");
+      expect(failure.message).to.contain(feature);
+    }
+  });
+});
