@@ -7,7 +7,7 @@ import { graphProgram } from "./modules/graphs.ts";
 import { programs, typeScript } from "./modules/programs.ts";
 import { bothOutputs, passed, printed, returnedBy, run } from "./support/run.ts";
 
-describe("modules in a simulated process", () => {
+describe("modules in a simulated process @slow", () => {
   let root: string;
 
   before(() => {
@@ -35,7 +35,7 @@ describe("modules in a simulated process", () => {
     it(`match Node.js in ${topic}`, () => expectAsInNode(files));
   }
 
-  it("match Node.js in generated graphs with cycles, top-level await and errors @slow", () =>
+  it("match Node.js in generated graphs with cycles, top-level await and errors", () =>
     expectAsInNode(graphProgram(Array.from({ length: 100 }, (_, seed) => seed))));
 
   it("can be TypeScript, whose lines are preserved", async () => {
@@ -74,6 +74,14 @@ describe("modules in a simulated process", () => {
       const { failure } = await run({ client: write({ [name]: "1;\n2;\nlet = = 3;\n" }) });
       expect(failure.message).to.contain(`/${name}:3`);
     }
+    const others = {
+      "b.mjs": `import { none } from "node:os";`,
+      "b.ts": "namespace A {\n  export let a;\n}",
+    };
+    for (const [name, text] of Object.entries(others)) {
+      const { failure } = await run({ client: write({ [name]: `1;\n${text}` }) });
+      expect(failure.detail).to.contain("SyntaxError").and.contain(`/${name}:2`);
+    }
   });
 
   it("are not loaded after the process has exited", async () => {
@@ -81,7 +89,10 @@ describe("modules in a simulated process", () => {
       "main.cjs": `try { process.exit(0); } finally { require("./addon.node"); }`,
       "addon.node": "",
     });
-    const { failure } = await run({ hosts: { a: host }, client: "() => new Promise((r) => setTimeout(r, 1000))" });
+    const { failure } = await run({
+      hosts: { a: host },
+      client: "() => new Promise((r) => setTimeout(r, 1000))",
+    });
     expect(failure.kind).to.equal("exit");
   });
 

@@ -10,7 +10,7 @@ import { Memo } from "./memo.ts";
 import { isTypeScript, resolveRequire } from "./resolve.ts";
 import type { ModuleShape } from "./rewrite.ts";
 import { analyzeModule, rewriteCommonJs } from "./rewrite.ts";
-import { locatedSyntaxError } from "./source-text.ts";
+import { lineAt, locatedSyntaxError } from "./source-text.ts";
 
 export type Format = "module" | "commonjs" | "json" | "addon";
 
@@ -47,8 +47,19 @@ function detectFormat(text: string, path: string): Format {
   return isModule ? "module" : "commonjs";
 }
 
+/** A top-level `namespace` that exports a value. Sucrase would silently remove it. */
+const valueNamespace =
+  /^(?:export )?namespace [\w$.]+ \{\r?\n(?:(?!\}).*\r?\n)*?[ \t]+export (?:async|class|const|enum|function|let|var)\b/m;
+
 /** Preserves lines. For CommonJS it also compiles `import` and `export` statements, as `tsc` does. */
 function compileTypeScript(text: string, path: string, format: Format): string {
+  const namespace = text.search(valueNamespace);
+  if (namespace >= 0) {
+    const where = `${path}:${lineAt(text, namespace)}`;
+    throw new SyntaxError(
+      `A namespace with values is not supported (${where}). Simulate the compiled JavaScript.`,
+    );
+  }
   try {
     return realModule<typeof Sucrase>("sucrase").transform(text, {
       transforms: format === "commonjs" ? ["typescript", "imports"] : ["typescript"],

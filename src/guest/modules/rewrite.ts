@@ -34,7 +34,8 @@ export interface LocalExport {
 
 /** The imports and exports of an ES module. */
 export interface ModuleShape {
-  readonly requests: readonly ModuleRequest[];
+  /** `start`: the offset of the specifier. */
+  readonly requests: readonly (ModuleRequest & { readonly start: number })[];
   /** `assigned`: the module assigns to it, which must throw, so it has to be live. */
   readonly imports: readonly (ImportEntry & { readonly assigned: boolean })[];
   readonly locals: readonly LocalExport[];
@@ -78,7 +79,7 @@ function liveEdit({ name, start, end, shorthand, use }: Reference, prefix: strin
 
 /** Collects the import and export statements, and the edits that remove them. */
 class Declarations {
-  readonly requests: ModuleRequest[] = [];
+  readonly requests: ModuleShape["requests"][number][] = [];
   readonly imports = new Map<string, ImportEntry>();
   /** Local names by exported name. */
   readonly exports = new Map<string, string>();
@@ -97,7 +98,8 @@ class Declarations {
 
   #request(from: Literal, attributes: readonly ImportAttribute[]): number {
     const entries = attributes.map(({ key, value }) => [nameOf(key), nameOf(value)]);
-    return this.requests.push({ specifier: nameOf(from), attributes: Object.fromEntries(entries) }) - 1;
+    const request = { specifier: nameOf(from), attributes: Object.fromEntries(entries), start: from.start };
+    return this.requests.push(request) - 1;
   }
 
   /** The semicolon keeps the neighbouring statements apart. */

@@ -6,6 +6,7 @@ import type { ModuleFile } from "./module-file.ts";
 import type { Cell } from "./record.ts";
 import { ModuleRecord, SnapshotRecord } from "./record.ts";
 import type { ImportEntry, Link, ModuleRequest, ModuleShape } from "./rewrite.ts";
+import { lineAt } from "./source-text.ts";
 
 /** What an ES module needs from its loader. */
 export interface ModuleHost {
@@ -79,14 +80,15 @@ export class SourceRecord extends ModuleRecord {
     const from = this.requested[request];
     const cell = from?.resolveExport(name);
     if (typeof cell === "object") return cell;
-    const module = `The requested module '${this.#shape.requests[request]?.specifier}'`;
+    const { specifier, start = 0 } = this.#shape.requests[request] ?? {};
+    const module = `The requested module '${specifier}'`;
     let message = `${module} does not provide an export named '${name}'`;
     if (cell === "ambiguous") message = `${module} contains conflicting star exports for name '${name}'`;
     else if (from instanceof SnapshotRecord && !from.url.endsWith(".json")) {
       message = `Named export '${name}' not found. ${module} is a CommonJS module, which may not support all module.exports as named exports.`;
     }
     const error = guestError(this.#host.realm, "SyntaxError", message);
-    error.stack = `SyntaxError: ${message}\n    at ${this.url}`;
+    error.stack = `SyntaxError: ${message}\n    at ${this.url}:${lineAt(this.file.text, start)}`;
     throw error;
   }
 

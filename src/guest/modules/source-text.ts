@@ -22,6 +22,11 @@ export function applyEdits(source: string, edits: readonly Edit[]): string {
   return result + source.slice(position);
 }
 
+/** The line of an offset, counted from 1. */
+export function lineAt(source: string, offset: number): number {
+  return source.slice(0, offset).split("\n").length;
+}
+
 /** A prefix for generated names that does not occur in `source`. */
 export function unusedPrefix(source: string): string {
   let prefix = "$q";

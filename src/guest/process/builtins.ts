@@ -35,6 +35,19 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
   vm: ({ exports }, guest) => {
     exports["runInNewContext"] = (code: string) => (code === "this" ? globalThis : guest.refuse("node:vm"));
   },
+  // `http2-wrapper`, which `got` loads, creates a TLS socket over a PassThrough only to reach an internal class.
+  tls: ({ exports }, guest) => {
+    const { PassThrough } = guest.builtin<{ PassThrough: new () => object }>("stream");
+    exports["TLSSocket"] = new Proxy(exports["TLSSocket"] as new () => object, {
+      construct(target, args, newTarget) {
+        if (args.length > 1 || !(args[0] instanceof PassThrough))
+          return Reflect.construct(target, args, newTarget);
+        return {
+          _handle: { _parentWrap: Reflect.construct(guest.builtin("internal/js_stream_socket"), args) },
+        };
+      },
+    });
+  },
   "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),
   "internal/js_stream_socket": (module) => {
     module.exports = forwardingWrapper(module.exports as never) as never;

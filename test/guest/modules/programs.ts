@@ -114,6 +114,8 @@ const commonJs: Files = {
     const load = Module._load;
     Module._load = (name, ...rest) => (name === "mock" ? "mocked" : load(name, ...rest));
     show(require("mock"));
+    const probe = new (require("tls").TLSSocket)(new (require("stream").PassThrough)());
+    show(probe._handle._parentWrap instanceof require("net").Socket);
     import("./importer.mjs").then(({ results }) => show(results));`,
   "package.json": `{ "imports": { "#own": "./data.json" } }`,
   "child.js": "/** @type {import('x')} */ module.exports = module; return;",
