@@ -101,11 +101,11 @@ export function osBinding(guest: GuestProcess): Binding {
 interface Performance {
   readonly constants: Record<string, number>;
   readonly milestones: Float64Array;
-  readonly RecordableHistogram: new (lowest: number, highest: number, figures: number) => object;
+  readonly Histogram: new (lowest: number, highest: number, figures: number) => object;
 }
 
 export function performanceBinding(guest: GuestProcess): Binding {
-  const { constants, milestones: real, RecordableHistogram } = realBinding<Performance>("performance");
+  const { constants, milestones: real, Histogram } = realBinding<Performance>("performance");
   const { startedAt } = guest.loop;
   const milestones = new Float64Array(real.length);
   const set = (name: string, value: number): void =>
@@ -115,12 +115,12 @@ export function performanceBinding(guest: GuestProcess): Binding {
   return {
     ...ignoring(["setupObservers", "installGarbageCollectionTracking", "removeGarbageCollectionTracking"]),
     ...ignoring(["updateGarbageCollectionTracking"]),
-    ...pick("performance", ["RecordableHistogram"]),
+    ...pick("performance", ["Histogram"]),
     milestones,
     now: () => (guest.micros() - startedAt) / millisecond,
     // Turns take no time, so the loop is always idle and never delayed.
     loopIdleTime: () => (guest.micros() - startedAt) / millisecond,
     createELDHistogram: () =>
-      Object.assign(new RecordableHistogram(1, Number.MAX_SAFE_INTEGER, 1), ignoring(["start", "stop"])),
+      Object.assign(new Histogram(1, Number.MAX_SAFE_INTEGER, 1), ignoring(["start", "stop"])),
   };
 }
