@@ -35,6 +35,7 @@ describe("modules in a simulated process @slow", () => {
     it(`match Node.js in ${topic}`, () => expectAsInNode(files));
   }
 
+  // The seeds are fixed because V8 itself aborts on a few graphs.
   it("match Node.js in generated graphs with cycles, top-level await and errors", () =>
     expectAsInNode(graphProgram(Array.from({ length: 100 }, (_, seed) => seed))));
 
