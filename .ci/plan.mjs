@@ -4,12 +4,11 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 
-const fixedSeeds = "1..1";
 const derivedSeeds = 1;
 const derivedMutants = 5;
 const changedMutantsMax = 5;
 /** A mutant that needs more runs than this is left to `npm run mutants`. */
-const recordedSeedMax = 20;
+const recordedSeedMax = 5;
 /** Changes move the seed that finds a mutant, so CI searches beyond the recorded one. */
 const mutantSeedsMax = 60;
 
@@ -25,9 +24,10 @@ function sourceDigest() {
 const digest = sourceDigest();
 const numberFor = (key) => createHash("sha256").update(`${digest} ${key}`).digest().readUInt32BE();
 
+/** There is no fixed seed, because test/scenarios runs seed 1 of every scenario. */
 function seeds() {
   const first = 1_000 + (numberFor("seeds") % 1_000_000);
-  return [fixedSeeds, `${first}..${first + derivedSeeds - 1}`];
+  return [`${first}..${first + derivedSeeds - 1}`];
 }
 
 /** Mutants of the files that the last commit changed, and a few others. Each line holds arguments of `mutants`. */
@@ -37,7 +37,8 @@ function mutants() {
   if (diff.status !== 0) console.error("No parent commit: mutants of changed files are not selected.");
   const changedFiles = new Set(diff.stdout?.split("\n"));
   const candidates = Object.entries(read("test/golden/mutants.json"))
-    .filter(([, { seed }]) => seed <= recordedSeedMax)
+    // The search turns assertions on only after all of its seeds have passed without them.
+    .filter(([, { seed, assertions }]) => seed <= recordedSeedMax && assertions !== true)
     .sort(([a], [b]) => numberFor(a) - numberFor(b));
   const changed = candidates.filter(([name]) => changedFiles.has(read(`test/mutants/${name}.json`).file));
   const chosen = new Map([...candidates.slice(0, derivedMutants), ...changed.slice(0, changedMutantsMax)]);

@@ -39,6 +39,8 @@ interface Found {
   /** The number of runs over all scenarios, up to and including that one. */
   readonly runs: number;
   readonly checker: string;
+  /** Whether it is found only with core's assertions on. */
+  readonly assertions?: true;
 }
 
 interface Injected {

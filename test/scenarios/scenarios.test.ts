@@ -3,6 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { scenarios } from "#scenarios/index";
+import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
 import { faultNames } from "#sim/nemesis/catalogue";
 import { runSeed } from "#sim/run-seed";
 import { projectRoot } from "../support/sources.ts";
@@ -67,6 +68,12 @@ describe("the scenarios", () => {
       }
     });
   }
+
+  it("wipe no bookie that holds the last copy of an entry, even if a client failed to delete its ledger @slow", function () {
+    this.timeout(60_000);
+    // With this seed, a deletion fails between the wipes of two bookies that share an entry.
+    expect(runSeed(ledgerLostDisk, 24).violation).to.equal(undefined);
+  });
 
   it("sustain the load through failovers: at least one acknowledged append per 25 events @slow", function () {
     this.timeout(60_000);

@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { cpSync } from "node:fs";
 import * as fs from "node:fs/promises";
 import * as os from "node:os";
 import * as path from "node:path";
@@ -37,8 +38,9 @@ export class Scratch {
     const root = await fs.mkdtemp(path.join(os.tmpdir(), "quorumlog-mutant-"));
     for (const name of copied) {
       const from = path.join(repository, name);
-      // Preserve timestamps, so that the compiler can skip unchanged projects.
-      await fs.cp(from, path.join(root, name), {
+      // Preserve timestamps, so that the compiler can skip unchanged projects. For thousands of small files,
+      // `cpSync` takes a fifth of the CPU time of `cp`.
+      cpSync(from, path.join(root, name), {
         recursive: true,
         preserveTimestamps: true,
         filter: (source) => !source.endsWith(`${path.sep}lock`),

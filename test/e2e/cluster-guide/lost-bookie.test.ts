@@ -97,9 +97,10 @@ describe("e2e: bookies that lose their disks", function () {
     }
     await stop(2);
     const logs = "cat $DLOG_LOG_DIR/dlog-bookie-318[13].log";
-    await type(
-      `timeout 40 bash -c 'until ${logs} | grep -q "under-replicated ledgers.*1 bookies are needed\\|under-replicated ledgers.* is lost"; do sleep 0.5; done'`,
-    );
-    expect(await type(`${logs} | grep -c "bookie 127.0.0.1:3182 is considered lost"`)).to.equal("1\n");
+    const lost = "bookie 127.0.0.1:3182 is considered lost";
+    // A slow restart above also leaves ledgers under-replicated, so that line alone does not show this loss.
+    for (const line of [lost, "under-replicated ledgers.*\\(1 bookies are needed\\| is lost\\)"])
+      await type(`timeout 40 bash -c 'until ${logs} | grep -q "${line}"; do sleep 0.5; done'`);
+    expect(await type(`${logs} | grep -c "${lost}"`)).to.equal("1\n");
   });
 });

@@ -88,7 +88,9 @@ export class Terminal {
       .replace(/(^| )data\//g, `$1${this.directory}/data/`)
       .replace(/\b[\w-]+\.ndjson\b/g, (name) => path.join(this.directory, name))
       .replace(/--seeds (\d+)\.\.(\d+)/, (_, first, last) => {
-        return `--seeds ${first}..${Math.min(Number(last), Number(first) + 1)}`;
+        // A run that measures coverage is several times slower.
+        const more = command.includes("--coverage") ? 0 : 1;
+        return `--seeds ${first}..${Math.min(Number(last), Number(first) + more)}`;
       })
       .replace(/conf\/(n\d)\.conf/, (_, id) => this.configOf(id));
     if (/--base-port \d+/.test(text))
@@ -203,19 +205,20 @@ export class Terminal {
   }
 }
 
-/** Runs a program of a document as a module beside the package, so that it imports the package as users do. */
+/** Runs a program of a document in a project that links the package, so that it imports the package as users do. */
 export async function runProgram(text: string, peers: string): Promise<Run> {
-  const file = path.join(projectRoot, "dist", `shown-${process.pid}.mjs`);
   const adapted = text
     .replace(/new LogClient\(\)/, `new LogClient({ peers: ${JSON.stringify(peers)} })`)
     .replace(/n0-127\.0\.0\.1:40911;[^"]*/, peers)
     .replace(/\b50911\b/, String(await freeBase()));
-  fs.writeFileSync(file, adapted);
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-shown-"));
+  const file = path.join(cwd, "program.mjs");
+  fs.writeFileSync(file, adapted);
+  fs.mkdirSync(path.join(cwd, "node_modules"));
+  fs.symlinkSync(projectRoot, path.join(cwd, "node_modules/quorumlog"));
   try {
     return await run(process.execPath, [file], { cwd });
   } finally {
-    fs.rmSync(file);
     fs.rmSync(cwd, { recursive: true, force: true });
   }
 }
