@@ -41,7 +41,7 @@ describe("the commands that run and replay simulate @slow", function () {
     return { status, text: stdout + stderr };
   };
   const replayOf = (text: string): string => /Replay: (.*)/.exec(text)?.[1] ?? "no replay command";
-  const headOf = (text: string): string | undefined => /Seed \d+ failed at .*/.exec(text)?.[0];
+  const headOf = (text: string): string | undefined => /[\d.]+ s {2}! the run fails/.exec(text)?.[0];
   const sim = (args: string) =>
     shell(`node node_modules/quorumlog/dist/cli/quorumlog.js sim --scenario kv.sim.mjs ${args}`);
 

@@ -30,7 +30,7 @@ describe("the options of simulate", () => {
     [{ hosts: { metadata0: "counter.cjs" } }, /"metadata0" is reserved/],
     [
       { hosts: { a: "gone.js" } },
-      /hosts\.a, "gone\.js", is not a file\. Looked for \S+test\/gone\.js and \S+\/gone\.js/,
+      /hosts\.a, "gone\.js", is not a file\. Looked for .+test\/gone\.js and .+\/gone\.js/,
     ],
     [{ hosts: { a: { entry: "counter.cjs", arg: [] } } }, /in hosts\.a\. Did you mean args\?/],
     [{ hosts: { a: { entry: "counter.cjs", args: [1] } } }, /hosts\.a\.args\[0\] must be a string, but is 1/],
@@ -42,7 +42,7 @@ describe("the options of simulate", () => {
     [{ seconds: Number.NaN }, /seconds must be a number of seconds/],
     [{ faults: { crash: "1s" } }, /Did you mean crashNode\?/],
     [{ faults: { crashNode: 3 } }, /faults\.crashNode must be a time such as/],
-    [{ faults: { partition: "1s" } }, /needs at least two hosts/],
+    [{ faults: { clog: "1s" } }, /needs at least two hosts/],
     [{ faults: { "load.clients": 2 } }, /applies only to quorumlog's own scenarios/],
     [{ faults: { "disk.survive": [1, 0] } }, /one value or a range/],
     [{ faults: { "network.loss": 2 } }, /a probability from 0 to 1, but is 2/],

@@ -57,7 +57,7 @@ describe("simulate @slow", function () {
       expect(count, "the count").to.be.at.least(acked);
     };
     const error = await failureOf({ seconds: 6, faults: { crashNode: "1s", pause: "1s" }, check });
-    expect(error.message).to.match(/^Seed 1 failed at [\d.]+ s: the client's result failed the check\.\n/);
+    expect(error.message).to.match(/^Seed 1 failed: the check rejected the client's result\.\n/);
     expect(error.message).to.match(
       /client > a: GET \/add -> 200 .*! a crashes\n.*AssertionError: the count/s,
     );
@@ -101,14 +101,14 @@ describe("simulate @slow", function () {
       const error = await failureOf({ data: `/${name}`, watchdogSeconds: 1 });
       expect(error).to.include({ kind: "hang", host: "a", seed: 1 });
       expect(error.message).to.match(
-        new RegExp(`at 0\\.2\\d+ s: a did not return.*at ${name} \\(counter\\.cjs:`, "s"),
+        new RegExp(`a did not return.*0\\.2\\d+ s  ! the run fails.*at ${name} \\(counter\\.cjs:`, "s"),
       );
     });
   }
 
   it("survives a simulation that runs out of memory", async () => {
     const { message } = await failureOf({ data: "/leak", heapMiB: 64 });
-    expect(message).to.match(/^Seed 1 failed .* ran out of memory while a was running/);
+    expect(message).to.match(/^Seed 1 failed: .* ran out of memory while a was running/);
   });
 
   it("stops at an abort, and refuses a signal that is aborted already", async () => {

@@ -1,7 +1,6 @@
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Plan } from "../../guest/protocol.ts";
 import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
-import { isApplicable } from "../../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../../sim/nemesis/plan.ts";
 import type { FaultRanges, KnobPath } from "../../sim/settings.ts";
 import { knobPaths, knobs, parseKnob } from "../../sim/settings.ts";
@@ -23,7 +22,7 @@ interface RepeatedFaults {
   readonly gracefulRestart?: Duration;
   /** A host's process is paused for up to `process.pauseMax`. */
   readonly pause?: Duration;
-  /** The network between hosts is partitioned for up to 3 s. The client reaches all hosts. */
+  /** Hosts are partitioned from each other, or one from the client, for up to 3 s. */
   readonly partition?: Duration;
   /** Traffic from one host to another is delayed for up to 3 s. */
   readonly clog?: Duration;
@@ -123,9 +122,9 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
   for (const [name, fault] of Object.entries(repeated)) {
     const mean = knobOf(`faults.${name}`, `nemesis.${fault}`, given[name] ?? 0);
     if (mean === 0) continue;
-    if (!isApplicable(fault, 0, machines)) {
+    if (fault === "clog" && machines < 2) {
       throw new OptionError(
-        `faults.${name} needs at least two hosts, because it never affects the client. To disturb the client's connections, use "network.reset" or "network.stall".`,
+        `faults.${name} needs at least two hosts, because it never affects the client. To delay the client's traffic, use "network.stall".`,
       );
     }
     const every = { min: Math.ceil(mean / 2), max: mean + Math.floor(mean / 2) };

@@ -28,7 +28,7 @@ export interface PageOptions {
 const rowCharsMax = 6_000_000;
 
 const style = `<style>
-pre{font:13px ui-monospace,monospace;background:var(--card);border:1px solid var(--line);border-radius:8px;padding:10px 12px;overflow-x:auto}
+pre{font:13px ui-monospace,monospace;background:var(--card);border:1px solid var(--line);border-radius:8px;padding:10px 12px;white-space:pre-wrap;overflow-wrap:anywhere}
 #events{max-height:80vh;margin-top:0;border-radius:0 0 8px 8px}
 #events li,.hosts{display:grid;grid-template-columns:64px calc(var(--n)*var(--w)) 1fr;padding:0 12px;text-indent:0}
 #events li[hidden]{display:none}#events time{min-width:0}
@@ -37,7 +37,7 @@ pre{font:13px ui-monospace,monospace;background:var(--card);border:1px solid var
 #events .changed{grid-column:3;white-space:pre-wrap;overflow-wrap:anywhere;font:12.5px ui-monospace,monospace}
 .hosts{margin-top:10px;background:var(--card);border:1px solid var(--line);border-bottom:0;border-radius:8px 8px 0 0;font-size:12px;line-height:26px}
 .hosts div{grid-column:2;display:flex}.hosts b{width:var(--w);text-align:center;overflow:hidden;text-overflow:ellipsis;white-space:nowrap}
-.track{position:relative;background:linear-gradient(var(--line),var(--line)) 0/0 no-repeat,linear-gradient(90deg,transparent calc(50% - 1px),var(--line) 0 calc(50% + 1px),transparent 0) 0/var(--w)}
+.track{position:relative;background:linear-gradient(90deg,transparent calc(50% - 1px),var(--line) 0 calc(50% + 1px),transparent 0) 0/var(--w)}
 .track i,.track u{position:absolute;left:calc((var(--a) + .5)*var(--w))}
 .track i{top:7px;width:8px;height:8px;margin-left:-4px;border-radius:50%;background:currentColor}
 .track u{top:10px;height:2px;width:calc(var(--d)*var(--w));background:currentColor}

@@ -3,9 +3,8 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { formatDecisionFile } from "../sim/decision-file.ts";
-import { seconds } from "../sim/page/text.ts";
 import { failuresDirectory } from "../sim/shrunk-files.ts";
-import { count, wrapped } from "../sim/story/lines.ts";
+import { count, timeHead, wrapped } from "../sim/story/lines.ts";
 import type { Config } from "./config.ts";
 import { excerpt } from "./excerpt.ts";
 import { faultGroups } from "./fault-groups.ts";
@@ -60,7 +59,8 @@ export function report(
       return undefined;
     }
   };
-  const stem = path.join(failuresDirectory, `${origin.stem.replace(/\W+/g, "-")}-${seed}`);
+  const name = replayed === undefined ? `${origin.stem}-${seed}` : `${path.parse(replayed).name}-replay`;
+  const stem = path.join(failuresDirectory, name.replace(/\W+/g, "-"));
   let replay = replayed;
   if (outcome !== undefined && shrunk.trial !== failed) {
     const scenario = path.relative(failuresDirectory, origin.file);
@@ -77,11 +77,11 @@ export function report(
     outcome && page({ plan, outcome, steps, command, seed, failure: { ...problem, sentence, detail, size } });
   const written = html && write(origin.page ?? `${stem}.html`, html);
   const missing = outcome?.missingPaths ?? [];
+  const subject = replayed === undefined ? `Seed ${seed}` : "The replayed run";
+  const shown = problem.kind === "nondeterminism" ? steps.filter(({ at }) => at <= problem.at) : steps;
   const paragraphs = [
-    [
-      `Seed ${seed} failed at ${seconds(problem.at)} s: ${sentence.replace(/^(The|Two|All)\b/, (word) => word.toLowerCase())}`,
-    ],
-    excerpt(problem.kind === "nondeterminism" ? steps.filter(({ at }) => at <= problem.at) : steps),
+    [`${subject} failed: ${sentence.replace(/^(The|Two|Every)\b/, (word) => word.toLowerCase())}`],
+    [...excerpt(shown), `${timeHead(problem.at)}! the run fails`],
     detail,
     problem.hint === undefined ? [] : wrapped("", problem.hint, 100),
     missing.length === 0
@@ -116,7 +116,9 @@ function sizeText(failed: FailedTrial, { trial, runs, minimal }: Shrunk): string
     after === 0
       ? "The failure needs no fault"
       : `Shrunk from ${count(before, "fault")} to ${after} in ${count(runs, "run")}`;
-  return minimal || after === 0 ? `${size}.` : `${size}; a larger budget for shrinking may remove more.`;
+  const { seed } = trial.parameters;
+  const text = seed === failed.parameters.seed ? size : `${size}, with the randomness of seed ${seed}`;
+  return minimal || after === 0 ? `${text}.` : `${text}; a larger budget for shrinking may remove more.`;
 }
 
 /** An error with only the user's stack frames, and short paths. */
@@ -124,6 +126,8 @@ function detailLines(detail: string): string[] {
   const here = path.join(process.cwd(), path.sep);
   let frames = 0;
   const lines = printable(detail)
+    // Node's diffs give each number of an array a line.
+    .replace(/^([+-]) +[-\w.']+,(?:\n\1 +[-\w.']+,?$){3,}/gm, (run) => run.replace(/\n. +/g, " "))
     .split("\n")
     .flatMap((line) => {
       if (!isFrame(line)) {

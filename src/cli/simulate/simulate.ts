@@ -26,11 +26,7 @@ export class SimulationError extends Error {
   constructor(failure: Failure, stack: string) {
     super(failure.text);
     this.#failure = failure;
-    const { thrown } = failure.shrunk.trial.problem;
-    const frames = [userFrames(String(Object(thrown).stack)), userFrames(stack)].find(
-      ({ length }) => length > 0,
-    );
-    this.stack = [`${this.name}: ${this.message}`, ...(frames ?? [])].join("\n");
+    this.stack = [`${this.name}: ${this.message}`, ...userFrames(stack)].join("\n");
   }
 
   override get name(): string {

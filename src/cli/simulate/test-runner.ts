@@ -7,10 +7,11 @@ import { shortPath, userFrames } from "./text.ts";
 /** The parts that we use of mocha's test, and of Vitest's task and worker state. */
 interface MochaTest {
   readonly file?: string;
-  readonly state?: string;
+  readonly timedOut?: boolean;
   fullTitle(): string;
   timeout(ms?: number): number;
 }
+type MochaHook = (hook: (this: { readonly currentTest?: MochaTest }) => void) => void;
 interface VitestTask {
   readonly type?: string;
   readonly name: string;
@@ -19,7 +20,8 @@ interface VitestTask {
 }
 interface Globals {
   readonly specify?: unknown;
-  readonly beforeEach?: (hook: (this: { readonly currentTest?: MochaTest }) => void) => void;
+  readonly beforeEach?: MochaHook;
+  readonly afterEach?: MochaHook;
   readonly __vitest_worker__?: {
     readonly filepath?: string;
     readonly current?: VitestTask;
@@ -46,7 +48,7 @@ const isMocha = typeof globals.specify === "function" && typeof globals.beforeEa
 const defaultTimeoutsMs = { mocha: 2_000, vitest: 5_000 };
 /** A simulation has limits of its own, so this one only needs to be out of the way. */
 const timeoutMs = 600_000;
-let mochaTest: MochaTest | undefined;
+let mocha: { readonly test: MochaTest | undefined; readonly controller: AbortController } | undefined;
 
 /**
  * Call it while the test file loads. No simulation fits the runners' default timeouts, so they are raised: in
@@ -55,7 +57,11 @@ let mochaTest: MochaTest | undefined;
 export function joinTestRunner(isInspected: boolean): void {
   if (isMocha) {
     globals.beforeEach?.(function rememberTestForSimulate() {
-      mochaTest = this.currentTest;
+      mocha = { test: this.currentTest, controller: new AbortController() };
+    });
+    globals.afterEach?.(function stopSimulateAfterTimeout() {
+      if (mocha?.test?.timedOut === true) mocha.controller.abort();
+      mocha = undefined;
     });
   }
   const config = globals.__vitest_worker__?.config;
@@ -67,7 +73,7 @@ export function joinTestRunner(isInspected: boolean): void {
 export function currentTest(stack: string, isInspected: boolean): Test {
   const main = path.resolve(process.argv[1] ?? "simulation.js");
   const vitest = globals.__vitest_worker__;
-  const test = mochaTest?.state === undefined ? mochaTest : undefined;
+  const test = mocha?.test;
   const frames = userFrames(stack).flatMap((frame) => fileOf(frame) ?? []);
   const file = vitest?.filepath ?? test?.file ?? (isMocha ? frames.at(-1) : undefined) ?? main;
   const common = { callingFile: frames[0] ?? file, file, title: "", signal: undefined };
@@ -88,6 +94,7 @@ export function currentTest(stack: string, isInspected: boolean): Test {
     return {
       ...common,
       title: test?.fullTitle() ?? "",
+      signal: mocha?.controller.signal,
       command: command("npx", "mocha", ...flags, shortPath(file), ...filter),
     };
   }

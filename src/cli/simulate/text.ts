@@ -1,10 +1,10 @@
 import * as path from "node:path";
-import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
+import { root } from "../command/invocation.ts";
 
-/** The folders of the simulator and of `simulate`. */
-const ownFolders = ["../../guest/", "../../sim/", "./"].map((one) =>
-  fileURLToPath(new URL(one, import.meta.url)),
+/** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
+const ownFolders = ["dist", "src"].flatMap((tree) =>
+  ["guest/", "sim/", "cli/simulate/"].map((folder) => path.join(root, tree, folder)),
 );
 const runners = /node_modules[\\/](mocha|chai|vitest|@vitest)[\\/]/;
 

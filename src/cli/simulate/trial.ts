@@ -110,7 +110,7 @@ function difference(first: RunOutcome, second: RunOutcome): Problem {
 
 async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem | undefined> {
   const at: Micros = outcome.returned?.at ?? outcome.simulatedMicros;
-  const problem = { kind: "check", host: "", at, message: "The client's result failed the check." } as const;
+  const problem = { kind: "check", host: "", at, message: "The check rejected the client's result." } as const;
   try {
     const run = runOf(outcome);
     // A predicate would otherwise pass whatever it returns.
