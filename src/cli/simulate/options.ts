@@ -36,7 +36,7 @@ export interface SimulateOptions<Value = unknown, Data = undefined> {
   /** Cloned to `sim.data`. */
   readonly data?: Data;
   /** Throws if the client's result is wrong. It runs outside the simulation, also for each run of shrinking. */
-  readonly check?: (value: NoInfer<Value>, run: Run<NoInfer<Value>>) => unknown;
+  readonly check?: (value: Value, run: Run<Value>) => unknown;
   /** Environment variables of every process. */
   readonly env?: Environment;
   readonly faults?: Faults;
