@@ -169,17 +169,28 @@ export class Machines {
     else this.held.delete(node);
   }
 
-  /** Crashes the process after the given number of turns. A second plan replaces the first. */
+  /** Crashes the process after the given number of turns, or at the latest after `within`. A second plan replaces the first. */
   crashAfter(
     node: NodeId,
-    plan: { readonly how: CrashKind; readonly turns: number; readonly crashed: () => void },
+    plan: {
+      readonly how: CrashKind;
+      readonly turns: number;
+      readonly within?: Micros | undefined;
+      readonly crashed: () => void;
+    },
   ): void {
     const { process } = this.of(node);
     const { life: generation } = process;
     process.turnsLeft = Math.max(1, plan.turns);
-    process.onTurnsDone = () => {
+    const crash = (): void => {
       if (process.life === generation && this.crash(node, plan.how)) plan.crashed();
     };
+    process.onTurnsDone = crash;
+    if (plan.within === undefined) return;
+    const { scheduler } = this.world;
+    scheduler.call(scheduler.now + plan.within, () => {
+      if (process.onTurnsDone === crash) crash();
+    });
   }
 
   /** Graceful shutdown: the node hands over what it can, then its process exits. */

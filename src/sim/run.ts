@@ -136,6 +136,7 @@ export class SimRun {
     for (const checker of this.checkers.all) this.world.trace.add(checker);
     this.nemesis = new Nemesis(this.world, this.cluster, {
       duration: this.duration,
+      crashWithin: scenario.crashWithin,
       budgetOf: (node) => this.service.budgetOf(node) ?? budget,
       serviceVoters: this.service.voters,
     });

@@ -79,6 +79,8 @@ export interface Scenario {
   readonly groups?: number | readonly number[];
   /** Machines of each of the service's kinds: a number, or a list that the seed picks from. */
   readonly roles?: { readonly [kind: string]: number | readonly number[] };
+  /** A crash waits for a few turns of its process. Set this limit if processes may be idle for long. */
+  readonly crashWithin?: Micros;
   /** The names of a kind's machines, instead of `bookie0`, `bookie1` and so on. */
   readonly machineNames?: { readonly [kind: string]: readonly string[] };
   /**

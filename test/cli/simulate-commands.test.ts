@@ -6,7 +6,7 @@ import { createProject } from "../support/simulate-project.ts";
 import { projectRoot } from "../support/sources.ts";
 
 const options = `{
-  hosts: { a: "./counter.cjs" }, client: "./client.mjs", seconds: 2, seeds: 2, shrink: 2, faults: { crashNode: "1s" },
+  hosts: { a: "./counter.cjs" }, client: "./client.mjs", seconds: 2, seeds: 2, shrink: 3, faults: { crashNode: "1s" },
   check({ acked, count }) { if (count < acked) throw new Error("lost an addition"); },
 }`;
 const tests = `import { simulate } from "quorumlog/simulate";

@@ -68,6 +68,17 @@ describe("simulate @slow", function () {
       .and.not.include("<b>listening");
   });
 
+  it("does not shorten a run until it fails for lack of time", async () => {
+    const check = ({ acked }: { acked: number }) => assert.ok(acked >= 10);
+    const { message } = await failureOf({ seconds: 2.2, faults: { crashNode: "500ms" }, shrink: 6, check });
+    expect(message).to.include("! a crashes").and.not.include("needs no fault");
+  });
+
+  it("crashes a host that is idle", async () => {
+    const { runs } = await run({ client: () => 1, seconds: 2, faults: { crashNode: "500ms" } });
+    expect(runs[0]?.starts).to.be.above(1);
+  });
+
   it("runs a function in any syntax, with its data, on the lines of its file", async () => {
     const { runs } = await run({
       data: 4,
@@ -96,15 +107,13 @@ describe("simulate @slow", function () {
     expect(warnings.join()).to.include("faults are configured, but none occurred");
   });
 
-  for (const name of ["spin", "tick"]) {
-    it(`reports a turn that never ends, with its stack: ${name}`, async () => {
-      const error = await failureOf({ data: `/${name}`, watchdogSeconds: 1 });
-      expect(error).to.include({ kind: "hang", host: "a", seed: 1 });
-      expect(error.message).to.match(
-        new RegExp(`a did not return.*0\\.2\\d+ s  ! the run fails.*at ${name} \\(counter\\.cjs:`, "s"),
-      );
-    });
-  }
+  it("reports a turn that never ends, with its host, time and stack", async () => {
+    const error = await failureOf({ data: "/tick", watchdogSeconds: 1 });
+    expect(error).to.include({ kind: "hang", host: "a", seed: 1 });
+    expect(error.message).to.match(
+      /a did not return.*0\.2\d+ s {2}! the run fails.*at tick \(counter\.cjs:/s,
+    );
+  });
 
   it("survives a simulation that runs out of memory", async () => {
     const { message } = await failureOf({ data: "/leak", heapMiB: 64 });

@@ -126,6 +126,8 @@ function detailLines(detail: string): string[] {
   const here = path.join(process.cwd(), path.sep);
   let frames = 0;
   const lines = printable(detail)
+    // `util.inspect` opens an error's properties on its last frame, which may be dropped.
+    .replace(/((?:\n +at .*)+) \{$/gm, " {$1")
     // Node's diffs give each number of an array a line.
     .replace(/^([+-]) +[-\w.']+,(?:\n\1 +[-\w.']+,?$){3,}/gm, (run) => run.replace(/\n. +/g, " "))
     .split("\n")
@@ -134,8 +136,7 @@ function detailLines(detail: string): string[] {
         frames = 0;
         return [truncated(line, 300)];
       }
-      // `util.inspect` opens an error's properties on its last frame.
-      if (!isUserFrame(line) || ++frames > framesMax) return line.endsWith(" {") ? ["{"] : [];
+      if (!isUserFrame(line) || ++frames > framesMax) return [];
       return [line.replace(pathToFileURL(here).href, "").replace(` ${here}`, " ").replace(`(${here}`, "(")];
     });
   if (lines.length <= detailLinesMax) return detail.trim() === "" ? [] : lines;

@@ -1,3 +1,4 @@
+import type { Micros } from "../../core/base/units.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { RunOutcome } from "../../guest/protocol.ts";
 import type { Attempt } from "../../sim/shrink/shrink.ts";
@@ -43,14 +44,17 @@ export async function shrinkTrial(
 
 type Found = FailedTrial & { readonly outcome: RunOutcome };
 
+function faultCount({ outcome }: Found): number {
+  return faultGroups(outcome.decisions).length;
+}
+
 class Search {
   private readonly config: Config;
   private readonly original: Found;
   private readonly onRun: ((runs: number, faults: number) => void) | undefined;
   private best: Found;
-  private runs = 0;
-  /** Attempts that did not fail in the same way. The shrinker repeats some. */
-  private readonly passed = new Set<string>();
+  /** The result of each run so far. The shrinker repeats some. */
+  private readonly tried = new Map<string, Found | undefined>();
   /** The shrinker sees each group of decisions as its first one. */
   private readonly groups = new WeakMap<Decision, readonly Decision[]>();
 
@@ -65,18 +69,18 @@ class Search {
     await this.cutAfterEarlyFault();
     const { outcome, parameters, problem } = this.best;
     const { seed, settings } = outcome;
-    const duration = parameters.duration ?? this.config.plan.duration;
+    const duration = this.durationOf(parameters);
     const found = { seed, nodes: 0, roles: {}, duration, settings, decisions: this.packed(outcome) };
     const search = shrink(found, problem.at, { seeds: otherSeeds, nodes: [] });
-    for (let step = search.next(); this.runs < this.config.shrinkRuns || step.done === true; ) {
-      if (step.done === true) return { trial: this.best, runs: this.runs, minimal: step.value.minimal };
+    for (let step = search.next(); !this.isExhausted; ) {
+      if (step.done === true) return { trial: this.best, runs: this.tried.size, minimal: step.value.minimal };
       // The settings are the user's own, and not worth a run.
       const fails = step.value.settings === settings && (await this.fails(this.unpacked(step.value)));
       step = search.next(
         fails ? { at: this.best.problem.at, decisions: this.packed(this.best.outcome) } : undefined,
       );
     }
-    return { trial: this.best, runs: this.runs, minimal: false };
+    return { trial: this.best, runs: this.tried.size, minimal: false };
   }
 
   /**
@@ -86,11 +90,8 @@ class Search {
   private async cutAfterEarlyFault(): Promise<void> {
     const { seed, settings, decisions } = this.original.outcome;
     const times = decisions.filter(isNemesisFault).map(({ at = 0 }) => at + afterFault);
-    const end = Math.min(
-      this.original.problem.at,
-      this.original.parameters.duration ?? this.config.plan.duration,
-    );
-    for (let n = 1; n <= times.length && this.runs < this.config.shrinkRuns; n *= 2) {
+    const end = Math.min(this.original.problem.at, this.durationOf(this.original.parameters));
+    for (let n = 1; n <= times.length; n *= 2) {
       const duration = times[n - 1] ?? end;
       if (duration >= end || (await this.fails({ seed, settings, decisions, duration }))) return;
     }
@@ -98,23 +99,58 @@ class Search {
 
   /** If the run fails in the same way with no more faults, it becomes the best one. */
   private async fails(parameters: Parameters): Promise<boolean> {
+    const found = await this.reproduced(parameters);
+    if (
+      found === undefined ||
+      faultCount(found) > faultCount(this.best) ||
+      (await this.isTooShort(parameters.seed, this.durationOf(parameters)))
+    )
+      return false;
+    this.best = found;
+    return true;
+  }
+
+  /**
+   * Whether the failure comes from shortening the run, as with a check that many writes succeeded. Such a run
+   * fails even without faults, which the original does not. It counts as too short if no budget is left to know.
+   */
+  private async isTooShort(seed: number, duration: Micros): Promise<boolean> {
+    const { outcome, parameters, problem } = this.original;
+    const isNew = duration !== this.durationOf(this.best.parameters);
+    if (!isNew || outcome.decisions.length === 0 || (problem.kind !== "check" && problem.kind !== "client"))
+      return false;
+    const calm = { settings: outcome.settings, decisions: [] };
+    if ((await this.reproduced({ ...calm, seed, duration })) === undefined) return this.isExhausted;
+    return (
+      (await this.reproduced({ ...calm, seed: outcome.seed, duration: this.durationOf(parameters) })) ===
+      undefined
+    );
+  }
+
+  /** @returns the run if it fails in the same way as the original. */
+  private async reproduced(parameters: Parameters): Promise<Found | undefined> {
     const { seed, duration, decisions, faultKinds } = parameters;
     const key = JSON.stringify([seed, duration, faultKinds, decisions?.map(({ kind, key }) => kind + key)]);
-    if (this.passed.has(key)) return false;
+    if (this.tried.has(key) || this.isExhausted) return this.tried.get(key);
     const trial = await runTrial(this.config, parameters);
     const { outcome } = trial;
-    const isBetter =
+    const isSame =
       isFailed(trial) &&
       outcome !== undefined &&
       signatureOf(trial.problem) === signatureOf(this.original.problem) &&
       // A run in which nothing worked fails many checks, for a reason of its own.
-      (outcome.idle === undefined || this.original.outcome.idle !== undefined) &&
-      faultGroups(outcome.decisions).length <= faultGroups(this.best.outcome.decisions).length;
-    if (isBetter) this.best = { ...trial, outcome };
-    else this.passed.add(key);
-    this.runs += 1;
-    this.onRun?.(this.runs, faultGroups(this.best.outcome.decisions).length);
-    return isBetter;
+      (outcome.idle === undefined || this.original.outcome.idle !== undefined);
+    this.tried.set(key, isSame ? { ...trial, outcome } : undefined);
+    this.onRun?.(this.tried.size, faultCount(this.best));
+    return this.tried.get(key);
+  }
+
+  private get isExhausted(): boolean {
+    return this.tried.size >= this.config.shrinkRuns;
+  }
+
+  private durationOf({ duration }: Parameters): Micros {
+    return duration ?? this.config.plan.duration;
   }
 
   private packed({ decisions }: RunOutcome): Decision[] {

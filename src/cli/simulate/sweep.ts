@@ -93,7 +93,7 @@ function idleWarning(idle: readonly number[], seeds: number): string {
 
 function idleFailure(trial: Trial, seeds: number): FailedTrial {
   const { idle = "", simulatedMicros = 0 } = trial.outcome ?? {};
-  const hint = `Passing would prove nothing${seeds > 1 ? `, and all ${seeds} seeds are like this` : ""}. Check the host names and ports that the client uses.`;
+  const hint = `Passing would prove nothing${seeds > 1 ? `, and the other seeds do no better` : ""}. Check the host names and ports that the client uses.`;
   return {
     ...trial,
     problem: { kind: "idle", host: "client", message: idle, detail: "", at: simulatedMicros, hint },

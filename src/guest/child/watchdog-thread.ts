@@ -7,10 +7,10 @@ import type { WatchdogData } from "./watchdog.ts";
 
 const { turns, turnMsMax, parent } = workerData as WatchdogData;
 const pollEveryMs = 100;
-/** Native code, such as a regular expression, may never reach a point where it can be paused. */
-const pauseWithinMs = 3_000;
+/** Native code may never reach a point where it can be paused. */
+const pauseWithinMs = 10_000;
 const framesMax = 10;
-const simulatorFolder = fileURLToPath(new URL("../", import.meta.url));
+const ownFolders = ["../", "../../sim/"].map((folder) => fileURLToPath(new URL(folder, import.meta.url)));
 
 /** Pauses the main thread until it is in the user's code. A loop of ticks is mostly in Node's. */
 async function mainStack(): Promise<string[]> {
@@ -25,7 +25,8 @@ async function mainStack(): Promise<string[]> {
     session.on("Debugger.paused", ({ params }) => {
       const frames = params.callFrames.flatMap(({ functionName, location }) => {
         const file = files.get(location.scriptId) ?? "";
-        if (file === "" || file.startsWith("node:") || file.startsWith(simulatorFolder)) return [];
+        if (file === "" || file.startsWith("node:") || ownFolders.some((folder) => file.startsWith(folder)))
+          return [];
         const place = `${file}:${location.lineNumber + 1}:${(location.columnNumber ?? 0) + 1}`;
         return [`    at ${functionName === "" ? place : `${functionName} (${place})`}`];
       });

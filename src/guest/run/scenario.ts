@@ -1,3 +1,4 @@
+import { millisecond } from "../../core/base/units.ts";
 import { metadataGroup, metadataServer } from "../../sim/metadata/servers.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../../sim/service.ts";
@@ -17,6 +18,7 @@ export function scenarioOf(run: RunState): Scenario {
     roles: { host: hosts.length, metadata },
     machineNames: { host: hosts.map((host) => host.name) },
     duration,
+    crashWithin: 250 * millisecond,
     budget: "unrestricted",
     workload: noWorkload,
     faults,

@@ -60,6 +60,7 @@ export class Nemesis implements FaultControls {
   /** One for each group. */
   private readonly leaders: readonly LeaderWatch[];
   private readonly budgetOf: (node: NodeId) => DiskBudget;
+  private readonly crashWithin: Micros | undefined;
   private ended = false;
   /** Created at the first membership change. */
   private administrators: Administrators | undefined;
@@ -76,6 +77,7 @@ export class Nemesis implements FaultControls {
     cluster: Cluster,
     options: {
       readonly duration: Micros;
+      readonly crashWithin?: Micros | undefined;
       readonly budgetOf: (node: NodeId) => DiskBudget;
       /** The Raft groups of a service, and their voters. */
       readonly serviceVoters?: ReadonlyMap<GroupId, readonly NodeId[]>;
@@ -84,6 +86,7 @@ export class Nemesis implements FaultControls {
     this.world = world;
     this.cluster = cluster;
     this.duration = options.duration;
+    this.crashWithin = options.crashWithin;
     this.budgetOf = options.budgetOf;
     const voters = [...(cluster.nodes.length === 0 ? (options.serviceVoters ?? []) : [])];
     this.nodes = [...new Set([...cluster.nodes, ...voters.flatMap(([, nodes]) => nodes)])];
@@ -216,7 +219,7 @@ export class Nemesis implements FaultControls {
     const { how, afterTurns, downFor } = options;
     const crashed = (): void => this.restartAfter(node, downFor);
     if (afterTurns !== undefined && afterTurns > 0)
-      this.cluster.crashAfter(node, { how, turns: afterTurns, crashed });
+      this.cluster.crashAfter(node, { how, turns: afterTurns, within: this.crashWithin, crashed });
     else if (this.cluster.crash(node, how)) crashed();
   }
 
