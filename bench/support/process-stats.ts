@@ -5,11 +5,27 @@ const ticksPerSecond = 100;
 
 /** User and system CPU seconds of a process. Undefined without /proc, or after the process has exited. */
 export function cpuSecondsOf(pid: number): number | undefined {
+  const fields = statOf(pid);
+  return fields && (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+}
+
+/** The CPU seconds of a process and all its descendants, including those that have exited. */
+export function cpuSecondsOfTree(pid: number): number {
+  const fields = statOf(pid);
+  if (fields === undefined) throw new Error(`cannot read /proc/${pid}/stat`);
+  const ticks = fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0);
+  const pids = fs
+    .readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number);
+  const children = pids.filter((other) => statOf(other)?.[1] === String(pid));
+  return children.reduce((sum, child) => sum + cpuSecondsOfTree(child), ticks / ticksPerSecond);
+}
+
+/** The name in parentheses may contain spaces, so the fields are counted from after it. */
+function statOf(pid: number): string[] | undefined {
   const stat = read(`/proc/${pid}/stat`);
-  if (stat === undefined) return undefined;
-  // The name in parentheses may contain spaces, so count fields from after it.
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  return stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
 export interface Memory {

@@ -75,6 +75,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   // It runs in a browser.
   "src/page/": [],
   "scenarios/": ["scenarios/", "src/core/", "src/sim/"],
+  // Ordinary Node.js programs, which `quorumlog/simulate` runs.
+  "scenarios/prod/": ["scenarios/prod/", "src/core/", "src/prod/", "src/cli/simulate/", "package:"],
 };
 
 const syncOnly = [
@@ -223,7 +225,7 @@ export function asyncViolations(source: Source): string[] {
 
 /** `Date`, `Math.random` and the inexact functions of Math, whose last bits differ between engines. */
 export function chanceViolations(source: Source): string[] {
-  if (!under(source, pure)) return [];
+  if (!under(source, pure) || under(source, ["scenarios/prod/"])) return [];
   const inexact = /^(random|pow|exp|expm1|log|log2|log10|log1p|sin|cos|tan|sinh|cosh|tanh|cbrt|hypot)$/;
   return nodesOf(source).flatMap((node) => {
     if (identifierOf(node) === "Date") return [`${at(source, node)}: Date`];

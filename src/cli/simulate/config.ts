@@ -80,8 +80,8 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
   const root = directoryOf("root", options["root"] ?? packageRoot(here) ?? process.cwd());
   const bases = options["root"] === undefined ? [here, root, process.cwd()] : [root, here, process.cwd()];
   const project = { root, file, bases, env: parseEnvironment("env", options["env"] ?? {}) };
-  const hosts = parseHosts(options["hosts"], project);
   const metadata = integerOf("metadata", options["metadata"] ?? 0, 0, 7);
+  const hosts = parseHosts(options["hosts"], project, metadata);
   const plan = {
     name: textOf("name", options["name"] ?? path.basename(file).replace(/(\.(test|spec|sim))?\.\w+$/, "")),
     hosts,

@@ -19,9 +19,10 @@ export interface Project {
   readonly env: Readonly<Record<string, string>>;
 }
 
-export function parseHosts(value: unknown, project: Project): HostPlan[] {
+/** @param metadata the number of metadata servers, which a client can use without any host. */
+export function parseHosts(value: unknown, project: Project, metadata: number): HostPlan[] {
   const hosts = Object.entries(fieldsOf("hosts", value));
-  if (hosts.length === 0 || hosts.length > hostsMax)
+  if (hosts.length + metadata === 0 || hosts.length > hostsMax)
     throw new OptionError(`hosts must name 1 to ${hostsMax} hosts, such as { a: "./server.js" }.`);
   return hosts.map(([name, host]) => {
     checkHostName(name);
