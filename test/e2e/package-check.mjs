@@ -45,7 +45,7 @@ function run(what, file, args, options = {}) {
  * Runs installed-session.sh in a project, with a read-only node_modules. Root drops to nobody, in namespaces
  * with their own ports and /tmp directories, where any process that is left over ends with the session.
  */
-function checkSession(what, project, variables = {}) {
+function checkSession(what, project, { withGuides, variables }) {
   const home = fs.mkdtempSync(path.join(folder, "home-"));
   const script = path.join(home, "session.sh");
   fs.copyFileSync(path.join(root, "test/e2e/installed-session.sh"), script);
@@ -61,7 +61,8 @@ function checkSession(what, project, variables = {}) {
         ...options,
         env: { ...env, BASE_PORT: `${basePort}` },
       });
-      console.log(`skipped: ${what}: the guides need root, for ports and /tmp directories of their own`);
+      if (withGuides)
+        console.log(`skipped: ${what}: the guides need root, for ports and /tmp directories of their own`);
       return;
     }
     for (const directory of [folder, project]) fs.chmodSync(directory, 0o755);
@@ -73,9 +74,9 @@ function checkSession(what, project, variables = {}) {
       `setpriv --reuid ${nobody} --regid ${nobody} --clear-groups bash "$@"; exit $?`,
     ].join(" && ");
     const namespaces = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
-    const parts = ["commands", "dev", "daemon", "streams_guide", "brokers_guide"];
+    const parts = ["commands", "dev", "daemon", ...(withGuides ? ["streams_guide", "brokers_guide"] : [])];
     const args = [...namespaces, "bash", "-c", inside, "session", script, ...parts];
-    run(`${what}: simulator, dev and both guides, as nobody`, "unshare", args, { ...options, env });
+    run(`${what}, as nobody: ${parts.join(", ")}`, "unshare", args, { ...options, env });
   } finally {
     spawnSync("chmod", ["-R", "u+w", modules]);
   }
@@ -209,7 +210,8 @@ function checkSources() {
       cwd: where,
     },
   );
-  checkSession("from git", where);
+  // npm packs a repository with the same list of files, so the guides are not repeated.
+  checkSession("from git", where, { withGuides: false });
   const checkout = path.join(folder, "checkout");
   run("git clone", "git", ["clone", "--quiet", "--depth", "1", `file://${root}`, checkout]);
   run("npm ci --omit=dev", "npm", ["ci", "--omit=dev", "--no-audit", "--no-fund"], { cwd: checkout });
@@ -225,7 +227,7 @@ try {
     JSON.stringify({ name: "user", private: true, type: "module" }),
   );
   run("npm install --omit=dev", "npm", ["install", "--omit=dev", "--no-audit", "--no-fund", `./${filename}`]);
-  checkSession("from the tarball", folder, { RUN_MANUAL: "1" });
+  checkSession("from the tarball", folder, { withGuides: true, variables: { RUN_MANUAL: "1" } });
   checkBundles();
   fs.writeFileSync(path.join(folder, "client.js"), client);
   fs.writeFileSync(
