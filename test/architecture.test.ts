@@ -3,6 +3,7 @@ import type { Source } from "./support/source-rules.ts";
 import {
   asyncViolations,
   chanceViolations,
+  guestViolations,
   importViolations,
   syntaxViolations,
 } from "./support/source-rules.ts";
@@ -49,6 +50,14 @@ const rules: readonly Rule[] = [
       { path: "src/cli/a.ts", bad: 'import "#core/base/b";', good: 'import "../core/base/b.ts";' },
       { path: "scenarios/a.ts", bad: 'import "#prod/b";', good: 'import "#sim/b"; import "#core/base/b";' },
       { path: "scenarios/a.ts", bad: 'import "../src/core/base/b.ts";' },
+    ],
+  },
+  {
+    sentence: "no other folder loads src/guest, except for its launch flags",
+    check: guestViolations,
+    planted: [
+      { path: "src/cli/a.ts", bad: 'import { b } from "../guest/b.ts";', good: 'import type { B } from "../guest/b.ts";' },
+      { path: "src/cli/a.ts", bad: 'await import("../guest/run/run.ts");', good: 'import "../guest/launch.ts";' },
     ],
   },
   {

@@ -39,12 +39,11 @@ describe("packages from npm", () => {
       try {
         const shrunk = await resultOf("find-bug.js", [name], { cwd });
         expect(shrunk.message.split("\n")[0]).to.match(message);
-        const [, before, after] = /Shrunk from (\d+) faults to (\d+)/.exec(shrunk.message);
-        expect(Number(after)).to.be.below(Number(before));
+        expect(shrunk.message).to.match(/Shrunk from \d+ faults to [12] |The failure needs no fault/);
         const env = { ...process.env, QUORUMLOG_REPLAY: shrunk.replay };
         const replayed = await resultOf("find-bug.js", [name], { cwd, env });
         expect(replayed.timeline).to.deep.equal(shrunk.timeline);
-        expect(replayed.message).not.to.include("Shrunk");
+        expect(replayed.message).not.to.include("Before shrinking");
       } finally {
         fs.rmSync(cwd, { recursive: true });
       }

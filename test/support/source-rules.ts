@@ -208,6 +208,18 @@ export function loadedFirst(source: Source): string[] {
   });
 }
 
+/** Uses of `src/guest` from other folders, which would load Node's private parts into the product. */
+export function guestViolations(source: Source): string[] {
+  if (under(source, ["src/guest/"])) return [];
+  return nodesOf(source).flatMap((node) => {
+    const specifier = specifierOf(node);
+    const isType = node["importKind"] === "type" || node["exportKind"] === "type";
+    if (specifier === undefined || isType) return [];
+    const loadsGuest = /^src\/guest\/(?!launch\b)/.test(resolveSpecifier(source.path, specifier));
+    return loadsGuest ? [`${at(source, node)}: loads ${specifier}`] : [];
+  });
+}
+
 /** Promises, and the syntax that creates them, in folders that may contain only step machines and drivers. */
 export function asyncViolations(source: Source): string[] {
   if (!under(source, syncOnly)) return [];

@@ -14,7 +14,7 @@ import { EventLoop } from "./event-loop.ts";
 import { LineSplitter } from "./output.ts";
 import { GuestRealm } from "./realm.ts";
 import type { ThreadCallbacks } from "./thread-hooks.ts";
-import { register } from "./thread-hooks.ts";
+import { register, stackTraceLimit } from "./thread-hooks.ts";
 
 /** The parts of `process` that Node does not document. */
 interface PrivateProcess extends NodeJS.Process {
@@ -74,6 +74,7 @@ export class GuestProcess implements Guest {
       random: () => ((this.draw() >>> 5) * 2 ** 26 + (this.draw() >>> 6)) / 2 ** 53,
       refuse: (feature) => this.refuse(feature),
     });
+    this.realm.Error.stackTraceLimit = stackTraceLimit;
     register(this.realm.Object.prototype, this.callbacks);
     this.process = this.realm.Object.create(new this.realm.Object());
   }
@@ -196,9 +197,9 @@ export class GuestProcess implements Guest {
 
   refuse(feature: string): never {
     if (this.alive) {
-      const { Error: GuestError } = this.realm;
-      GuestError.stackTraceLimit = 30;
-      const { stack = "" } = new GuestError(`${feature} is not simulated`);
+      // The user's own frames may lie below many of Node's.
+      this.realm.Error.stackTraceLimit = 2 * stackTraceLimit;
+      const { stack = "" } = new this.realm.Error(`${feature} is not simulated`);
       this.hasEnded = true;
       this.events.refused(feature, String(stack));
     }

@@ -73,15 +73,32 @@ function isSimulators(frame: NodeJS.CallSite): boolean {
   return file === "node:vm" || file?.startsWith(simulatorFolder) === true;
 }
 
-// Programs print their stacks. What lies below a turn depends on how the run is driven, not on the seed.
+/**
+ * The simulator's frames count towards the limit, and the async callers come after them. A guest's limit is
+ * higher than Node's default by this much.
+ */
+const simulatorFramesMax = 40;
+export const stackTraceLimit: number = 10 + simulatorFramesMax;
+
+/** Programs print their stacks, but what lies below a turn depends on how the run is driven, not on the seed. */
+function framesOfGuest(trace: readonly NodeJS.CallSite[], limit: number): NodeJS.CallSite[] {
+  const positionOf = (name: string): number =>
+    trace.findIndex((frame) => isSimulators(frame) && frame.getFunctionName() === name);
+  const turn = positionOf("turn");
+  const frames = trace.slice(0, turn < 0 ? undefined : turn).filter((frame) => !isSimulators(frame));
+  if (limit < stackTraceLimit) return frames;
+  if (positionOf("runMicrotasks") >= 0) frames.push(...trace.filter((frame) => frame.isAsync()));
+  return frames.slice(0, limit - simulatorFramesMax);
+}
+
 realBinding<{ setPrepareStackTraceCallback: Callback }>("errors").setPrepareStackTraceCallback(
   (global: unknown, error: unknown, frames: unknown) => {
     const trace = frames as NodeJS.CallSite[];
-    const turn = trace.findIndex((frame) => isSimulators(frame) && frame.getFunctionName() === "turn");
-    if (turn >= 0) trace.length = turn;
     const prepare = ownerOf(global)?.prepareStackTrace;
-    if (prepare === undefined) return prepareStackTraceCallback(global, error, trace);
-    const ownFrames = trace.filter((frame) => !isSimulators(frame));
-    return prepare(global, error, ownFrames);
+    const { Error: RealmError } = global as typeof globalThis;
+    if (prepare !== undefined) return prepare(global, error, framesOfGuest(trace, RealmError.stackTraceLimit));
+    // Shared code, such as Buffer's, creates its errors in the outer realm. The simulator's own keep their stack.
+    const isShared = trace[0]?.getFileName()?.startsWith("file:") !== true;
+    return prepareStackTraceCallback(global, error, isShared ? framesOfGuest(trace, 0) : trace);
   },
 );

@@ -53,6 +53,15 @@ async function context() {
   log(await Promise.all([storage.run("first", steps), storage.run("second", steps)]), storage.getStore());
 }
 
+async function inner() {
+  await sleep(1);
+  return new Error().stack.match(/(?<=at (async )?)\w+(?= \(\/)/g);
+}
+
+async function stacks() {
+  log(await inner());
+}
+
 async function signals() {
   const alive = setInterval(() => {}, 1_000);
   const received = new Promise((done) => process.once("SIGHUP", done));
@@ -65,6 +74,7 @@ async function main() {
   await new Promise((done) => fs.stat(".", () => queues(done)));
   await errors();
   await context();
+  await stacks();
   await signals();
   const until = Date.now() + 3;
   while (Date.now() < until);
