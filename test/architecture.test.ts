@@ -56,8 +56,16 @@ const rules: readonly Rule[] = [
     sentence: "no other folder loads src/guest, except for its launch flags",
     check: guestViolations,
     planted: [
-      { path: "src/cli/a.ts", bad: 'import { b } from "../guest/b.ts";', good: 'import type { B } from "../guest/b.ts";' },
-      { path: "src/cli/a.ts", bad: 'await import("../guest/run/run.ts");', good: 'import "../guest/launch.ts";' },
+      {
+        path: "src/cli/a.ts",
+        bad: 'import { b } from "../guest/b.ts";',
+        good: 'import type { B } from "../guest/b.ts";',
+      },
+      {
+        path: "src/cli/a.ts",
+        bad: 'await import("../guest/run/run.ts");',
+        good: 'import "../guest/launch.ts";',
+      },
     ],
   },
   {

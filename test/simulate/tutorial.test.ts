@@ -10,7 +10,9 @@ const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");
 const blocks = (file, language) =>
   [...read(file).matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, text]) => text);
 const [server, test, fixedSave] = blocks("docs/TUTORIAL.md", "js");
-const fixed = server.replace("readFile,", "open, readFile,").replace(/async function save.*?\n}\n/s, fixedSave);
+const fixed = server
+  .replace("readFile,", "open, readFile,")
+  .replace(/async function save.*?\n}\n/s, fixedSave);
 
 const runners = {
   "node:test": { command: ["--test"], header: 'import { test } from "node:test";' },
@@ -40,7 +42,9 @@ describe("the tutorial", () => {
   function run(runner, source, seeds = 20) {
     const { command, header } = runners[runner];
     fs.writeFileSync(path.join(project, "server.js"), source);
-    const text = test.replace(runners["node:test"].header, header).replace("hosts:", `seeds: ${seeds}, hosts:`);
+    const text = test
+      .replace(runners["node:test"].header, header)
+      .replace("hosts:", `seeds: ${seeds}, hosts:`);
     fs.writeFileSync(path.join(project, "server.test.js"), text);
     const options = { cwd: project, encoding: "utf8", env: { NO_COLOR: "1" } } as const;
     const { status, stdout, stderr } = spawnSync(process.execPath, [...command, "server.test.js"], options);
@@ -57,7 +61,11 @@ describe("the tutorial", () => {
     expect(status).to.equal(1);
     const shown = [...blocks("docs/TUTORIAL.md", "text"), ...blocks("README.md", "text")].join("");
     // Times and counts differ between versions of Node.js.
-    const normalized = (text) => text.replace(/[\d.]+/g, "0").replace(/ +/g, " ").trim();
+    const normalized = (text) =>
+      text
+        .replace(/[\d.]+/g, "0")
+        .replace(/ +/g, " ")
+        .trim();
     for (const line of shown.split("\n"))
       for (const part of line.split("…")) expect(normalized(output)).to.include(normalized(part));
   });

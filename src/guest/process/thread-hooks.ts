@@ -96,7 +96,8 @@ realBinding<{ setPrepareStackTraceCallback: Callback }>("errors").setPrepareStac
     const trace = frames as NodeJS.CallSite[];
     const prepare = ownerOf(global)?.prepareStackTrace;
     const { Error: RealmError } = global as typeof globalThis;
-    if (prepare !== undefined) return prepare(global, error, framesOfGuest(trace, RealmError.stackTraceLimit));
+    if (prepare !== undefined)
+      return prepare(global, error, framesOfGuest(trace, RealmError.stackTraceLimit));
     // Shared code, such as Buffer's, creates its errors in the outer realm. The simulator's own keep their stack.
     const isShared = trace[0]?.getFileName()?.startsWith("file:") !== true;
     return prepareStackTraceCallback(global, error, isShared ? framesOfGuest(trace, 0) : trace);
