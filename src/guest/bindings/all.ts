@@ -45,7 +45,7 @@ export interface BootState {
 export function bindingsOf(guest: GuestProcess, state: BootState): (name: string) => Binding {
   const sockets = socketBindings(guest, state.files.socketFiles);
   const simulated: Readonly<Record<string, () => Binding>> = {
-    async_wrap: () => guest.async.binding(guest.callbacks),
+    async_wrap: () => guest.async.binding(guest.callbacks, (run) => guest.loop.guarded(run)),
     block_list: () => pick("block_list", ["BlockList", "SocketAddress"]),
     buffer: () => ({ ...copyOf("buffer"), ...ignoring(["setBufferPrototype"]) }),
     builtins: () => ({

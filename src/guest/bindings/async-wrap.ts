@@ -42,7 +42,8 @@ export class AsyncState {
     frames?.setContinuationPreservedEmbedderData(undefined);
   }
 
-  binding(callbacks: ThreadCallbacks): Binding {
+  /** @param guarded reports what a hook throws to the guest. The engine would report it to the real process. */
+  binding(callbacks: ThreadCallbacks, guarded: (run: () => void) => void): Binding {
     const { ids, hooks } = this;
     const resources: unknown[] = [];
     ids[constants.kAsyncIdCounter] = 1;
@@ -61,7 +62,7 @@ export class AsyncState {
         ids[constants.kTriggerAsyncId] = 0;
       },
       setPromiseHooks: (...all: NonNullable<ThreadCallbacks["promiseHooks"]>) => {
-        callbacks.promiseHooks = all;
+        callbacks.promiseHooks = all.map((hook) => hook && ((...args) => guarded(() => hook(...args))));
         routePromiseHooks();
       },
     };

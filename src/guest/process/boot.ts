@@ -80,11 +80,13 @@ function addProcessState(guest: GuestProcess, chdir: (path: string) => void): vo
     guest.exit(134);
     guest.crashPoint();
   };
+  const refuseReport = own(() => guest.refuse("process.report"));
   Object.assign(guest.process, {
     cwd: own(() => guest.cwd),
     chdir: own(chdir),
     umask: own(umask),
     abort: own(abort),
+    report: guest.realm.adopt({ getReport: refuseReport, writeReport: refuseReport }),
   });
 }
 

@@ -69,5 +69,8 @@ async function main() {
   log(Object.keys(require("node:os").userInfo()), typeof require("node:os").userInfo().username);
   for (const name of require("node:module").builtinModules)
     if (!/^(node:|_|sys|punycode|wasi|repl|inspector|trace_events|domain)/.test(name)) require(name);
+  const domain = require("node:domain").create();
+  domain.on("error", ({ message }) => log(message));
+  domain.run(() => Promise.resolve().then(() => setTimeout(assert.fail, 1, "caught by a domain")));
 }
 void main();
