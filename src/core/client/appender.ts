@@ -15,6 +15,12 @@ import type { Router } from "./router.ts";
 import { SessionBinding } from "./session-binding.ts";
 
 /**
+ * A frame takes no more calls beyond this many entries. A leader accepts a frame as a whole or not at all, and
+ * its `uncommittedBytesMax` may be as low as 64 KiB: the default `frameBytesMax`, plus 64 bytes per record.
+ */
+const frameEntriesMax = 512;
+
+/**
  * Redirects that are followed immediately. Further ones are delayed, or two nodes with stale hints would make
  * the client spin.
  */
@@ -132,7 +138,7 @@ export class Appender {
   /** Batches calls from the cursor on into one frame; undefined if none can be sent now. */
   private nextFrame(server: ServerLimits | undefined, turn: Turn): AppendFrame | undefined {
     const { queue, binding, config } = this;
-    const entriesMax = Math.min(config.appendEntriesMax, server?.appendEntriesMax ?? config.appendEntriesMax);
+    const entriesMax = Math.min(frameEntriesMax, config.appendEntriesMax, server?.appendEntriesMax ?? frameEntriesMax);
     const bytesMax = Math.min(config.appendBytesMax, server?.appendBytesMax ?? config.appendBytesMax);
     const fullAt = Math.min(bytesMax, config.frameBytesMax);
     const inFlightMax = Math.min(config.inFlightMax, server?.inFlightMax ?? config.inFlightMax);
