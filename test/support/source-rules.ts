@@ -76,7 +76,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/page/": [],
   "scenarios/": ["scenarios/", "src/core/", "src/sim/"],
   // Ordinary Node.js programs, which `quorumlog/simulate` runs.
-  "scenarios/prod/": ["scenarios/prod/", "src/core/", "src/prod/", "src/cli/simulate/", "package:"],
+  "scenarios/prod/": ["scenarios/prod/", "src/core/", "src/prod/", "src/cli/", "package:"],
 };
 
 const syncOnly = [

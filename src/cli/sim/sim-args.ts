@@ -11,7 +11,7 @@ import { UsageError } from "../command/usage-error.ts";
 import type { DecisionFile } from "./decision-file.ts";
 import { parseDecisionFile } from "./decision-file.ts";
 import type { Simulation } from "./simulation.ts";
-import { findSimulation, isModule } from "./simulation.ts";
+import { findSimulation, isModule, moduleOf } from "./simulation.ts";
 
 /** The options of `quorumlog sim` as commander parses them. */
 export interface RawSimOptions {
@@ -242,7 +242,8 @@ function readDecisions(name: string): DecisionFile {
 /** A decision list belongs to one run, so reject options that select a different one. */
 function checkReplay(raw: RawSimOptions, replay: DecisionFile): void {
   // A module may have moved.
-  const moved = raw.scenario !== undefined && isModule(raw.scenario) && isModule(replay.scenario);
+  const moved =
+    raw.scenario !== undefined && moduleOf(raw.scenario) !== undefined && isModule(replay.scenario);
   if (raw.scenario !== undefined && raw.scenario !== replay.scenario && !moved) {
     throw new UsageError(`--replay holds a run of ${replay.scenario}, not of ${raw.scenario}`);
   }

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { scenarios } from "#scenarios/index";
+import { prodScenarios, scenarios } from "#scenarios/index";
 import { nodeCounts } from "../../sim/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
@@ -109,10 +109,12 @@ function listed(): object {
       durationMs: duration / 1_000,
       budget,
     })),
+    prodScenarios,
   };
 }
 
 function listTable(): string {
-  const width = Math.max(...scenarios.map(({ name }) => name.length));
-  return scenarios.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
+  const all = [...scenarios, ...prodScenarios];
+  const width = Math.max(...all.map(({ name }) => name.length));
+  return all.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
 }

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
-import { scenarios } from "#scenarios/index";
+import { prodScenarios, scenarios } from "#scenarios/index";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { faultNames } from "../../sim/nemesis/catalogue.ts";
 import type { CreateWorkload, RunOptions, Scenario } from "../../sim/scenario.ts";
@@ -36,6 +36,13 @@ export function isModule(name: string): boolean {
   return /[\\/]|\.\w+$/.test(name);
 }
 
+/** The path of a scenario's module; undefined for a built-in scenario that has none. */
+export function moduleOf(name: string): string | undefined {
+  if (isModule(name)) return name;
+  const isProd = prodScenarios.some((scenario) => scenario.name === name);
+  return isProd ? path.join(root, "dist/scenarios", `${name.replace("-", "/")}.js`) : undefined;
+}
+
 /** Finds a built-in scenario by name, or loads a module by path. @throws UsageError */
 export async function findSimulation(name: string): Promise<Simulation> {
   return isModule(name)
@@ -47,14 +54,17 @@ export async function findSimulation(name: string): Promise<Simulation> {
 export function findScenario(name: string): Scenario {
   const found = scenarios.find((scenario) => scenario.name === name);
   if (found !== undefined) return found;
-  const names = scenarios.map((scenario) => scenario.name);
+  if (prodScenarios.some((scenario) => scenario.name === name))
+    throw new UsageError(`the scenario ${name} runs only with \`quorumlog sim\``);
+  const names = [...scenarios, ...prodScenarios].map((scenario) => scenario.name);
   throw new UsageError(`unknown scenario ${JSON.stringify(name)}.${suggestion(name, names)}`);
 }
 
 /** The options of `simulate`, if the name is that of a module which exports them. @throws UsageError */
 export async function findSimulateOptions(name: string): Promise<unknown> {
-  if (!isModule(name)) return undefined;
-  const exported = await loadModule(name);
+  const file = moduleOf(name);
+  if (file === undefined) return undefined;
+  const exported = await loadModule(file);
   if (exported.scenario !== undefined) return undefined;
   return (
     exported.simulation ??

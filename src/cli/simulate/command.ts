@@ -10,6 +10,7 @@ import { ProgressLine } from "../sim/run-progress.ts";
 import type { RawSimOptions } from "../sim/sim-args.ts";
 import { parseRunArguments, splitOverrides } from "../sim/sim-args.ts";
 import { verdictExitCodes, verdictText } from "../sim/sim-report.ts";
+import { moduleOf } from "../sim/simulation.ts";
 import { count } from "../sim/story/lines.ts";
 import type { Config } from "./config.ts";
 import { parseOptions } from "./config.ts";
@@ -114,7 +115,7 @@ async function configure(
   try {
     const options = fieldsOf("the exported simulation", exported);
     const faults = { ...fieldsOf("faults", options["faults"] ?? {}), ...Object.fromEntries(overrides) };
-    config = await parseOptions({ ...options, faults }, fs.realpathSync(scenario));
+    config = await parseOptions({ ...options, faults }, fs.realpathSync(moduleOf(scenario) ?? scenario));
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;
     throw new UsageError(
@@ -141,7 +142,7 @@ function originOf(scenario: string, { plan }: Config, raw: RawSimOptions): Origi
     ...(raw.checkDeterminism === true ? ["--check-determinism"] : []),
   ];
   return {
-    file: path.resolve(scenario),
+    file: path.resolve(moduleOf(scenario) ?? scenario),
     stem: plan.name,
     page: raw.report,
     command: (run) => {

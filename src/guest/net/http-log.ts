@@ -71,6 +71,8 @@ export class HttpLog {
   notConnected(address: string, error: string): void {
     const { timeline, name, peers } = this.caller;
     const [, ip, port, loopback] = /^([^:]*):(\d+)(?:\/(.*))?$/.exec(address) ?? [];
+    // A Unix socket has a port beyond those of TCP. Refusals there are how programs detect stale locks.
+    if (Number(port) > 0xffff) return;
     const target = loopback ?? (peers.get(this.to)?.ip === ip ? this.to : ip);
     timeline.notConnected(name, `cannot connect to ${target}:${port} (${error})`);
   }

@@ -1,0 +1,43 @@
+import { expect } from "chai";
+import { simulate } from "quorumlog/simulate";
+import { isFull } from "./support/scale.js";
+
+/** The compiled scenario, because simulated processes run JavaScript. */
+async function scenario(name) {
+  return (await import(`../../dist/scenarios/prod/${name}.js`)).simulation;
+}
+
+const acknowledged = ({ appends }) => appends.filter(({ outcome }) => outcome === "acknowledged").length;
+
+describe("the real commands and clients", () => {
+  it("keep a log's acknowledged entries through faults", async () => {
+    const { runs } = await simulate({ ...(await scenario("log")), seeds: isFull ? 50 : 1 });
+    expect(acknowledged(runs[0].value)).to.be.above(4_096);
+  });
+
+  for (const limit of ["--uncommitted-bytes-max=65536", "--uncommitted-entries-max=100"]) {
+    it(`accept a burst of small appends with ${limit}`, async () => {
+      const { entry, args } = (await scenario("log")).hosts.n0;
+      await simulate({
+        hosts: { n0: { entry, args: [...args, "--peers=n0-n0:40911", limit] } },
+        seed: 1,
+        shrink: false,
+        async client() {
+          const { LogClient } = await import("../../dist/prod/client/log-client.js");
+          const client = new LogClient({ peers: "n0-n0:40911" });
+          await Promise.all(Array.from({ length: 1_024 }, () => client.append("x")));
+        },
+      });
+    });
+  }
+
+  it("restore a backup after power losses", async () => {
+    const { runs } = await simulate({ ...(await scenario("backup")), seconds: 2, seed: 1 });
+    expect(runs[0].value.restored[0].acknowledged).to.not.have.length(0);
+  });
+
+  it("keep the acknowledged records of streams and ledgers through faults", async () => {
+    const { runs } = await simulate({ ...(await scenario("streams")), seconds: 5, seed: 1 });
+    expect(runs[0].value.map(acknowledged).filter((count) => count > 0)).to.have.length.above(2);
+  });
+});
