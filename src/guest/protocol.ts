@@ -74,6 +74,8 @@ export interface ChildRequest {
 /** The child sends one message after its self-test, and one for each request. */
 export type ChildMessage =
   | { readonly type: "ready" }
+  /** The request was not run: a cached module has changed, so it needs a new process. */
+  | { readonly type: "stale" }
   | { readonly type: "outcome"; readonly outcome: RunOutcome }
   | { readonly type: "error"; readonly detail: string };
 

@@ -74,6 +74,16 @@ describe("simulate @slow", function () {
     expect(message).to.include("! a crashes").and.not.include("needs no fault");
   });
 
+  it("sees a module that was edited or created after an earlier run", async () => {
+    const result = async () => (await run({ client: "edited.mjs" })).runs[0]?.value;
+    fs.writeFileSync("edited.mjs", "export default () => 1;");
+    expect(await result()).to.equal(1);
+    fs.writeFileSync("edited.mjs", 'export { default } from "./created.mjs";');
+    expect((await failureOf({ client: "edited.mjs", shrink: false })).message).to.include("created.mjs");
+    fs.writeFileSync("created.mjs", "export default () => 2;");
+    expect(await result()).to.equal(2);
+  });
+
   it("crashes a host that is idle", async () => {
     const { runs } = await run({ client: () => 1, seconds: 2, faults: { crashNode: "500ms" } });
     expect(runs[0]?.starts).to.be.above(1);

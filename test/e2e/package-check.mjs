@@ -161,7 +161,7 @@ function checkTypes() {
     "client.ts":
       'import { LogClient } from "quorumlog";\nexport const client: LogClient = new LogClient();\n',
     "all.ts":
-      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport * as sim from "quorumlog/sim";\nexport const all = [LogClient, QuorumServer, sim];\n',
+      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport * as sim from "quorumlog/sim";\nimport { simulate } from "quorumlog/simulate";\nexport const all = [LogClient, QuorumServer, sim, simulate];\n',
   };
   for (const [file, text] of Object.entries(imports)) {
     fs.writeFileSync(path.join(folder, file), text);
@@ -235,6 +235,16 @@ try {
     'import * as sim from "quorumlog/sim";\nif (Object.keys(sim).length === 0) process.exit(1);\n',
   );
   run('import "quorumlog/sim"', process.execPath, ["sim.js"]);
+  // A TypeScript host needs every dependency of the module loader.
+  fs.writeFileSync(
+    path.join(folder, "host.ts"),
+    'import { createServer } from "node:http";\ncreateServer((_, response) => response.end("ok" as string)).listen(80);\n',
+  );
+  fs.writeFileSync(
+    path.join(folder, "simulate.js"),
+    'import { simulate } from "quorumlog/simulate";\nawait simulate({ hosts: { a: "./host.ts" }, seeds: 1, client: async () => (await fetch("http://a/")).text(), check: (text) => text === "ok" });\n',
+  );
+  run("simulate()", process.execPath, ["simulate.js"]);
   fs.writeFileSync(
     path.join(folder, "server.js"),
     'import { loadConfig, QuorumServer } from "quorumlog/server";\nif (!loadConfig || !QuorumServer) process.exit(1);\n',

@@ -1,4 +1,4 @@
-const supported = "Node.js 20.19 or later in the 20 series, 22 and 24";
+const supported = "Node.js 20 (from 20.19), 22 (from 22.12) and 24";
 const testedMajors = [20, 22, 24];
 
 export function selfTestFailure(version: string, detail: string): string {

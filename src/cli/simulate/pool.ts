@@ -30,16 +30,25 @@ export async function runInChild(request: ChildRequest, launch: Launch, signal: 
     const children = idle.get(key) ?? [];
     idle.set(key, children);
     while (children.at(-1)?.isAlive === false) children.pop();
-    const child = children.pop() ?? (await start(launch.flags, signal));
-    const reply = await child.reply(request, signal);
-    // After a failure of the simulator itself, the state of its process is unknown.
-    if (reply.type === "outcome" && reply.outcome.failure?.kind !== "simulator") children.push(child);
-    else child.kill();
-    return reply;
+    for (;;) {
+      const child = children.pop() ?? (await start(launch.flags, signal));
+      const reply = await child.reply(request, signal);
+      if (isReusable(reply)) children.push(child);
+      else child.kill();
+      if (reply.type !== "stale") return reply;
+    }
   } finally {
     running -= 1;
     for (const wake of [...waiting]) wake();
   }
+}
+
+function isReusable(reply: Reply): boolean {
+  if (reply.type !== "outcome") return false;
+  const { kind, detail = "" } = reply.outcome.failure ?? {};
+  // After a failure of the simulator itself, the state of its process is unknown. A module that is missing now
+  // would stay missing in its caches.
+  return kind !== "simulator" && !detail.includes("MODULE_NOT_FOUND");
 }
 
 /** Ends the idle children that have these flags. */

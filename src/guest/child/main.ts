@@ -1,5 +1,6 @@
 /** The child process of `simulate`. It runs one `ChildRequest` at a time. */
 import { inspect } from "node:util";
+import { haveModulesChanged } from "../modules/changes.ts";
 import type { ChildMessage, ChildRequest } from "../protocol.ts";
 import { runPlan } from "../run/run.ts";
 import { selfTest } from "./self-test.ts";
@@ -14,6 +15,7 @@ function send(message: ChildMessage): void {
 }
 
 async function run({ request, turnMsMax }: ChildRequest): Promise<void> {
+  if (haveModulesChanged()) return send({ type: "stale" });
   watchdog.limit(turnMsMax);
   try {
     send({ type: "outcome", outcome: await runPlan(request, (host, at) => watchdog.onTurn(host, at)) });

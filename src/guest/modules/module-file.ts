@@ -1,11 +1,11 @@
 /** What is derived from a module's file. It is computed on demand and shared by all guests of the thread. */
-import { readFileSync } from "node:fs";
 import { dirname, extname } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as Lexer from "cjs-module-lexer";
 import type * as Sucrase from "sucrase";
 import type { FunctionSource } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
+import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
 import { isTypeScript, resolveRequire } from "./resolve.ts";
 import type { ModuleShape } from "./rewrite.ts";
@@ -104,7 +104,7 @@ export class ModuleFile {
     this.extension = extname(path);
     this.url = pathToFileURL(path).href;
     const declared = source === undefined ? declaredFormat(path) : "module";
-    const contents = source ?? (declared === "addon" ? "" : readFileSync(path, "utf8"));
+    const contents = source ?? (declared === "addon" ? "" : readModule(path));
     const text = contents.replace(/^\uFEFF/, "").replace(/^#!/, "//");
     [this.text, this.format] = toJavaScript(text, path, declared);
   }
