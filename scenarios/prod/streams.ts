@@ -5,6 +5,7 @@ import { command } from "./support/programs.ts";
 import type { Cluster, Sequence } from "./support/streams-client.ts";
 
 const metadataIds = [1, 2, 3];
+const bookieIds = [1, 2, 3, 4];
 const zkServers = metadataIds.map((id) => `zk${id}:2181`).join(",");
 const ledgersRoot = "/ledgers";
 const namespace = `distributedlog://${zkServers}/streams`;
@@ -59,11 +60,11 @@ export const simulation: SimulateOptions<readonly Sequence[], Cluster> = {
   name: "prod-streams",
   hosts: Object.fromEntries([
     ...metadataIds.map((id) => [`zk${id}`, metadataServer(id)]),
-    ...[1, 2, 3, 4].map((id) => [`bookie${id}`, bookie(id)]),
+    ...bookieIds.map((id) => [`bookie${id}`, bookie(id)]),
     ...[1, 2].map((id) => [`proxy${id}`, writeProxy(id)]),
   ]),
   client: new URL("./support/streams-client.js", import.meta.url),
-  data: { zkServers, ledgersRoot, namespace, zkTimeoutMs },
+  data: { zkServers, ledgersRoot, namespace, zkTimeoutMs, bookies: bookieIds.length },
   seconds: 15,
   timeoutSeconds: 60,
   faults: {

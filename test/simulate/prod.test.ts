@@ -16,7 +16,7 @@ describe("the real commands and clients", () => {
   });
 
   for (const limit of ["--uncommitted-bytes-max=65536", "--uncommitted-entries-max=100"]) {
-    it(`accept a burst of small appends with ${limit}`, async () => {
+    it(`accept many small appends with ${limit}`, async () => {
       const { entry, args } = (await scenario("log")).hosts.n0;
       await simulate({
         hosts: { n0: { entry, args: [...args, "--peers=n0-n0:40911", limit] } },
@@ -26,6 +26,7 @@ describe("the real commands and clients", () => {
           const { LogClient } = await import("../../dist/prod/client/log-client.js");
           const client = new LogClient({ peers: "n0-n0:40911" });
           await Promise.all(Array.from({ length: 1_024 }, () => client.append("x")));
+          for await (const _ of client.appendAll(Array(1_024).fill("x".repeat(100))));
         },
       });
     });

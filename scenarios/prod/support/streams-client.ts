@@ -12,6 +12,7 @@ export interface Cluster {
   readonly ledgersRoot: string;
   readonly namespace: string;
   readonly zkTimeoutMs: number;
+  readonly bookies: number;
 }
 
 /** A stream or a ledger. */
@@ -43,13 +44,28 @@ export default async function run(sim: Sim): Promise<readonly Sequence[]> {
     }
     return all;
   };
+  void expireSessions(sim);
   const sequences = await Promise.all([
     useStream(sim, streams, "a"),
     useStream(sim, streams, "b"),
     useLedgers(),
   ]);
+  // Whatever happened to their sessions, all bookies are registered again, and either proxy can serve alone.
+  await retry(sim, "use all bookies", () => ledgers.create({ ensembleSize: sim.data.bookies }));
+  await sim.crash(`proxy${1 + (sim.seed % 2)}`);
+  sequences.push(await useStream(sim, streams, "c"));
   await Promise.all([...streams, ledgers].map((client) => client.close()));
   return sequences.flat();
+}
+
+/** Random partitions cut the client off from only one host at a time, which its sessions survive. */
+async function expireSessions(sim: Sim): Promise<void> {
+  const servers = sim.data.zkServers.split(",").map((address) => address.replace(/:\d+$/, ""));
+  for (await sim.sleep(Math.random() * 8_000); sim.faulty; await sim.sleep(Math.random() * 12_000)) {
+    const partition = sim.partition(["client"], servers);
+    await sim.sleep(Math.random() * 2 * sim.data.zkTimeoutMs);
+    partition.heal();
+  }
 }
 
 /** Repeats a call until no fault fails it. The run times out if that never happens. */

@@ -1,5 +1,6 @@
 import { assert } from "../base/assert.ts";
 import type { Entry, EntryContent } from "../base/entry.ts";
+import { recordHeaderBytes, recordOverheadBytes } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { applyAppend, applyOpening } from "./commit-log.ts";
 import type { CommitLogLimits } from "./limits.ts";
@@ -58,7 +59,7 @@ export class Admission {
   }
 
   admit(batch: AppendBatch): Admitted {
-    const tooLarge = this.checkSizes(batch.bodies);
+    const tooLarge = this.checkSizes(batch);
     if (tooLarge !== undefined) return { kind: "refused", error: tooLarge };
     const { session, firstSequence, bodies } = batch;
     if (session === 0) return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0) };
@@ -99,8 +100,8 @@ export class Admission {
     }
   }
 
-  private checkSizes(bodies: readonly Uint8Array[]): LogError | undefined {
-    const { appendEntriesMax, appendBytesMax, entryBodyBytesMax } = this.limits;
+  private checkSizes({ session, bodies }: AppendBatch): LogError | undefined {
+    const { appendEntriesMax, appendBytesMax, appendRecordBytesMax, entryBodyBytesMax } = this.limits;
     if (bodies.length === 0) return new LogError("malformed-frame", "an append without an entry");
     if (bodies.length > appendEntriesMax) {
       return new LogError(
@@ -118,8 +119,17 @@ export class Admission {
       }
       bytes += body.length;
     }
-    if (bytes <= appendBytesMax) return undefined;
-    return new LogError("batch-too-large", `${bytes} bytes exceed the limit of ${appendBytesMax}`);
+    if (bytes > appendBytesMax)
+      return new LogError("batch-too-large", `${bytes} bytes exceed the limit of ${appendBytesMax}`);
+    // Raft would reject it as `pending-full`, and the client would retry until its timeout.
+    const recordBytes = bytes + bodies.length * (session === 0 ? recordHeaderBytes : recordOverheadBytes);
+    if (recordBytes > appendRecordBytesMax) {
+      return new LogError(
+        bodies.length === 1 ? "entry-too-large" : "batch-too-large",
+        `${recordBytes} bytes of records exceed the leader's uncommittedBytesMax of ${appendRecordBytesMax}`,
+      );
+    }
+    return undefined;
   }
 }
 

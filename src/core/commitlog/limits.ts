@@ -46,6 +46,8 @@ export interface CommitLogLimits extends SessionLimits {
   readonly appendEntriesMax: number;
   /** Body bytes of one append request; beyond it `batch-too-large`. */
   readonly appendBytesMax: number;
+  /** The same with the records' headers: what the leader may have uncommitted. It is not sent to clients. */
+  readonly appendRecordBytesMax: number;
   /** Entries per tail response. A request for more gets this many. */
   readonly tailEntriesMax: number;
   /** Body bytes per tail response. A larger entry is sent alone. */
@@ -58,6 +60,7 @@ export const defaultCommitLogLimits: CommitLogLimits = {
   entryBodyBytesMax,
   appendEntriesMax: 1_024,
   appendBytesMax: entryBodyBytesMax,
+  appendRecordBytesMax: Number.POSITIVE_INFINITY,
   tailEntriesMax: 1_024,
   tailBytesMax: entryBodyBytesMax,
 };

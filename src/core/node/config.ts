@@ -195,9 +195,15 @@ export function sortedVoters(peers: readonly PeerAddress[]): NodeId[] {
  * @param program whether the entries are commands of a program.
  */
 export function commitLogLimits(limits: NodeLimits, program = false): CommitLogLimits {
-  const { sessionsMax, sessionInFlightMax, uncommittedEntriesMax } = limits;
+  const { sessionsMax, sessionInFlightMax, uncommittedEntriesMax, uncommittedBytesMax } = limits;
   const entriesMax = program ? commandsMax : defaultCommitLogLimits.appendEntriesMax;
   // Clients fill their requests up to this limit, and would retry forever one that the leader never accepts.
   const appendEntriesMax = Math.min(entriesMax, sessionInFlightMax, uncommittedEntriesMax);
-  return { ...defaultCommitLogLimits, appendEntriesMax, sessionsMax, inFlightMax: sessionInFlightMax };
+  return {
+    ...defaultCommitLogLimits,
+    appendEntriesMax,
+    appendRecordBytesMax: uncommittedBytesMax,
+    sessionsMax,
+    inFlightMax: sessionInFlightMax,
+  };
 }

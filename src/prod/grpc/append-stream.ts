@@ -1,4 +1,5 @@
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { recordHeaderBytes } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
 import type { Group } from "../../core/node/group.ts";
@@ -83,7 +84,7 @@ export class AppendStream {
 
   /** How many queued messages fit into one atomic append. */
   private batchSize(first: Arrival, group: Group): number {
-    const { appendEntriesMax, appendBytesMax } = group.commitLogLimits;
+    const { appendEntriesMax, appendBytesMax, appendRecordBytesMax } = group.commitLogLimits;
     let [count, entries, bytes] = [1, first.bodies.length, first.bytes];
     // An empty message will be rejected, so it must not share a batch.
     if (entries === 0) return 1;
@@ -93,6 +94,7 @@ export class AppendStream {
       bytes += one.bytes;
       if (one.group !== group || one.bodies.length === 0) break;
       if (entries > appendEntriesMax || bytes > appendBytesMax) break;
+      if (bytes + entries * recordHeaderBytes > appendRecordBytesMax) break;
     }
     return count;
   }

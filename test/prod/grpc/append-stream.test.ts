@@ -17,7 +17,7 @@ class Streamed extends EventEmitter {
   again: () => void = () => undefined;
   failed: Error | undefined;
   private readonly group = {
-    commitLogLimits: defaultCommitLogLimits,
+    commitLogLimits: { ...defaultCommitLogLimits, appendRecordBytesMax: 10 * 49 },
     append: ({ bodies }: AppendBatch, done: Done<Appended>) => {
       this.appends.push(bodies.length);
       this.done = done;
@@ -61,6 +61,12 @@ describe("a stream of appends over gRPC", () => {
       { term: 1, indexes: [6, 7] },
       { term: 1, indexes: [8] },
     ]);
+  });
+
+  it("batches no more than the leader may have uncommitted", () => {
+    const call = new Streamed().arrive(1).arrive(6).arrive(4).arrive(1);
+    call.done(undefined, { term: 1, indexes: [5] });
+    expect(call.appends).to.deep.equal([1, 10]);
   });
 
   it("retries while the leader's queue is full, and appends nothing else first", () => {
