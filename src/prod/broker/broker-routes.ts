@@ -4,23 +4,9 @@ import { requests, responseCodes } from "../../core/broker/codes.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
+import type { TopicRoute } from "./name-servers.ts";
+import { queryRoutes } from "./name-servers.ts";
 import { RemotingClient } from "./remoting-client.ts";
-
-/** A broker group that hosts a topic. */
-export interface TopicRoute {
-  readonly name: string;
-  /** Undefined during an election. */
-  readonly leader: string | undefined;
-  readonly queues: number;
-}
-
-interface RouteResponse {
-  readonly brokerDatas: readonly {
-    readonly brokerName: string;
-    readonly brokerAddrs: { readonly [id: string]: string };
-  }[];
-  readonly queueDatas: readonly { readonly brokerName: string; readonly readQueueNums: number }[];
-}
 
 /** Selects the group with this name, or any group if no name is given. */
 export const routeNamed =
@@ -37,7 +23,6 @@ const isFinal = (request: number, answer: number): boolean =>
 
 const cacheTtlMs = 5_000;
 const retryMs = 50;
-const connectMs = 1_000;
 
 /** Finds the leader of a topic's broker group, and follows leader changes. */
 export class BrokerRoutes {
@@ -48,6 +33,8 @@ export class BrokerRoutes {
     string,
     { readonly routes: readonly TopicRoute[]; readonly at: number }
   >();
+  /** When each broker last failed to act as a leader, unless it has succeeded since. */
+  private readonly failedAt = new Map<string, number>();
 
   /** @param tls for servers that use TLS. */
   constructor(services: readonly string[], tls?: WireTls) {
@@ -56,46 +43,52 @@ export class BrokerRoutes {
   }
 
   /**
-   * Falls back on the cached routes while no name server responds, because the brokers may still be running.
+   * Falls back on the cached routes while no name server provides any, because the brokers may still be
+   * running.
    * @returns an empty list if no broker has the topic.
-   * @throws LogError unavailable if no name server responds and nothing is cached.
+   * @throws LogError unavailable if no name server provides routes and nothing is cached.
    */
   async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
     const cached = this.cached.get(topic);
     if (!isFresh && cached !== undefined && performance.now() - cached.at < cacheTtlMs) return cached.routes;
-    let fault: unknown;
-    for (const service of this.services) {
-      try {
-        const { code, body, remark } = await this.client.send(
-          service,
-          requests.getRouteOfTopic,
-          { topic },
-          undefined,
-          connectMs,
-        );
-        if (code === responseCodes.noTopic) return [];
-        if (code !== responseCodes.success)
-          throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
-        const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteResponse;
-        const routes = queueDatas.map(({ brokerName: name, readQueueNums: queues }) => ({
-          name,
-          queues,
-          leader: brokerDatas.find(({ brokerName }) => brokerName === name)?.brokerAddrs["0"],
-        }));
-        // Message groups are assigned by index into this list, so its order must be stable.
-        routes.sort((a, b) => (a.name < b.name ? -1 : 1));
-        this.cached.set(topic, { routes, at: performance.now() });
-        return routes;
-      } catch (error) {
-        fault = error;
-      }
-    }
-    if (cached !== undefined) {
-      this.cached.set(topic, { routes: cached.routes, at: performance.now() });
-      return cached.routes;
-    }
-    throw new LogError("unavailable", `no name server responds at ${this.services.join(" or ")}`, {
-      cause: fault,
+    const routes = await this.lookUp(topic, cached?.routes).catch((error: unknown) => {
+      // A concurrent lookup may have succeeded in the meantime.
+      const known = this.cached.get(topic);
+      if (known === undefined) throw error;
+      return known.routes;
+    });
+    if (routes.length === 0) this.cached.delete(topic);
+    else this.cached.set(topic, { routes, at: performance.now() });
+    return routes;
+  }
+
+  /**
+   * Asks all name servers and merges their responses, because any of them may be unreachable, or cut off from
+   * the brokers and out of date. Returns early once every known group has a leader that has not failed.
+   */
+  private lookUp(topic: string, known: readonly TopicRoute[] = []): Promise<readonly TopicRoute[]> {
+    const found = new Map<string, TopicRoute>();
+    const faults: Error[] = [];
+    // Message groups are assigned by index into this list, so its order must be stable.
+    const merged = (): TopicRoute[] => [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const failedAt = (route: TopicRoute | undefined): number =>
+      route?.leader === undefined ? Infinity : (this.failedAt.get(route.leader) ?? -Infinity);
+    return new Promise((resolve, reject) => {
+      const queries = this.services.map(async (service) => {
+        try {
+          for (const route of await queryRoutes(this.client, service, topic))
+            if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
+        } catch (error) {
+          faults.push(error as Error);
+        }
+        const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
+        if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve(merged());
+      });
+      void Promise.all(queries).then(() => {
+        if (faults.length < queries.length) return resolve(merged());
+        const why = faults.map(({ message }) => message).join("; ");
+        reject(new LogError("unavailable", `no name server provides the routes of ${topic}: ${why}`));
+      });
     });
   }
 
@@ -122,6 +115,8 @@ export class BrokerRoutes {
           const { code, fields, body } = request;
           const answer = await this.client.send(leader, code, fields, body, responseMsMax);
           why = answer.remark ?? why;
+          if (answer.code === responseCodes.notServing) this.failedAt.set(leader, performance.now());
+          else this.failedAt.delete(leader);
           if (isOutcomeUnknown(answer)) uncertain = `${leader} could not confirm it`;
           else if (answer.code !== responseCodes.notServing) {
             if (uncertain === undefined || isFinal(request.code, answer.code)) return answer;
@@ -130,6 +125,7 @@ export class BrokerRoutes {
         } catch (error) {
           if (!(error instanceof LogError)) throw error;
           why = error.message;
+          this.failedAt.set(leader, performance.now());
           if (error.retry === "unknown") uncertain = why;
         }
       } else if (routes.length > 0) why = "the group currently has no leader";

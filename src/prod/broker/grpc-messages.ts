@@ -9,6 +9,7 @@ import type { Named, Status } from "./grpc-status.ts";
 import { codes, faultOf, leaderTimeouts, ok, refusal, runConcurrently, statusOf } from "./grpc-status.ts";
 import type { BodyLimits, Time } from "./message-format.ts";
 import { bodyLimitsOf, deliveredMessage, msOf, receiptHandleOf, timeOf } from "./message-format.ts";
+import type { Attempt } from "./renewals.ts";
 import { Renewals, renewalPeriodMs } from "./renewals.ts";
 
 export interface ReceiveRequest {
@@ -20,6 +21,8 @@ export interface ReceiveRequest {
   readonly longPollingTimeout?: Time | null;
   /** Set by push consumers: the message stays invisible to others while they process it. */
   readonly autoRenew?: boolean;
+  /** Stays the same when a push consumer retries a failed call. */
+  readonly attemptId?: string;
 }
 
 /** Identifies one delivery of a message. */
@@ -41,6 +44,7 @@ interface Receiver {
   readonly client: string;
   readonly invisibleMs: number;
   readonly limits: BodyLimits;
+  readonly attempt: Attempt | undefined;
 }
 
 const pollMsMax = 30_000;
@@ -57,7 +61,7 @@ export class GrpcMessages {
 
   /** @param client the id that the client reports. */
   async receive(request: ReceiveRequest, client: string, language: string): Promise<Iterable<object>> {
-    const { group, messageQueue, batchSize, longPollingTimeout, filterExpression } = request;
+    const { group, messageQueue, batchSize, longPollingTimeout, filterExpression, attemptId } = request;
     const { topic, broker } = messageQueue;
     const isRenewed = request.autoRenew === true;
     const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
@@ -65,6 +69,8 @@ export class GrpcMessages {
     const { type = byTag, expression = "*" } = filterExpression ?? {};
     if (type > byTag)
       return [{ status: refusal(codes.unsupported, "messages are filtered by their tags, not by SQL") }];
+    const attempt =
+      isRenewed && attemptId ? this.renewals.begin(client, attemptId, performance.now()) : undefined;
     const answer = await this.routes.sendToLeader(
       topic.name,
       routeNamed(broker?.name),
@@ -84,14 +90,14 @@ export class GrpcMessages {
     if (answer.code === responseCodes.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== responseCodes.success) return [{ status: statusOf(answer) }];
-    return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language) });
+    return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language), attempt });
   }
 
   /** Yields one message at a time, because a body may grow when it is decompressed. */
   private *parts(
     answer: RemotingCommand,
     { group, messageQueue: { topic, broker }, autoRenew }: ReceiveRequest,
-    { client, invisibleMs, limits }: Receiver,
+    { client, invisibleMs, limits, attempt }: Receiver,
   ): Generator<object> {
     const receipts = (answer.fields["receipts"] ?? "").split(" ");
     yield { status: ok };
@@ -105,18 +111,18 @@ export class GrpcMessages {
         this.sendToDeadLetter(receipt).catch(() => undefined);
         continue;
       }
-      if (autoRenew === true) this.hold(receipt, client);
+      if (autoRenew === true) this.hold(receipt, client, attempt);
       yield { message };
     }
     yield { deliveryTimestamp: timeOf(Date.now()) };
   }
 
-  private hold(delivery: SettleRequest, client: string): void {
+  private hold(delivery: SettleRequest, client: string, attempt: Attempt | undefined): void {
     const hold = async (ms: number): Promise<boolean> => {
       const request = { ...delivery, invisibleDuration: timeOf(ms) };
       return (await this.sendReceipt(requests.changeInvisibleTime, request)).code === codes.ok;
     };
-    this.renewals.add({ client, receipt: receiptKey(delivery), hold }, performance.now());
+    this.renewals.add({ client, receipt: receiptKey(delivery), hold }, performance.now(), attempt);
   }
 
   /** Reports the outcome of a delivery, and stops renewing it. */

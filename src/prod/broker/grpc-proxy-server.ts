@@ -1,21 +1,17 @@
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { looseJson } from "../../core/broker/loose-json.ts";
 import { version } from "../base/version.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { GrpcProxy } from "./grpc-proxy.ts";
+import { hasLeader, noLeaderAt } from "./name-servers.ts";
 import type { GrpcProxySettings } from "./port-config.ts";
 import { RemotingClient } from "./remoting-client.ts";
 
 const probeIntervalMs = 1_000;
-
-interface ClusterInfo {
-  readonly brokerAddrTable: { readonly [group: string]: { readonly brokerAddrs: object } };
-}
 
 /** A gRPC proxy in this process, with its health and metrics endpoints. */
 export class GrpcProxyServer {
@@ -78,7 +74,7 @@ export class GrpcProxyServer {
     if (!this.isStopped) this.timer = setTimeout(() => void this.probe(), probeIntervalMs);
   }
 
-  /** As for routes, the first name server that responds decides. */
+  /** As for routes, one name server that knows a leader is enough. */
   private async routingProblem(): Promise<string | undefined> {
     const { nameServers } = this.settings;
     let refusal: string | undefined;
@@ -86,9 +82,10 @@ export class GrpcProxyServer {
       if (this.isStopped) break;
       try {
         const { code, body, remark } = await this.client.send(address, requests.getClusterInfo);
-        if (code === responseCodes.success)
-          return hasLeader(body) ? undefined : `no broker leader is registered at the name server ${address}`;
-        refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
+        if (code !== responseCodes.success)
+          refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
+        else if (hasLeader(body)) return undefined;
+        else refusal = noLeaderAt(address);
       } catch (error) {
         if (!(error instanceof LogError)) throw error;
       }
@@ -110,15 +107,5 @@ export class GrpcProxyServer {
       for (const [code, count] of calls.errors.entries()) add(count, { code });
     });
     return metrics;
-  }
-}
-
-/** A leader registers with id 0. A malformed response names no leader. */
-function hasLeader(clusterInfo: Uint8Array): boolean {
-  try {
-    const { brokerAddrTable } = looseJson<ClusterInfo>(new TextDecoder().decode(clusterInfo));
-    return Object.values(brokerAddrTable).some(({ brokerAddrs }) => "0" in brokerAddrs);
-  } catch {
-    return false;
   }
 }

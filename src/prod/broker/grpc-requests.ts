@@ -43,6 +43,7 @@ export const receiveRequest: Shape<unknown> = record({
   filterExpression: optional(record({ expression: text(expressionBytesMax) })),
   invisibleDuration: time,
   longPollingTimeout: time,
+  attemptId: optional(text(nameBytesMax)),
 });
 export const ackRequest: Shape<unknown> = record({
   group,

@@ -5,7 +5,7 @@ import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../core/broker/limits.ts";
 import { hashOf } from "../../core/broker/message.ts";
 import { bytesOf } from "../../core/broker/shapes.ts";
-import type { BrokerRoutes, TopicRoute } from "./broker-routes.ts";
+import type { BrokerRoutes } from "./broker-routes.ts";
 import type { Status } from "./grpc-status.ts";
 import {
   codes,
@@ -20,6 +20,7 @@ import {
 } from "./grpc-status.ts";
 import type { ClientMessage } from "./message-format.ts";
 import { encodings, messageTypes, msOf, storedProperties } from "./message-format.ts";
+import type { TopicRoute } from "./name-servers.ts";
 
 /** The limit on the total size of a request's bodies, after decompression. */
 const requestBytesMax = 16 * mebibyte;

@@ -8,9 +8,10 @@ import type { WireTls } from "../wire/wire-tcp.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 
 interface Link {
-  readonly ready: Promise<OutboundWire>;
+  readonly connection: OutboundWire;
+  isOpen: boolean;
   readonly waiting: Map<number, (response: RemotingCommand | LogError) => void>;
-  /** Requests waiting for buffer space on the connection, in order, keyed by request id. */
+  /** Requests waiting for the connection to open or for buffer space, in order, keyed by request id. */
   readonly unsent: Map<number, Uint8Array>;
 }
 
@@ -28,6 +29,7 @@ export class RemotingClient {
   }
 
   /**
+   * @param msMax includes the time to connect.
    * @throws LogError unavailable if the server does not respond. Its `retry` is `unknown` once the request
    * has been sent.
    */
@@ -41,10 +43,9 @@ export class RemotingClient {
     // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
     this.requests = (this.requests % 0x7fff_ffff) + 1;
     const opaque = this.requests;
-    // Encode before the first await: the caller may reuse its buffer.
+    // Encode immediately: the caller may reuse its buffer.
     const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields, body });
     const link = this.links.get(address) ?? this.dial(address);
-    const connection = await link.ready;
     return await new Promise((resolve, reject) => {
       const fail = (fault: FaultCode, why: string): void =>
         reject(new LogError(fault, why, { retry: link.unsent.delete(opaque) ? "later" : "unknown" }));
@@ -53,7 +54,7 @@ export class RemotingClient {
         // The server may have died silently, so stop using this connection. Keep it open for requests still
         // in flight.
         this.forget(address, link);
-        if (link.waiting.size === 0) connection.close();
+        if (link.waiting.size === 0) link.connection.close();
         fail("unavailable", `${address} did not respond within ${msMax} ms`);
       }, msMax);
       link.waiting.set(opaque, (response) => {
@@ -62,37 +63,37 @@ export class RemotingClient {
         else resolve(response);
       });
       link.unsent.set(opaque, frame);
-      flush(link, connection);
+      flush(link);
     });
   }
 
   private dial(address: string): Link {
     const waiting: Link["waiting"] = new Map();
-    const ready = new Promise<OutboundWire>((resolve, reject) => {
-      const lost = (why: string): void => {
-        this.forget(address, link);
-        const error = new LogError("unavailable", `${address} does not respond: ${why}`);
-        reject(error);
-        for (const notify of waiting.values()) notify(error);
-      };
-      const connection = this.wires.connect(address, remotingProtocol, {
-        opened: () => resolve(connection),
-        frame: (frame) => {
-          const response = commandOf(frame);
-          if (response === undefined) {
-            connection.close();
-            return lost("it does not speak RocketMQ's remoting protocol");
-          }
-          const onResponse = waiting.get(response.opaque);
-          waiting.delete(response.opaque);
-          onResponse?.(response);
-          if (waiting.size === 0 && this.links.get(address) !== link) connection.close();
-        },
-        drained: () => flush(link, connection),
-        closed: lost,
-      });
+    const lost = (why: string): void => {
+      this.forget(address, link);
+      const error = new LogError("unavailable", `${address} does not respond: ${why}`);
+      for (const notify of waiting.values()) notify(error);
+    };
+    const connection = this.wires.connect(address, remotingProtocol, {
+      opened: () => {
+        link.isOpen = true;
+        flush(link);
+      },
+      frame: (frame) => {
+        const response = commandOf(frame);
+        if (response === undefined) {
+          connection.close();
+          return lost("it does not speak RocketMQ's remoting protocol");
+        }
+        const onResponse = waiting.get(response.opaque);
+        waiting.delete(response.opaque);
+        onResponse?.(response);
+        if (waiting.size === 0 && this.links.get(address) !== link) connection.close();
+      },
+      drained: () => flush(link),
+      closed: lost,
     });
-    const link: Link = { ready, waiting, unsent: new Map() };
+    const link: Link = { connection, isOpen: false, waiting, unsent: new Map() };
     this.links.set(address, link);
     return link;
   }
@@ -103,15 +104,16 @@ export class RemotingClient {
 
   /** Rejects all pending requests. */
   async close(): Promise<void> {
-    for (const { ready, waiting } of [...this.links.values()]) {
+    for (const { connection, waiting } of [...this.links.values()]) {
       for (const notify of waiting.values()) notify(new LogError("stopping", "this client was closed"));
       waiting.clear();
-      (await ready.catch(() => undefined))?.close();
+      connection.close();
     }
   }
 }
 
-function flush({ unsent }: Link, connection: OutboundWire): void {
+function flush({ connection, isOpen, unsent }: Link): void {
+  if (!isOpen) return;
   for (const [opaque, frame] of unsent) {
     if (!connection.send(frame)) return;
     unsent.delete(opaque);

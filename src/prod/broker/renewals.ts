@@ -17,6 +17,14 @@ interface Renewed extends InvisibleMessage {
   inFlight: Promise<void> | undefined;
 }
 
+/** One receive call of a push consumer. */
+export interface Attempt {
+  readonly startedAt: number;
+  readonly receipts: string[];
+  /** The client has repeated the call, so it will never process the response. */
+  isAbandoned: boolean;
+}
+
 /** Push consumers specify no invisibility period, so their messages are renewed repeatedly for this long. */
 export const renewalPeriodMs = 60_000;
 const renewBeforeMs = 10_000;
@@ -33,10 +41,31 @@ export class Renewals {
   private readonly held = new Map<string, Renewed>();
   /** For each client, the number of open telemetry streams and the time of the last disconnect. */
   private readonly clients = new Map<string, { open: number; disconnectedAt: number }>();
+  /** By client and attempt id. */
+  private readonly attempts = new Map<string, Attempt>();
+
+  /**
+   * Registers a receive call. A client reuses the attempt id of a call that failed. The messages in a lost
+   * response must be released, or they would be renewed for hours while no consumer has them.
+   */
+  begin(client: string, attemptId: string, now: number): Attempt {
+    const key = `${client} ${attemptId}`;
+    const previous = this.attempts.get(key);
+    if (previous !== undefined) previous.isAbandoned = true;
+    for (const receipt of previous?.receipts ?? []) {
+      const one = this.held.get(receipt);
+      if (one !== undefined) this.release(one);
+    }
+    const attempt = { startedAt: now, receipts: [], isAbandoned: false };
+    if (this.clients.has(client)) this.attempts.set(key, attempt);
+    return attempt;
+  }
 
   /** Messages of an unknown client are not renewed: they get a single invisibility period. */
-  add(one: InvisibleMessage, now: number): void {
+  add(one: InvisibleMessage, now: number, attempt?: Attempt): void {
+    if (attempt?.isAbandoned) return this.release(one);
     if (!this.clients.has(one.client)) return;
+    attempt?.receipts.push(one.receipt);
     this.held.set(one.receipt, { ...one, since: now, until: now + renewalPeriodMs, inFlight: undefined });
   }
 
@@ -64,7 +93,7 @@ export class Renewals {
     for (const one of this.held.values()) if (one.client === client) this.release(one);
   }
 
-  private release(one: Renewed): void {
+  private release(one: InvisibleMessage): void {
     this.held.delete(one.receipt);
     // If this fails, the message is redelivered when its invisibility period expires.
     one.hold(redeliveryMs).catch(() => undefined);
@@ -79,6 +108,10 @@ export class Renewals {
       else if (one.until - now <= renewBeforeMs && one.inFlight === undefined)
         one.inFlight = this.renew(one, now);
     }
+    // No receive call lasts as long as a renewal period.
+    for (const [key, { startedAt, receipts }] of this.attempts)
+      if (now - startedAt > renewalPeriodMs && !receipts.some((receipt) => this.held.has(receipt)))
+        this.attempts.delete(key);
   }
 
   private async renew(one: Renewed, now: number): Promise<void> {

@@ -301,6 +301,7 @@ message ReceiveMessageRequest {
   Time invisible_duration = 5;
   bool auto_renew = 6;
   Time long_polling_timeout = 7;
+  string attempt_id = 8;
 }
 
 message ReceiveMessageResponse {

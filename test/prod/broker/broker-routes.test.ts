@@ -1,9 +1,15 @@
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
+import { requests, responseCodes } from "#core/broker/codes";
 import { NameService } from "#core/broker/name-service";
 import { remotingProtocol } from "#core/broker/remoting";
+import { RemotingConnection } from "#core/broker/remoting-server";
+import { nameServerRules } from "#core/broker/request-rules";
 import type { Listener } from "#core/io/network";
 import { Turns } from "#prod/base/turn";
-import { BrokerRoutes } from "#prod/broker/broker-routes";
+import { BrokerRoutes, routeNamed } from "#prod/broker/broker-routes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { WireTcp } from "#prod/wire/wire-tcp";
 
@@ -17,40 +23,101 @@ const topicsOf = (topicName: string): Uint8Array =>
   );
 
 describe("the routes of a gRPC proxy", () => {
-  it("outlive the name servers", async () => {
-    const service = new NameService();
-    let listener: Listener | undefined;
-    const address = await new Promise<string>((resolve, reject) => {
-      listener = new WireTcp({ turns: new Turns() }).listen(
+  const ends: (() => unknown)[] = [];
+  afterEach(async () => {
+    for (const end of ends.splice(0).reverse()) await end();
+  });
+
+  const listen = (accept: Parameters<WireTcp["listen"]>[1]) =>
+    new Promise<{ address: string; listener: Listener }>((resolve, reject) => {
+      const listener = new WireTcp({ turns: new Turns() }).listen(
         { address: "127.0.0.1:0", protocol: remotingProtocol, connectionsMax: 10 },
-        (connection) => service.accept(connection),
-        (error, bound) => (error === undefined ? resolve(bound) : reject(error)),
+        accept,
+        (error, address) => (error === undefined ? resolve({ address, listener }) : reject(error)),
       );
+      ends.push(() => listener.close());
     });
+  const serve = (handle: ConstructorParameters<typeof RemotingConnection>[1]["handle"]) =>
+    listen(
+      (connection) => new RemotingConnection(connection, { rules: nameServerRules, handle, onClosed() {} }),
+    );
+
+  /** A name server at which this leader, if any, has registered the topic `orders`. */
+  async function nameServer(brokerAddr?: string) {
+    const service = new NameService();
+    const { address, listener } = await listen((connection) => service.accept(connection));
     const broker = new RemotingClient();
-    const routes = new BrokerRoutes([address]);
-    try {
-      const fields = {
-        brokerName: "RaftNode00",
-        brokerAddr: "127.0.0.1:30911",
-        clusterName: "RaftCluster",
-        brokerId: "0",
-      };
-      await broker.send(address, 103, fields, topicsOf("orders"));
-      const known = await routes.routes("orders");
-      expect(known).to.deep.equal([{ name: "RaftNode00", leader: "127.0.0.1:30911", queues: 4 }]);
-      await broker.close();
-      listener?.close();
-      // The result must not come from the short-lived cache.
-      expect(await routes.routes("orders", true)).to.deep.equal(known);
-      let fault: unknown;
-      await routes.routes("payments").catch((error: unknown) => {
-        fault = error;
-      });
-      expect(fault).to.include({ code: "unavailable" });
-    } finally {
-      await routes.close();
-      listener?.close();
+    ends.push(() => broker.close());
+    const fields = { brokerName: "RaftNode00", brokerAddr, clusterName: "RaftCluster", brokerId: "0" };
+    if (brokerAddr !== undefined)
+      await broker.send(address, requests.registerBroker, fields, topicsOf("orders"));
+    return { address, listener, unregister: () => broker.send(address, requests.unregisterBroker, fields) };
+  }
+
+  function routesOf(...servers: { address: string }[]): BrokerRoutes {
+    const routes = new BrokerRoutes(servers.map(({ address }) => address));
+    ends.push(() => routes.close());
+    return routes;
+  }
+
+  const leader = "127.0.0.1:30911";
+  const known = [{ name: "RaftNode00", leader, queues: 4 }];
+  const faultOf = (result: Promise<unknown>) => result.catch((error: unknown) => error);
+
+  it("outlive the name servers", async () => {
+    const names = await nameServer(leader);
+    const routes = routesOf(names);
+    expect(await routes.routes("orders")).to.deep.equal(known);
+    names.listener.close();
+    // The result must not come from the short-lived cache.
+    expect(await routes.routes("orders", true)).to.deep.equal(known);
+    expect(await faultOf(routes.routes("payments"))).to.include({ code: "unavailable" });
+  });
+
+  it("lack a topic only if a name server that knows a leader says so", async () => {
+    const names = await nameServer(leader);
+    const routes = routesOf(names);
+    expect([await routes.routes("orders"), await routes.routes("payments")]).to.deep.equal([known, []]);
+    await names.unregister();
+    expect(await routes.routes("orders", true)).to.deep.equal(known);
+    expect(await faultOf(routes.routes("payments"))).to.include({ code: "unavailable" });
+  });
+
+  it("come from any name server that has them, without waiting for a silent one", async () => {
+    const routes = routesOf(await serve(() => undefined), await nameServer(), await nameServer(leader));
+    expect(await Promise.race([routes.routes("orders"), sleep(900, "late", { ref: false })])).to.deep.equal(
+      known,
+    );
+  });
+
+  it("lead to the new leader while a name server still lists the old one", async () => {
+    const old = await serve((_, reply) => reply({ code: responseCodes.notServing }));
+    const elected = await serve((_, reply) => reply({ remark: "elected" }));
+    const [stale, current] = [await nameServer(old.address), await nameServer(elected.address)];
+    for (const routes of [routesOf(stale, current), routesOf(current, stale)]) {
+      const request = { code: requests.getClusterInfo, fields: {} };
+      const timeouts = { msMax: 1_000, responseMsMax: 1_000 };
+      const { remark } = await routes.sendToLeader("orders", routeNamed(undefined), request, timeouts);
+      expect(remark).to.equal("elected");
     }
+  });
+
+  it("are requested with a timeout that includes the time to connect", async () => {
+    // The server accepts the connection, but never answers the TLS handshake.
+    const server = createServer((socket) => socket.resume().on("error", () => undefined)).listen(
+      0,
+      "127.0.0.1",
+    );
+    await once(server, "listening");
+    const client = new RemotingClient({ material: {}, clientAuth: false });
+    ends.push(
+      () => server.close(),
+      () => client.close(),
+    );
+    const fault = await faultOf(
+      client.send(`127.0.0.1:${server.address().port}`, requests.getClusterInfo, {}, undefined, 50),
+    );
+    expect(fault).to.include({ code: "unavailable", retry: "later" });
+    expect(fault.message).to.contain("did not respond within 50 ms");
   });
 });

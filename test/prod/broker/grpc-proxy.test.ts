@@ -99,6 +99,20 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(["uncertain"]);
   });
 
+  it("redelivers the messages of a push consumer's receive call once it repeats that call", async () => {
+    const client = { "x-mq-client-id": "push" };
+    await cluster.call("Telemetry", { settings: { clientType: 2, subscription: {} } }, client);
+    const receive = async (attemptId: string): Promise<string[]> => {
+      const request = { ...receiveOf("t"), autoRenew: true, attemptId, longPollingTimeout: { seconds: 5 } };
+      const parts = await cluster.call("ReceiveMessage", request, client);
+      return parts.flatMap(({ message }) => (message ? [`${message.body}`] : []));
+    };
+    await send(messageOf("lost"));
+    expect(await receive("first")).to.deep.equal(["lost"]);
+    expect(await receive("second")).to.deep.equal([]);
+    expect(await receive("first")).to.deep.equal(["lost"]);
+  });
+
   it("delivers the neighbours of a message that decompresses to more than gRPC carries", async () => {
     cluster.broker.send("t", "before");
     cluster.broker.ask(

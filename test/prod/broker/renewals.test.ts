@@ -51,6 +51,23 @@ describe("messages that push consumers are processing", () => {
     expect([done.asked, lost.asked]).to.deep.equal([[], [minute]]);
   });
 
+  it("are released if the consumer repeats their receive call, also while that call is in flight", async () => {
+    const renewals = new Renewals();
+    const [lost, late, received] = ["lost", "late", "received"].map((receipt) => {
+      const { asked, held } = message("a");
+      return { asked, held: { ...held, receipt } };
+    });
+    renewals.connected("a");
+    renewals.add(lost.held, 0, renewals.begin("a", "id", 0));
+    const inFlight = renewals.begin("a", "id", 0);
+    const last = renewals.begin("a", "id", 0);
+    renewals.add(late.held, 0, inFlight);
+    renewals.add(received.held, 0, last);
+    renewals.begin("a", "another id", 0);
+    await pass(renewals, 0, minute);
+    expect([lost.asked, late.asked, received.asked]).to.deep.equal([[second], [second], [minute]]);
+  });
+
   it("are redelivered soon after their consumer has left, but not if it merely reconnects", async () => {
     const renewals = new Renewals();
     const [stays, goes, ends] = ["stays", "goes", "ends"].map((client) => message(client));

@@ -1,0 +1,70 @@
+import { LogError } from "../../core/base/errors.ts";
+import { requests, responseCodes } from "../../core/broker/codes.ts";
+import { looseJson } from "../../core/broker/loose-json.ts";
+import type { RemotingClient } from "./remoting-client.ts";
+
+/** A broker group that hosts a topic. */
+export interface TopicRoute {
+  readonly name: string;
+  /** Undefined during an election. */
+  readonly leader: string | undefined;
+  readonly queues: number;
+}
+
+interface BrokerGroup {
+  readonly brokerName: string;
+  readonly brokerAddrs: { readonly [id: string]: string };
+}
+
+interface RouteResponse {
+  readonly brokerDatas: readonly BrokerGroup[];
+  readonly queueDatas: readonly { readonly brokerName: string; readonly readQueueNums: number }[];
+}
+
+const responseMsMax = 1_000;
+
+/**
+ * Asks one name server for the groups that host a topic.
+ * @returns an empty list if the topic does not exist.
+ * @throws LogError unavailable if the name server does not respond, or cannot know.
+ */
+export async function queryRoutes(
+  client: RemotingClient,
+  address: string,
+  topic: string,
+): Promise<readonly TopicRoute[]> {
+  const request = (code: number) => client.send(address, code, { topic }, undefined, responseMsMax);
+  let response = await request(requests.getRouteOfTopic);
+  if (response.code === responseCodes.noTopic) {
+    // Only leaders register topics, so a name server that has just restarted knows none.
+    if (!hasLeader((await request(requests.getClusterInfo)).body))
+      throw new LogError("unavailable", noLeaderAt(address));
+    // The leader may have registered since the first request.
+    response = await request(requests.getRouteOfTopic);
+  }
+  const { code, body, remark } = response;
+  if (code === responseCodes.noTopic) return [];
+  if (code !== responseCodes.success)
+    throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
+  const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteResponse;
+  return queueDatas.map(({ brokerName: name, readQueueNums: queues }) => ({
+    name,
+    queues,
+    leader: brokerDatas.find(({ brokerName }) => brokerName === name)?.brokerAddrs["0"],
+  }));
+}
+
+export const noLeaderAt = (address: string): string =>
+  `no broker leader is registered at the name server ${address}`;
+
+/** A leader registers with id 0. A malformed response names no leader. */
+export function hasLeader(clusterInfo: Uint8Array): boolean {
+  try {
+    const { brokerAddrTable } = looseJson<{ brokerAddrTable: { readonly [name: string]: BrokerGroup } }>(
+      new TextDecoder().decode(clusterInfo),
+    );
+    return Object.values(brokerAddrTable).some(({ brokerAddrs }) => "0" in brokerAddrs);
+  } catch {
+    return false;
+  }
+}
