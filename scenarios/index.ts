@@ -86,5 +86,5 @@ export const prodScenarios: readonly Pick<Scenario, "name" | "summary">[] = [
   { name: "prod-log", summary: "the real log nodes and LogClient" },
   { name: "prod-backup", summary: "the real backup and restore commands" },
   { name: "prod-streams", summary: "the real metadata servers, bookies and write proxies" },
-  { name: "prod-brokers", summary: "the real name server, brokers and gRPC proxy" },
+  { name: "prod-brokers", summary: "the real name servers, brokers and gRPC proxy" },
 ];

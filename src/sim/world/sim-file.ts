@@ -346,13 +346,23 @@ function copy(from: Uint8Array, start: number, to: Uint8Array, at: number, size:
   else to.set(size === from.length ? from : from.subarray(start, start + size), at);
 }
 
+/** Unrolled, because servers preallocate their files with megabytes of zeros. The length is a multiple of 4. */
+function allWordsZero(words: Int32Array): boolean {
+  for (let w = 0, { length } = words; w < length; w += 4) {
+    const bits =
+      (words[w] as number) | (words[w + 1] as number) | (words[w + 2] as number) | (words[w + 3] as number);
+    if (bits !== 0) return false;
+  }
+  return true;
+}
+
 export function allZero(bytes: Uint8Array, start: number, end: number): boolean {
   if (bytes[start] !== 0 || bytes[end - 1] !== 0) return false;
   let i = start;
   if (end - start >= 4_096) {
     while ((bytes.byteOffset + i) % 4 !== 0) if (bytes[i++] !== 0) return false;
-    const words = new Int32Array(bytes.buffer, bytes.byteOffset + i, (end - i) >> 2);
-    for (let w = 0; w < words.length; w++) if (words[w] !== 0) return false;
+    const words = new Int32Array(bytes.buffer, bytes.byteOffset + i, ((end - i) >> 4) << 2);
+    if (!allWordsZero(words)) return false;
     i += words.length * 4;
   }
   for (; i < end; i++) if (bytes[i] !== 0) return false;
