@@ -23,6 +23,28 @@ const isFinal = (request: number, answer: number): boolean =>
 
 const cacheTtlMs = 5_000;
 const retryMs = 50;
+/** How long a broker group may be missing from the name servers before its message groups move to others. */
+const missingMsMax = 60_000;
+
+interface CachedRoute extends TopicRoute {
+  readonly missingSince?: number;
+}
+
+/**
+ * Message groups are assigned by index into a topic's routes. The list must therefore keep its order, and its
+ * length while a broker group or a name server restarts.
+ */
+function stableRoutes(
+  found: readonly TopicRoute[],
+  known: readonly CachedRoute[],
+  now: number,
+): CachedRoute[] {
+  const missing = known
+    .filter(({ name }) => !found.some((route) => route.name === name))
+    .map((route) => ({ missingSince: now, ...route, leader: undefined }))
+    .filter(({ missingSince }) => now - missingSince < missingMsMax);
+  return [...found, ...missing].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
 
 /** Finds the leader of a topic's broker group, and follows leader changes. */
 export class BrokerRoutes {
@@ -31,7 +53,7 @@ export class BrokerRoutes {
   private isClosed = false;
   private readonly cached = new Map<
     string,
-    { readonly routes: readonly TopicRoute[]; readonly at: number }
+    { readonly routes: readonly CachedRoute[]; readonly at: number }
   >();
   /** When each broker last failed to act as a leader, unless it has succeeded since. */
   private readonly failedAt = new Map<string, number>();
@@ -51,14 +73,19 @@ export class BrokerRoutes {
   async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
     const cached = this.cached.get(topic);
     if (!isFresh && cached !== undefined && performance.now() - cached.at < cacheTtlMs) return cached.routes;
-    const routes = await this.lookUp(topic, cached?.routes).catch((error: unknown) => {
+    const found = await this.lookUp(topic, cached?.routes).catch((error: unknown) => {
       // A concurrent lookup may have succeeded in the meantime.
       const known = this.cached.get(topic);
       if (known === undefined) throw error;
       return known.routes;
     });
-    if (routes.length === 0) this.cached.delete(topic);
-    else this.cached.set(topic, { routes, at: performance.now() });
+    if (found.length === 0) {
+      this.cached.delete(topic);
+      return found;
+    }
+    const at = performance.now();
+    const routes = stableRoutes(found, this.cached.get(topic)?.routes ?? [], at);
+    this.cached.set(topic, { routes, at });
     return routes;
   }
 
@@ -69,8 +96,6 @@ export class BrokerRoutes {
   private lookUp(topic: string, known: readonly TopicRoute[] = []): Promise<readonly TopicRoute[]> {
     const found = new Map<string, TopicRoute>();
     const faults: Error[] = [];
-    // Message groups are assigned by index into this list, so its order must be stable.
-    const merged = (): TopicRoute[] => [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const failedAt = (route: TopicRoute | undefined): number =>
       route?.leader === undefined ? Infinity : (this.failedAt.get(route.leader) ?? -Infinity);
     return new Promise((resolve, reject) => {
@@ -82,10 +107,10 @@ export class BrokerRoutes {
           faults.push(error as Error);
         }
         const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
-        if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve(merged());
+        if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve([...found.values()]);
       });
       void Promise.all(queries).then(() => {
-        if (faults.length < queries.length) return resolve(merged());
+        if (faults.length < queries.length) return resolve([...found.values()]);
         const why = faults.map(({ message }) => message).join("; ");
         reject(new LogError("unavailable", `no name server provides the routes of ${topic}: ${why}`));
       });

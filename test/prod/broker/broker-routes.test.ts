@@ -83,6 +83,28 @@ describe("the routes of a gRPC proxy", () => {
     expect(await faultOf(routes.routes("payments"))).to.include({ code: "unavailable" });
   });
 
+  it("keep a group that has left the name server, so that no message group moves to another", async () => {
+    const names = await nameServer(leader);
+    const other = new RemotingClient();
+    ends.push(() => other.close());
+    const fields = {
+      brokerName: "RaftNode01",
+      brokerAddr: "127.0.0.1:31911",
+      clusterName: "RaftCluster",
+      brokerId: "0",
+    };
+    await other.send(names.address, requests.registerBroker, fields, topicsOf("orders"));
+    const routes = routesOf(names);
+    const leaders = async () => (await routes.routes("orders", true)).map((route) => route.leader);
+    expect(await leaders()).to.deep.equal([leader, fields.brokerAddr]);
+    await names.unregister();
+    expect(await leaders()).to.deep.equal([undefined, fields.brokerAddr]);
+    const now = performance.now();
+    performance.now = () => now + 61_000;
+    ends.push(() => Reflect.deleteProperty(performance, "now"));
+    expect(await leaders(), "not forever").to.deep.equal([fields.brokerAddr]);
+  });
+
   it("come from any name server that has them, without waiting for a silent one", async () => {
     const routes = routesOf(await serve(() => undefined), await nameServer(), await nameServer(leader));
     expect(await Promise.race([routes.routes("orders"), sleep(900, "late", { ref: false })])).to.deep.equal(
