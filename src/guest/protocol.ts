@@ -62,6 +62,8 @@ export interface RunRequest {
   /** Replayed instead of random decisions. */
   readonly decisions?: readonly Decision[];
   readonly faultKinds?: readonly string[];
+  /** Stops the run at this time, to obtain the timeline of a run that ends the child process. */
+  readonly until?: Micros;
 }
 
 /** What `simulate` sends to its child process, once that is ready. */
@@ -125,6 +127,14 @@ export interface HttpExchange {
 
 export type TimelineEvent =
   | HttpExchange
+  /** The start of a write to a connection whose protocol is text, but not HTTP. */
+  | {
+      readonly kind: "tcp";
+      readonly at: Micros;
+      readonly host: string;
+      readonly to: string;
+      readonly text: string;
+    }
   /** One line that a process printed. */
   | {
       readonly kind: "log";
@@ -160,6 +170,8 @@ export interface RunOutcome {
   readonly idle: string | undefined;
   /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
   readonly missingPaths: readonly string[];
+  /** The first files that were not found inside a working directory, relative to it. */
+  readonly missingInCwd: readonly { readonly host: string; readonly file: string }[];
   readonly traceHash: string;
   readonly events: number;
   readonly simulatedMicros: Micros;

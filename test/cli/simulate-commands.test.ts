@@ -57,6 +57,18 @@ describe("the commands that run and replay simulate @slow", function () {
     });
   }
 
+  it("raises mocha's default timeout in hooks, and in every file of a parallel worker", () => {
+    const test = `import { simulate } from "quorumlog/simulate";
+      async function raised() {
+        await simulate({}).catch(() => {});
+        if (this.test.timeout() <= 2000) throw new Error("not raised");
+      }
+      before(raised);
+      it("is a test", raised);`;
+    for (const name of ["a", "b", "c"]) fs.writeFileSync(path.join(root, `${name}.hook.mjs`), test);
+    expect(shell("mocha --parallel --jobs 2 *.hook.mjs").text).to.include("3 passing");
+  });
+
   it("runs a module on the command line, and replays its failure", () => {
     const { status, text } = sim("--report page.html");
     expect(status, text).to.equal(1);

@@ -71,7 +71,7 @@ describe("simulate @slow", function () {
   it("does not shorten a run until it fails for lack of time", async () => {
     const check = ({ acked }: { acked: number }) => assert.ok(acked >= 10);
     const { message } = await failureOf({ seconds: 2.2, faults: { crashNode: "500ms" }, shrink: 6, check });
-    expect(message).to.include("! a crashes").and.not.include("needs no fault");
+    expect(message).to.include("! a crashes").and.not.include("needs no");
   });
 
   it("sees a module that was edited or created after an earlier run", async () => {
@@ -106,9 +106,52 @@ describe("simulate @slow", function () {
     expect((await run({ client: () => 1 })).runs[0]?.value).to.equal(1);
   });
 
-  it("explains a closure in the client", async () => {
-    const { message } = await failureOf({ client: () => cwd, shrink: false });
-    expect(message.replaceAll("\n", " ")).to.match(/cannot use variables.*`cwd`.*sim\.data/);
+  it("explains a closure in the client, even if the client catches the error", async () => {
+    for (const client of [() => cwd, () => Promise.allSettled([(async () => cwd)()]).then(() => 1)]) {
+      const { message } = await failureOf({ client, shrink: false });
+      expect(message.replaceAll("\n", " ")).to.match(/cannot use variables.*`cwd`.*sim\.data/);
+    }
+    expect((await run({ client: () => typeof cwd })).runs[0]?.value).to.equal("undefined");
+  });
+
+  it("shows a text protocol and a wrong port, for a client that uses require", async () => {
+    fs.writeFileSync(
+      "echo.cjs",
+      'require("node:net").createServer((s) => s.on("data", () => s.end("PONG"))).listen(7);',
+    );
+    const { message } = await failureOf({
+      hosts: { a: "echo.cjs" },
+      async client() {
+        const { connect } = require("node:net");
+        for (const port of [8, 8, 8, 8, 7])
+          await new Promise((done) => connect(port, "a").on("error", done).on("data", done).write("PING\n"));
+        return 5;
+      },
+      check: () => false,
+      shrink: false,
+    });
+    expect(message).to.include("cannot connect to a:8 (ECONNREFUSED); a listens on 7  (and 2 similar");
+    expect(message).to.match(/client > a: PING\n.*a > client: PONG\n.*check returned false for 5/s);
+  });
+
+  it("explains a file of the project that is not in the working directory", async () => {
+    fs.writeFileSync("reads.cjs", 'require("node:fs").readFileSync("package.json");');
+    const { message } = await failureOf({ hosts: { a: "reads.cjs" }, shrink: false });
+    expect(message.replaceAll("\n", " ")).to.match(/a did not find package\.json, .*`cwd: "\."`/);
+  });
+
+  it("names the system call at which a process crashed", async () => {
+    fs.writeFileSync("writes.cjs", 'setInterval(() => require("node:fs").writeFileSync("f", "x"), 5);');
+    const options = {
+      hosts: { a: "writes.cjs" },
+      client: () => 1,
+      seconds: 2,
+      faults: { crashNode: "300ms" },
+    };
+    const notes = (await run(options)).runs[0]?.timeline.flatMap((one) =>
+      one.kind === "note" ? one.text : [],
+    );
+    expect(notes?.join()).to.match(/stopped just before the call (open|write)\(\/srv\/f\)/);
   });
 
   it("does not pass silently if nothing worked or no fault occurred", async () => {
@@ -117,11 +160,11 @@ describe("simulate @slow", function () {
     expect(warnings.join()).to.include("faults are configured, but none occurred");
   });
 
-  it("reports a turn that never ends, with its host, time and stack", async () => {
+  it("reports a turn that never ends, with its host, timeline and stack", async () => {
     const error = await failureOf({ data: "/tick", watchdogSeconds: 1 });
     expect(error).to.include({ kind: "hang", host: "a", seed: 1 });
     expect(error.message).to.match(
-      /a did not return.*0\.2\d+ s {2}! the run fails.*at tick \(counter\.cjs:/s,
+      /a did not return.*GET \/tick -> no response.*0\.2\d+ s {2}! the run fails.*at tick \(counter\.cjs:/s,
     );
   });
 

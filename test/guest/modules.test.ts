@@ -78,6 +78,7 @@ describe("modules in a simulated process @slow", () => {
     const others = {
       "b.mjs": `import { none } from "node:os";`,
       "b.ts": "namespace A {\n  export let a;\n}",
+      "c.ts": "export namespace A.B { namespace C { export abstract class D {} } }",
     };
     for (const [name, text] of Object.entries(others)) {
       const { failure } = await run({ client: write({ [name]: `1;\n${text}` }) });

@@ -13,6 +13,10 @@ function __vite_ssr_dynamic_import__(name) {
 }
 `;
 
+const requireHelper = `
+const require = (await import("node:module")).createRequire(import.meta.url);
+`;
+
 /** @param file the calling file. @returns the module, with the function on the same lines as in its file. */
 export async function clientModule(client: object, file: string): Promise<{ entry: string; source: string }> {
   const text = Function.prototype.toString.call(client);
@@ -27,7 +31,7 @@ export async function clientModule(client: object, file: string): Promise<{ entr
   const padded = line === 0 ? head.padEnd(column) : `${head}${"\n".repeat(line)}${" ".repeat(column)}`;
   return {
     entry: fs.existsSync(located.file) ? fs.realpathSync(located.file) : located.file,
-    source: `${padded}${located.text}${close};${found === undefined ? helpers() : ""}`,
+    source: `${padded}${located.text}${close};${found === undefined ? helpers() : ""}${/\brequire\b/.test(located.text) ? requireHelper : ""}`,
   };
 }
 
@@ -58,6 +62,6 @@ function isExpression(text: string): boolean {
 export function closureHint(error: string): string | undefined {
   const name = /\bReferenceError\b.*?([\w$]+) is not defined/.exec(error)?.[1];
   if (name === undefined) return undefined;
-  const isImport = /^(__vi_import_\d+__|__vite_ssr_import_\d+__|import_\w+|require)$/.test(name);
+  const isImport = /^(__vi_import_\d+__|__vite_ssr_import_\d+__|import_\w+)$/.test(name);
   return `The client runs as a separate simulated process, so it cannot use ${isImport ? "the imports" : "variables or imports"} of the file around it${isImport ? "" : `, such as \`${name}\``}. Import modules inside it with \`await import(...)\`, and pass values in the \`data\` option, which it reads as \`sim.data\`.`;
 }

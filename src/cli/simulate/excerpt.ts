@@ -61,7 +61,9 @@ function collapsed(steps: readonly Step[]): Line[] {
 /** The indexes of the last lines, then those of the faults and notes, then those nearest to either. */
 function selected(lines: readonly Line[]): Set<number> {
   const isAnchor = ({ step }: Line, i: number): boolean =>
-    step.kind === "fault" || step.kind === "note" || i >= lines.length - lastLines;
+    step.kind === "fault" ||
+    (step.kind === "note" && step.pattern === undefined) ||
+    i >= lines.length - lastLines;
   const distances = lines.map((line, i) => (isAnchor(line, i) ? 0 : lines.length));
   const spread = (from: number, to: number): void => {
     distances[to] = Math.min(distances[to] ?? 0, (distances[from] ?? 0) + 1);

@@ -10,6 +10,7 @@ import { shrinkTrial } from "./shrinking.ts";
 import type { Sweep } from "./sweep.ts";
 import { sweep } from "./sweep.ts";
 import type { FailedTrial } from "./trial.ts";
+import { withTimeline } from "./trial.ts";
 
 /** A decision file, and the path that it was read from. */
 export interface Replay {
@@ -45,10 +46,11 @@ export async function execute(
   const config = mayDebug ? withDebugger(selected) : selected;
   try {
     const total = count(config.lastSeed - config.firstSeed + 1, "seed");
-    const { failed, ...rest } = await sweep(config, parameters, (seeds) =>
+    const { failed: lowest, ...rest } = await sweep(config, parameters, (seeds) =>
       progress?.(`${seeds} of ${total} passed`),
     );
-    if (failed === undefined) return { ...rest, failure: undefined };
+    if (lowest === undefined) return { ...rest, failure: undefined };
+    const failed = await withTimeline(config, lowest);
     const shrunk = await shrinkTrial(config, failed, (runs, faults) =>
       progress?.(
         `shrinking seed ${failed.parameters.seed}: ${count(faults, "fault")} after ${count(runs, "run")}`,

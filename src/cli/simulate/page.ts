@@ -41,7 +41,7 @@ pre{font:13px ui-monospace,monospace;background:var(--card);border:1px solid var
 .track i,.track u{position:absolute;left:calc((var(--a) + .5)*var(--w))}
 .track i{top:7px;width:8px;height:8px;margin-left:-4px;border-radius:50%;background:currentColor}
 .track u{top:10px;height:2px;width:calc(var(--d)*var(--w));background:currentColor}
-.http .track{color:var(--leads)}.http.failed .track{color:var(--apart)}.log .track{color:var(--soft)}
+.http .track,.tcp .track{color:var(--leads)}.http.failed .track{color:var(--apart)}.log .track{color:var(--soft)}
 </style>`;
 
 /** One self-contained HTML file: the failure, an overview of the outages, and every step in its host's lane. */
@@ -95,10 +95,9 @@ function newest(rows: readonly string[]): string[] {
 function row({ at, kind, hosts, text, event }: Step, id: number, all: readonly string[]): string {
   const columns = hosts.map((host) => all.indexOf(host)).filter((column) => column >= 0);
   const [from = 0, to = from] = columns;
-  const line = kind === "http" ? `<u style="--a:${Math.min(from, to)};--d:${Math.abs(to - from)}"></u>` : "";
-  const dots = (kind === "http" ? columns.slice(-1) : columns).map(
-    (column) => `<i style="--a:${column}"></i>`,
-  );
+  const isMessage = kind === "http" || kind === "tcp";
+  const line = isMessage ? `<u style="--a:${Math.min(from, to)};--d:${Math.abs(to - from)}"></u>` : "";
+  const dots = (isMessage ? columns.slice(-1) : columns).map((column) => `<i style="--a:${column}"></i>`);
   const failed = event.kind === "http" && (event.end?.error !== undefined || event.response === undefined);
   return `<li data-e="${id}" data-changed="${escaped(printable(details(event)))}" class="${kind}${failed ? " failed" : ""}" tabindex="0"><time>${seconds(at)}</time><div class="track">${line}${dots.join("")}</div><span>${escaped(text)}</span></li>`;
 }

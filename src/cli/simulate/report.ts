@@ -9,6 +9,7 @@ import type { Config } from "./config.ts";
 import { excerpt } from "./excerpt.ts";
 import { faultGroups } from "./fault-groups.ts";
 import { page } from "./page.ts";
+import { projectFileHint } from "./project-files.ts";
 import type { Shrunk } from "./shrinking.ts";
 import { stepsOf } from "./steps.ts";
 import { isFrame, isUserFrame, printable, shortPath, truncated } from "./text.ts";
@@ -78,12 +79,15 @@ export function report(
   const written = html && write(origin.page ?? `${stem}.html`, html);
   const missing = outcome?.missingPaths ?? [];
   const subject = replayed === undefined ? `Seed ${seed}` : "The replayed run";
-  const shown = problem.kind === "nondeterminism" ? steps.filter(({ at }) => at <= problem.at) : steps;
+  // Hosts may run on after the client has returned.
+  const shown = steps.filter(({ at }) => at <= problem.at);
+  const isOfSetup = problem.kind === "idle" || outcome?.decisions.length === 0;
+  const hints = [problem.hint, outcome && isOfSetup ? projectFileHint(plan, outcome) : undefined];
   const paragraphs = [
     [`${subject} failed: ${sentence.replace(/^(The|Two|Every)\b/, (word) => word.toLowerCase())}`],
     [...excerpt(shown), `${timeHead(problem.at)}! the run fails`],
     detail,
-    problem.hint === undefined ? [] : wrapped("", problem.hint, 100),
+    ...hints.map((hint) => (hint === undefined ? [] : wrapped("", hint, 100))),
     missing.length === 0
       ? []
       : [
@@ -114,11 +118,13 @@ function sizeText(failed: FailedTrial, { trial, runs, minimal }: Shrunk): string
   );
   const size =
     after === 0
-      ? "The failure needs no fault"
+      ? "The failure needs no random fault"
       : `Shrunk from ${count(before, "fault")} to ${after} in ${count(runs, "run")}`;
   const { seed } = trial.parameters;
   const text = seed === failed.parameters.seed ? size : `${size}, with the randomness of seed ${seed}`;
-  return minimal || after === 0 ? `${text}.` : `${text}; a larger budget for shrinking may remove more.`;
+  return minimal || after === 0
+    ? `${text}.`
+    : `${text}; a larger value of the option \`shrink\` may remove more.`;
 }
 
 /** An error with only the user's stack frames, and short paths. */

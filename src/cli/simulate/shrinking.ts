@@ -37,7 +37,8 @@ export async function shrinkTrial(
   onRun?: (runs: number, faults: number) => void,
 ): Promise<Shrunk> {
   const { outcome, problem } = failed;
-  const isShrinkable = outcome !== undefined && problem.kind !== "idle" && problem.kind !== "nondeterminism";
+  const isShrinkable =
+    outcome !== undefined && !["idle", "nondeterminism", "hang", "abort"].includes(problem.kind);
   if (!isShrinkable || config.shrinkRuns === 0) return { trial: failed, runs: 0, minimal: false };
   return new Search({ ...config, checkDeterminism: false }, { ...failed, outcome }, onRun).run();
 }

@@ -13,7 +13,7 @@ import { printable, truncated } from "./text.ts";
 export interface Step {
   readonly at: Micros;
   readonly kind: TimelineEvent["kind"];
-  /** The hosts that act or are affected. For a request, its sender and its receiver. */
+  /** The hosts that act or are affected. For a request or a write, its sender and its receiver. */
   readonly hosts: readonly string[];
   /** One line, safe for a terminal. */
   readonly text: string;
@@ -33,8 +33,14 @@ export function stepsOf(timeline: readonly TimelineEvent[]): Step[] {
     if (event.kind === "fault") return faults.get(event) ?? [];
     const { at, kind, host } = event;
     if (event.kind === "http") return [{ at, kind, event, hosts: [host, event.to], ...requestText(event) }];
+    if (event.kind === "tcp") {
+      const text = oneLine(`${host} > ${event.to}: ${event.text}`);
+      return [
+        { at, kind, event, hosts: [host, event.to], text, pattern: `${host} ${event.to} ${patternOf(text)}` },
+      ];
+    }
     const text = oneLine(event.kind === "log" ? `${host} | ${event.text}` : `${host} ${event.text}`);
-    const pattern = kind === "log" ? `${host} ${patternOf(text)}` : undefined;
+    const pattern = event.kind === "log" ? `${host} ${patternOf(text)}` : event.isRoutine ? text : undefined;
     return [{ at, kind, event, hosts: [host], text, pattern }];
   });
 }

@@ -4,14 +4,16 @@ import { fileURLToPath } from "node:url";
 import { quoted } from "../command/invocation.ts";
 import { shortPath, userFrames } from "./text.ts";
 
-/** The parts that we use of mocha's test, and of Vitest's task and worker state. */
-interface MochaTest {
+/** The parts that we use of mocha's test or hook, and of Vitest's task and worker state. */
+interface MochaRunnable {
+  readonly ctx?: { readonly currentTest?: MochaRunnable };
+  readonly type?: string;
+  run(done: (error?: unknown) => void): unknown;
   readonly file?: string;
   readonly timedOut?: boolean;
   fullTitle(): string;
   timeout(ms?: number): number;
 }
-type MochaHook = (hook: (this: { readonly currentTest?: MochaTest }) => void) => void;
 interface VitestTask {
   readonly type?: string;
   readonly name: string;
@@ -20,8 +22,7 @@ interface VitestTask {
 }
 interface Globals {
   readonly specify?: unknown;
-  readonly beforeEach?: MochaHook;
-  readonly afterEach?: MochaHook;
+  readonly before?: (hook: (this: { readonly test: MochaRunnable }) => void) => void;
   readonly __vitest_worker__?: {
     readonly filepath?: string;
     readonly current?: VitestTask;
@@ -44,24 +45,20 @@ export interface Test {
 }
 
 const globals = globalThis as Globals;
-const isMocha = typeof globals.specify === "function" && typeof globals.beforeEach === "function";
+const isMocha = typeof globals.specify === "function" && typeof globals.before === "function";
 const defaultTimeoutsMs = { mocha: 2_000, vitest: 5_000 };
 /** A simulation has limits of its own, so this one only needs to be out of the way. */
 const timeoutMs = 600_000;
-let mocha: { readonly test: MochaTest | undefined; readonly controller: AbortController } | undefined;
+let mocha: { readonly runnable: MochaRunnable; readonly controller: AbortController } | undefined;
 
 /**
  * Call it while the test file loads. No simulation fits the runners' default timeouts, so they are raised: in
- * mocha for each test that calls `simulate`, and in Vitest, which reads them earlier, for the whole file.
+ * mocha for each test or hook that calls `simulate`, and in Vitest, which reads them earlier, for the whole file.
  */
 export function joinTestRunner(isInspected: boolean): void {
   if (isMocha) {
-    globals.beforeEach?.(function rememberTestForSimulate() {
-      mocha = { test: this.currentTest, controller: new AbortController() };
-    });
-    globals.afterEach?.(function stopSimulateAfterTimeout() {
-      if (mocha?.test?.timedOut === true) mocha.controller.abort();
-      mocha = undefined;
+    globals.before?.(function joinSimulate() {
+      trackRunnables(this.test);
     });
   }
   const config = globals.__vitest_worker__?.config;
@@ -69,11 +66,31 @@ export function joinTestRunner(isInspected: boolean): void {
   else if (config?.testTimeout === defaultTimeoutsMs.vitest) config.testTimeout = timeoutMs;
 }
 
+/**
+ * Mocha does not reveal what is running. Hooks of our own would miss `before` hooks, and every file but the first
+ * in a worker of `--parallel`. So this wraps the method that runs both tests and hooks.
+ */
+function trackRunnables(hook: MochaRunnable): void {
+  const base: MochaRunnable = Object.getPrototypeOf(Object.getPrototypeOf(hook));
+  const { run } = base;
+  base.run = function (done) {
+    const current = { runnable: this, controller: new AbortController() };
+    mocha = current;
+    return run.call(this, (error) => {
+      if (mocha === current) mocha = undefined;
+      // Mocha sets the flag after this callback.
+      queueMicrotask(() => this.timedOut === true && current.controller.abort());
+      done(error);
+    });
+  };
+}
+
 /** @param stack that of the call. */
 export function currentTest(stack: string, isInspected: boolean): Test {
   const main = path.resolve(process.argv[1] ?? "simulation.js");
   const vitest = globals.__vitest_worker__;
-  const test = mocha?.test;
+  const runnable = mocha?.runnable;
+  const test = runnable?.type === "hook" ? runnable.ctx?.currentTest : runnable;
   const frames = userFrames(stack).flatMap((frame) => fileOf(frame) ?? []);
   const file = vitest?.filepath ?? test?.file ?? (isMocha ? frames.at(-1) : undefined) ?? main;
   const common = { callingFile: frames[0] ?? file, file, title: "", signal: undefined };
@@ -87,8 +104,8 @@ export function currentTest(stack: string, isInspected: boolean): Test {
     return { ...common, title: task?.name ?? "", command: run, signal: task?.context?.signal };
   }
   if (isMocha) {
-    if (isInspected) test?.timeout(0);
-    else if (test?.timeout() === defaultTimeoutsMs.mocha) test.timeout(timeoutMs);
+    if (isInspected) runnable?.timeout(0);
+    else if (runnable?.timeout() === defaultTimeoutsMs.mocha) runnable.timeout(timeoutMs);
     const flags = loaderFlags([...process.execArgv, ...process.argv.slice(2)]);
     const filter = test === undefined ? [] : ["-f", test.fullTitle()];
     return {

@@ -4,7 +4,7 @@ import { root } from "../command/invocation.ts";
 
 /** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
 const ownFolders = ["dist", "src"].flatMap((tree) =>
-  ["guest/", "sim/", "cli/simulate/"].map((folder) => path.join(root, tree, folder)),
+  ["guest/", "sim/", "cli/sim/", "cli/simulate/"].map((folder) => path.join(root, tree, folder)),
 );
 const runners = /node_modules[\\/](mocha|chai|vitest|@vitest)[\\/]/;
 

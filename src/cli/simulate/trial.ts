@@ -55,6 +55,13 @@ export async function runTrial(config: Config, parameters: Parameters): Promise<
   return { ...first, problem: first.problem ?? (await checked(config, outcome)) };
 }
 
+/** A run that ended its process left no timeline. This repeats it until just before that moment. */
+export async function withTimeline(config: Config, failed: FailedTrial): Promise<FailedTrial> {
+  const { outcome, parameters, problem } = failed;
+  if (outcome !== undefined || problem.at === 0) return failed;
+  return { ...failed, outcome: (await runOnce(config, { ...parameters, until: problem.at - 1 })).outcome };
+}
+
 async function runOnce(config: Config, parameters: Parameters): Promise<Trial> {
   const { plan, turnMsMax, signal } = config;
   const reply = await runInChild({ request: { ...parameters, plan }, turnMsMax }, config, signal);
@@ -76,7 +83,7 @@ function causeOf({ how, stderr, position, hang }: Death, turnMsMax: number): Pro
   if (hang !== undefined) {
     const message = `${who} did not return to its event loop within ${turnMsMax / 1_000} s of CPU time.`;
     const hint =
-      "Look for an endless loop, or an endless chain of promises or ticks. If the work is only slow, raise `watchdogSeconds`.";
+      "Look for an endless loop, a loop that lacks an `await`, or an endless chain of promises or ticks. If the work is only slow, raise `watchdogSeconds`.";
     return { kind: "hang", host, at, message, detail: hang.stack, hint };
   }
   if (/out of memory/i.test(stderr)) {
@@ -110,25 +117,33 @@ function difference(first: RunOutcome, second: RunOutcome): Problem {
 
 async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem | undefined> {
   const at: Micros = outcome.returned?.at ?? outcome.simulatedMicros;
-  const problem = { kind: "check", host: "", at, message: "The check rejected the client's result." } as const;
+  const problem = {
+    kind: "check",
+    host: "",
+    at,
+    message: "The check rejected the client's result.",
+  } as const;
   try {
     const run = runOf(outcome);
     // A predicate would otherwise pass whatever it returns.
     return (await check?.(run.value, run)) === false
-      ? { ...problem, detail: "check returned false" }
+      ? { ...problem, detail: `check returned false for ${shown(run.value)}` }
       : undefined;
   } catch (thrown) {
     return { ...problem, detail: errorText(thrown), thrown };
   }
 }
 
+function shown(value: unknown): string {
+  return inspect(value, { depth: 4, maxArrayLength: 30, breakLength: 100 });
+}
+
 function errorText(thrown: unknown): string {
   const { name, message, stack, code, actual, expected, cause } = Object(thrown) as Record<string, unknown>;
   if (typeof stack !== "string") return inspect(thrown);
-  const shown = (value: unknown): string =>
-    inspect(value, { depth: 4, maxArrayLength: 30, breakLength: 100 });
   // Node's assertions have a diff in their message, unless it is the user's own. Chai and Vitest truncate values.
-  const hasDiff = code === "ERR_ASSERTION" && (/\n\s*[+-] |!==/.test(String(message)) || expected === true);
+  const hasDiff =
+    code === "ERR_ASSERTION" && (/\n\s*[+-] |!==|should loosely/.test(String(message)) || expected === true);
   const values =
     hasDiff || (actual === undefined && expected === undefined)
       ? []

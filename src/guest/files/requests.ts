@@ -66,7 +66,7 @@ export class Requests {
     if (!guest.alive) throw terminated;
     const call = start();
     const { work, path, neverFails } = this.subjectOf(call);
-    if (work !== undefined && work !== "read") guest.crashPoint();
+    if (work !== undefined && work !== "read") this.crashPoint("before", call, path);
     const result = this.run(call, work !== undefined && !neverFails && guest.host.disk.failsNow(work, path));
     if (!(result instanceof Errno)) return result;
     const error = systemError(guest, result.code, call);
@@ -95,13 +95,24 @@ export class Requests {
       guest.turn(() => {
         guest.unref();
         // A process may die after a change took effect, and before it learns of that.
-        if (work !== "read") guest.crashPoint();
+        if (work !== "read") this.crashPoint("after", call, path);
         scoped(result);
       });
     guest.ref();
     guest.host.disk.submit(work, { path, bytes: call.bytes ?? 0, neverFails }, done, (failed) => {
       if (guest.alive) result = this.run(call, failed !== undefined);
     });
+  }
+
+  private crashPoint(when: "before" | "after", { syscall }: Call, path: string): void {
+    const { guest } = this;
+    const { alive: wasAlive, host } = guest;
+    try {
+      guest.crashPoint();
+    } catch (error) {
+      if (wasAlive) host.timeline.note(host.name, `stopped just ${when} the call ${syscall}(${path})`);
+      throw error;
+    }
   }
 
   private run<Value>(call: Call<Value>, fails: boolean): Value | Errno {
@@ -115,8 +126,12 @@ export class Requests {
     const { guest, files } = this;
     const missing =
       path !== undefined && syscall !== "symlink" && files.find(path) === undefined ? path : dest;
-    if (missing !== undefined && files.isForeign(missing))
-      guest.host.timeline.missing(guest.host.name, posix.resolve(guest.cwd, missing));
+    if (missing === undefined) return;
+    const { timeline, name } = guest.host;
+    const absolute = posix.resolve(guest.cwd, missing);
+    if (files.isForeign(missing)) timeline.missing(name, absolute);
+    else if (absolute.startsWith(`${guest.cwd}/`))
+      timeline.missingRelative(name, posix.relative(guest.cwd, absolute));
   }
 
   private subjectOf(call: Call): { work: DiskOperation | undefined; path: string; neverFails: boolean } {

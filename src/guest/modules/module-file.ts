@@ -7,6 +7,7 @@ import type { FunctionSource } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
 import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
+import { valueNamespace } from "./namespaces.ts";
 import { isTypeScript, resolveRequire } from "./resolve.ts";
 import type { ModuleShape } from "./rewrite.ts";
 import { analyzeModule, rewriteCommonJs } from "./rewrite.ts";
@@ -47,21 +48,11 @@ function detectFormat(text: string, path: string): Format {
   return isModule ? "module" : "commonjs";
 }
 
-/** A top-level `namespace` that exports a value. Sucrase would silently remove it. */
-const valueNamespace =
-  /^(?:export )?namespace [\w$.]+ \{\r?\n(?:(?!\}).*\r?\n)*?[ \t]+export (?:async|class|const|enum|function|let|var)\b/m;
-
 /** Preserves lines. For CommonJS it also compiles `import` and `export` statements, as `tsc` does. */
 function compileTypeScript(text: string, path: string, format: Format): string {
-  const namespace = text.search(valueNamespace);
-  if (namespace >= 0) {
-    const where = `${path}:${lineAt(text, namespace)}`;
-    throw new SyntaxError(
-      `A namespace with values is not supported (${where}). Simulate the compiled JavaScript.`,
-    );
-  }
+  let code: string;
   try {
-    return realModule<typeof Sucrase>("sucrase").transform(text, {
+    code = realModule<typeof Sucrase>("sucrase").transform(text, {
       transforms: format === "commonjs" ? ["typescript", "imports"] : ["typescript"],
       disableESTransforms: true,
       preserveDynamicImport: true,
@@ -70,6 +61,14 @@ function compileTypeScript(text: string, path: string, format: Format): string {
   } catch (error) {
     throw locatedSyntaxError(error, path);
   }
+  const namespace = valueNamespace(text);
+  if (namespace >= 0) {
+    const where = `${path}:${lineAt(text, namespace)}`;
+    throw new SyntaxError(
+      `A namespace with values is not supported (${where}). Simulate the compiled JavaScript.`,
+    );
+  }
+  return code;
 }
 
 function toJavaScript(text: string, path: string, declared: Format | undefined): [string, Format] {

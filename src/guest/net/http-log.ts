@@ -1,5 +1,6 @@
 import type { Host } from "../guest.ts";
 import type { HttpExchange } from "../protocol.ts";
+import { clientName } from "../run/timeline.ts";
 
 /** Only the start of a write is examined. */
 const headBytesMax = 2_048;
@@ -10,13 +11,14 @@ const statusLine = /^HTTP\/1\.[01] ([2-5]\d\d|101)/;
 
 /**
  * Records the traffic of one connection in the timeline. It recognizes HTTP/1 on the wire, so it works with
- * every client library and cannot affect the run.
+ * every client library and cannot affect the run. Other protocols are recorded write by write, if they are text.
  */
 export class HttpLog {
   private readonly caller: Host;
   private readonly to: string;
   private exchange: HttpExchange | undefined;
   private isOtherProtocol = false;
+  private isBinary = false;
 
   constructor(caller: Host, to: string) {
     this.caller = caller;
@@ -24,21 +26,24 @@ export class HttpLog {
   }
 
   requestSent(bytes: Uint8Array): void {
-    if (this.isOtherProtocol) return;
     const { exchange, caller } = this;
+    if (this.isOtherProtocol) return this.wrote(caller.name, this.to, bytes);
     const text = headOf(bytes);
     const [, method, path] = requestLine.exec(text) ?? [];
     if (method !== undefined && path !== undefined) {
       const body = bodyOf(text);
       this.exchange = { kind: "http", at: this.now, host: caller.name, to: this.to, method, path, body };
       caller.timeline.request(this.exchange);
-    } else if (exchange === undefined) this.isOtherProtocol = true;
-    else if (exchange.body === "") exchange.body = previewOf(text);
+    } else if (exchange === undefined) {
+      this.isOtherProtocol = true;
+      this.wrote(caller.name, this.to, bytes);
+    } else if (exchange.body === "") exchange.body = previewOf(text);
   }
 
   responseSent(bytes: Uint8Array): void {
     const { exchange } = this;
-    if (exchange === undefined || this.isOtherProtocol || exchange.response?.body) return;
+    if (exchange === undefined || this.isOtherProtocol) return this.wrote(this.to, this.caller.name, bytes);
+    if (exchange.response?.body) return;
     const text = headOf(bytes);
     if (exchange.response !== undefined) {
       exchange.response.body = previewOf(text);
@@ -74,7 +79,21 @@ export class HttpLog {
     // A Unix socket has a port beyond those of TCP. Refusals there are how programs detect stale locks.
     if (Number(port) > 0xffff) return;
     const target = loopback ?? (peers.get(this.to)?.ip === ip ? this.to : ip);
-    timeline.notConnected(name, `cannot connect to ${target}:${port} (${error})`);
+    const ports = [...(timeline.ports.get(target ?? "") ?? [])];
+    let hint = "";
+    if (loopback !== undefined && name === clientName)
+      hint = "; that is its own machine, so use a host's name";
+    else if (ports.length > 0 && !ports.includes(Number(port)))
+      hint = `; ${target} listens on ${ports.slice(0, 5).join(", ")}`;
+    timeline.notConnected(name, `cannot connect to ${target}:${port} (${error})${hint}`);
+  }
+
+  private wrote(from: string, to: string, bytes: Uint8Array): void {
+    if (this.isBinary) return;
+    const text = headOf(bytes.subarray(0, 4 * bodyCharsMax));
+    // The last character may be incomplete.
+    this.isBinary = /[^\P{Cc}\t\r\n]|\uFFFD./u.test(text);
+    if (!this.isBinary) this.caller.timeline.wrote(from, to, shortened(text));
   }
 
   private get now(): number {
@@ -96,5 +115,9 @@ function previewOf(text: string): string {
   const [, size, rest = ""] = /^([0-9a-f]{1,8})\r\n(.*)$/s.exec(text) ?? [];
   const body = size === undefined ? text : rest.slice(0, Number.parseInt(size, 16)).replace(/\r\n0?\s*$/, "");
   if (body.includes("\uFFFD") || body.includes("\0")) return "(binary)";
-  return body.length > bodyCharsMax ? `${body.slice(0, bodyCharsMax)}…` : body;
+  return shortened(body);
+}
+
+function shortened(text: string): string {
+  return text.length > bodyCharsMax ? `${text.slice(0, bodyCharsMax)}…` : text;
 }

@@ -5,6 +5,7 @@ import type { GuestEvents } from "../guest.ts";
 import { describeError } from "../process/error-text.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { controlsOf } from "./controls.ts";
+import { freeNames } from "./free-names.ts";
 import type { RunState } from "./run-state.ts";
 import type { Supervisor } from "./supervisor.ts";
 import { clientName } from "./timeline.ts";
@@ -34,10 +35,16 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
     else fail(`exited with code ${code} before it returned`, "");
   };
   const onReturned = (guest: GuestProcess, value: unknown): void => {
+    // A client catches the errors of its requests, and so also those of a variable from its test file.
+    const unknown = freeNames(plan.client.source ?? "").find((name) => !(name in guest.realm.global));
+    if (unknown !== undefined)
+      fail("refers to a variable that it cannot reach", `ReferenceError: ${unknown} is not defined`);
     try {
       if (guest.alive) run.returned = { value: deserialize(serialize(value)), at: run.now };
     } catch (error) {
-      fail("returned a value that cannot be copied out of the simulation", describeError(error).message);
+      const { message } = describeError(error);
+      const hint = message.includes("Promise") ? " Is an `await` missing?" : "";
+      fail("returned a value that cannot be copied out of the simulation", `${message}${hint}`);
     }
     guest.atTurnEnd(() => run.retire(guest));
   };

@@ -24,7 +24,7 @@ export async function runPlan(
   request: RunRequest,
   onTurn: (host: string, at: Micros) => void = () => undefined,
 ): Promise<RunOutcome> {
-  const { plan, seed, decisions = "record", ...attempt } = request;
+  const { plan, seed, decisions = "record", until, ...attempt } = request;
   const state = new RunState(plan, attempt.duration ?? plan.duration, onTurn);
   const { timeline } = state;
   const run = new SimRun(scenarioOf(state), seed, {
@@ -33,6 +33,7 @@ export async function runPlan(
     listener: ({ event }) => event.kind === "fault" && timeline.fault(event.node, event.fault, event.detail),
   });
   state.machines = run.cluster;
+  if (until !== undefined) state.after(until, () => state.fail("timeout", "", "The run was stopped", ""));
   resetSharedBuffers();
   const stopRouting = routePromises();
   try {
@@ -52,6 +53,7 @@ export async function runPlan(
     returned: state.returned,
     idle: idleReason(timeline.client),
     missingPaths: [...timeline.missingPaths],
+    missingInCwd: timeline.missingInCwd,
     traceHash: result.traceHash,
     events: result.events,
     simulatedMicros: result.simulatedMicros,
@@ -60,7 +62,7 @@ export async function runPlan(
     faults: result.faults,
     settings: result.settings,
     decisions: result.decisions ?? [],
-    timeline: timeline.events,
+    timeline: timeline.all(),
     timelineDropped: timeline.dropped,
   };
 }

@@ -80,6 +80,7 @@ export class Supervisor {
         plan.name,
         `listens on port ${port} of localhost only, which other hosts cannot reach`,
       );
+    if (port <= 0xffff) run.timeline.listened(plan.name, port);
     this.isListening = true;
     for (const ready of this.waiting.splice(0)) run.after(0, ready);
   }

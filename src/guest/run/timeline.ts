@@ -1,5 +1,5 @@
 import type { Micros } from "../../core/base/units.ts";
-import type { HttpExchange, TimelineEvent } from "../protocol.ts";
+import type { HttpExchange, RunOutcome, TimelineEvent } from "../protocol.ts";
 
 /** Older logs and requests are dropped when there are twice this many events. */
 const eventsKept = 10_000;
@@ -11,9 +11,11 @@ export const clientName = "client";
 
 /** What the processes of one run did, for its report. It has no effect on the run. */
 export class Timeline {
-  events: TimelineEvent[] = [];
   dropped = 0;
   readonly missingPaths: Set<string> = new Set();
+  readonly missingInCwd: RunOutcome["missingInCwd"][number][] = [];
+  /** The TCP ports on which each host has ever listened. */
+  readonly ports: Map<string, Set<number>> = new Map();
   /** HTTP/1 requests that received a response. */
   requests = 0;
   /** What the client attempted and achieved. */
@@ -23,9 +25,17 @@ export class Timeline {
     successes: 0,
   };
   private readonly now: () => Micros;
+  private events: TimelineEvent[] = [];
+  /** Kept apart, so that they do not displace the other events. */
+  private writes: TimelineEvent[] = [];
 
   constructor(now: () => Micros) {
     this.now = now;
+  }
+
+  /** In the order of time. */
+  all(): TimelineEvent[] {
+    return [...this.events, ...this.writes].sort((a, b) => a.at - b.at);
   }
 
   log(host: string, stream: "stdout" | "stderr", line: string): void {
@@ -47,6 +57,16 @@ export class Timeline {
     this.add(exchange);
   }
 
+  wrote(host: string, to: string, text: string): void {
+    if (this.writes.push({ kind: "tcp", at: this.now(), host, to, text }) < 2 * eventsKept) return;
+    this.writes = this.writes.slice(eventsKept);
+    this.dropped += eventsKept;
+  }
+
+  listened(host: string, port: number): void {
+    this.ports.set(host, (this.ports.get(host) ?? new Set<number>()).add(port));
+  }
+
   dialled(host: string): void {
     if (host === clientName) this.client.connections += 1;
   }
@@ -65,6 +85,12 @@ export class Timeline {
 
   missing(host: string, path: string): void {
     if (this.missingPaths.size < missingPathsMax) this.missingPaths.add(`${host}: ${path}`);
+  }
+
+  missingRelative(host: string, file: string): void {
+    const { missingInCwd: known } = this;
+    if (known.length < missingPathsMax && !known.some((one) => one.host === host && one.file === file))
+      known.push({ host, file });
   }
 
   /** A process has created this directory, so it does not rely on the machine for anything in it. */

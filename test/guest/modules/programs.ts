@@ -187,6 +187,8 @@ export const typeScript: Files = {
   "package.json": `{ "type": "module" }`,
   "shapes.ts": `export interface Shape { x: number }
     export type Unused = never;
+    export namespace Types { export type F = <const T>(a: T) => T; export declare const b: 1 }
+    declare global { namespace NodeJS { var a: number } }
     export enum Color { Red, Blue }
     export class Point { constructor(readonly x: number) {} }`,
   "directory/index.ts": `interface Skipped {
