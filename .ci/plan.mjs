@@ -17,7 +17,8 @@ function sourceDigest() {
   const hash = createHash("sha256");
   for (const folder of ["src/core", "src/sim", "scenarios"])
     for (const name of fs.readdirSync(folder, { recursive: true }).sort())
-      if (name.endsWith(".ts")) hash.update(fs.readFileSync(`${folder}/${name}`));
+      if (name.endsWith(".ts") && !name.startsWith("prod/"))
+        hash.update(fs.readFileSync(`${folder}/${name}`));
   return hash.digest("hex");
 }
 

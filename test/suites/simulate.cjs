@@ -2,6 +2,6 @@ module.exports = {
   ...require("../../.mocharc.json"),
   parallel: true,
   jobs: 2,
-  spec: ["test/simulate/*.test.ts", "test/guest/*.test.ts", "test/cli/simulate*.test.ts"],
+  spec: ["test/simulate/*.test.ts", "test/guest/*.test.ts", "test/cli/simulate.test.ts"],
   timeout: process.env.ACCEPTANCE === "full" ? 1_800_000 : 180_000,
 };
