@@ -3,7 +3,14 @@ import { simulate } from "quorumlog/simulate";
 import { isFull } from "./scale.js";
 import { packageBugs } from "./simulations.js";
 
-const [, options] = packageBugs[process.argv[2]];
+const [, { seeds, ...options }, likelySeed = 1] = packageBugs[process.argv[2]];
 const shrink = isFull ? 30 : 4;
-const { message, timeline, replay } = await simulate({ ...options, shrink }).catch((error) => error);
+
+// A change to the simulator may move the bug to another seed. That only costs the time of the search.
+async function search() {
+  if (!isFull) await simulate({ ...options, shrink, seed: likelySeed });
+  return simulate({ ...options, shrink, seeds });
+}
+
+const { message, timeline, replay } = await search().catch((error) => error);
 console.log(JSON.stringify({ message, timeline, replay }));

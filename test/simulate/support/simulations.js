@@ -93,7 +93,7 @@ export const packages = {
   "@seald-io/nedb": store("nedb", { crashNode: "1.5s" }),
 };
 
-/** Packages under faults that they do not survive, each with the message of the failure. */
+/** Packages under faults that they do not survive, each with the message of the failure and a seed that shows it. */
 export const packageBugs = {
   antietcd: [
     /BUG: revision \d+ not locked/,
@@ -105,8 +105,9 @@ export const packageBugs = {
       seconds: 2,
       seeds: 100,
     },
+    20,
   ],
-  lowdb: [/a exited with code 1: SyntaxError/, store("lowdb", { powerLoss: "1.5s" })],
+  lowdb: [/a exited with code 1: SyntaxError/, store("lowdb", { powerLoss: "1.5s" }), 2],
 };
 
 /** Services with one bug each, which the variable FIXED removes. */
