@@ -60,6 +60,16 @@ describe("the report of simulate", () => {
     ]);
   });
 
+  it("reports the end of the faults only if there were any", () => {
+    const texts = (...timeline: TimelineEvent[]) => stepsOf(timeline).map(({ text }) => text);
+    const healed = { ...fault(2, "healed", ""), host: "" };
+    expect(texts(healed)).to.deep.equal([]);
+    expect(texts(fault(1, "crash", "kill"), healed)).to.deep.equal([
+      "a crashes",
+      "faults end; every host is up",
+    ]);
+  });
+
   it("fits a long run on one screen, with the fault, its surroundings and the end", () => {
     const word = (n: number): string =>
       String(n).replace(/\d/g, (digit) => "abcdefghij"[Number(digit)] ?? "");

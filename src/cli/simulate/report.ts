@@ -135,7 +135,7 @@ function detailLines(detail: string): string[] {
     // `util.inspect` opens an error's properties on its last frame, which may be dropped.
     .replace(/((?:\n +at .*)+) \{$/gm, " {$1")
     // Node's diffs give each number of an array a line.
-    .replace(/^([+-]) +[-\w.']+,(?:\n\1 +[-\w.']+,?$){3,}/gm, (run) => run.replace(/\n. +/g, " "))
+    .replace(/^([+ -]) +[-\w.']+,(?:\n\1 +[-\w.']+,?$){3,}/gm, (run) => run.replace(/\n. +/g, " "))
     .split("\n")
     .flatMap((line) => {
       if (!isFrame(line)) {

@@ -67,6 +67,7 @@ function faultSteps(faults: readonly Fault[]): Map<Fault, Step[]> {
   });
   for (const { event, text, nodes } of sentencesOf(moments, false)) {
     const fault = origins.get(event);
+    if (fault?.fault === "healed" && steps.size === 0) continue;
     const repeats = event.kind === "fault" && (isSmall(event) || event.fault === "io-failed");
     add(fault, fault?.fault === "healed" ? "faults end; every host is up" : text, nodes, repeats);
   }
