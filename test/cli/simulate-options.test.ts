@@ -41,6 +41,7 @@ describe("the options of simulate", () => {
     [{ seeds: "20" }, /seeds must be a whole number from 1 to 1000000, but is '20'/],
     [{ seconds: Number.NaN }, /seconds must be a number of seconds/],
     [{ faults: { crash: "1s" } }, /Did you mean crashNode\?/],
+    [{ faults: { disk: { survive: 0 } } }, /not nested: write "disk\.survive"/],
     [{ faults: { crashNode: 3 } }, /faults\.crashNode must be a time such as/],
     [{ faults: { clog: "1s" } }, /needs at least two hosts/],
     [{ faults: { "load.clients": 2 } }, /applies only to quorumlog's own scenarios/],

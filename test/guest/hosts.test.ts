@@ -65,6 +65,17 @@ describe("simulated hosts @slow", () => {
     expect(waits).to.deep.equal([7, 7]);
   });
 
+  it("completes a connection that began during a partition", async () => {
+    const status = await returnedBy({
+      hosts: counter,
+      client: async (sim) => {
+        setTimeout(sim.partition(["client"]).heal, 1_500);
+        return (await fetch("http://a/")).status;
+      },
+    });
+    expect(status).to.equal(200);
+  });
+
   it("notices a dead peer on an idle connection only with keep-alive", async () => {
     const errors = await returnedBy({
       hosts: { a: "echo.cjs" },
@@ -168,6 +179,23 @@ describe("the simulated client @slow", () => {
     it(`fails with: ${message}`, async () => {
       expect((await run({ hosts: { a: "echo.cjs" }, client })).failure.message).to.equal(message);
     });
+
+  it("cannot return a Response, which would be copied as an empty object", async () => {
+    const { failure } = await run({ client: () => ({ all: [new Response("body")] }) });
+    expect(failure.detail).to.include("a Response is not plain data");
+  });
+
+  it("keeps its requests in the timeline through a flood of logs", async () => {
+    const { timeline, timelineDropped } = await run({
+      hosts: { a: "echo.cjs" },
+      client: async () => {
+        await fetch("http://a/");
+        process.stdout.write("line\n".repeat(50_000));
+      },
+    });
+    expect(timelineDropped).to.be.above(30_000);
+    expect(timeline.filter(({ kind }) => kind === "http")).to.have.length(1);
+  });
 
   it("has its HTTP requests in the timeline", async () => {
     const { timeline, requests } = await run({

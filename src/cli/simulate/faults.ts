@@ -116,6 +116,11 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
     const why = name in repeated ? `: write it as ${name}` : ": it applies only to quorumlog's own scenarios";
     throw new OptionError(`faults["${foreign}"] is not available here${why}.`);
   }
+  for (const [group, nested] of Object.entries(given)) {
+    if (!settings.some((path) => path.startsWith(`${group}.`))) continue;
+    const [key = "…"] = Object.keys(Object(nested));
+    throw new OptionError(`Settings in faults are not nested: write "${group}.${key}" as one key.`);
+  }
   fieldsOf("faults", given, [...Object.keys(repeated), ...settings]);
   const disturbances: NemesisPlan = {};
   // In a fixed order, so that reordering the options does not change the runs.

@@ -40,7 +40,7 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
     if (unknown !== undefined)
       fail("refers to a variable that it cannot reach", `ReferenceError: ${unknown} is not defined`);
     try {
-      if (guest.alive) run.returned = { value: deserialize(serialize(value)), at: run.now };
+      if (guest.alive) run.returned = { value: copyOf(value), at: run.now };
     } catch (error) {
       const { message } = describeError(error);
       const hint = message.includes("Promise") ? " Is an `await` missing?" : "";
@@ -68,4 +68,20 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
       );
     });
   };
+}
+
+/** These keep their state in private fields, so they would silently be copied as empty objects. */
+const opaque = /^\[object (Response|Request|Headers|URL|URLSearchParams|Blob|File|ReadableStream)\]$/;
+
+/** @throws if the value is not plain data. */
+function copyOf(value: unknown): unknown {
+  const copy: unknown = deserialize(serialize(value));
+  const objects = new Set([value]);
+  for (const one of objects) {
+    if (typeof one !== "object" || one === null || ArrayBuffer.isView(one)) continue;
+    const [, name] = opaque.exec(Object.prototype.toString.call(one)) ?? [];
+    if (name !== undefined) throw new TypeError(`a ${name} is not plain data. Return its contents instead.`);
+    for (const child of Object.values(one)) if (typeof child === "object") objects.add(child);
+  }
+  return copy;
 }

@@ -102,9 +102,12 @@ export class Timeline {
   private add(event: TimelineEvent): void {
     if (this.events.push(event) < 2 * eventsKept) return;
     const older = this.events.slice(0, -eventsKept);
-    const faults = older.filter(isSignificant).slice(-eventsKept / 2);
-    this.dropped += older.length - faults.length;
-    this.events = [...faults, ...this.events.slice(-eventsKept)];
+    // A flood of logs must not displace these.
+    const faults = older.filter(isSignificant).slice(-eventsKept / 4);
+    const requests = older.filter(({ kind }) => kind === "http").slice(-eventsKept / 4);
+    const kept = new Set([...faults, ...requests]);
+    this.dropped += older.length - kept.size;
+    this.events = [...older.filter((event) => kept.has(event)), ...this.events.slice(-eventsKept)];
   }
 }
 

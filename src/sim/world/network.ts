@@ -1,5 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
+import { second } from "../../core/base/units.ts";
 import type {
   Address,
   CloseReason,
@@ -26,6 +27,15 @@ const logServices: readonly string[] = ["peer-control", "peer-bulk", "client"] s
 
 /** The protocol of a plain TCP socket, which can connect to the listener of any wire protocol. */
 export const anyProtocol = "tcp";
+
+/** A plain TCP socket repeats an unanswered dial this often, as a kernel does. */
+const synInterval: Micros = second;
+
+interface Dial {
+  readonly end: SimConnection;
+  readonly address: Address;
+  readonly waited?: Micros;
+}
 
 class SimListener implements Listener {
   readonly host: SimProcess;
@@ -209,13 +219,18 @@ export class NetworkWorld implements EventTarget {
 
   /** A dial reaches the other machine. */
   fire(event: SimEvent): void {
-    const { end, address } = event.subject as { readonly end: SimConnection; readonly address: Address };
+    const { end, address, waited = 0 } = event.subject as Dial;
     const machine = event.host as SimProcess;
     if (end.ended || !end.alive) return;
     const { settings, scheduler } = this;
     const back = this.link(machine, end.host);
     if (end.link.cuts > 0 || back.cuts > 0 || !machine.machineUp) {
-      end.endLater(scheduler.now + settings["network.timeout"], "timeout");
+      const left = settings["network.timeout"] - waited;
+      if (end.service !== anyProtocol || left <= synInterval) end.endLater(scheduler.now + left, "timeout");
+      else {
+        const subject: Dial = { end, address, waited: waited + synInterval };
+        scheduler.schedule(scheduler.now + synInterval, { ...event, subject });
+      }
       return;
     }
     const listener = this.listeners.get(address);
