@@ -57,7 +57,7 @@ export const simulation: SimulateOptions<History> = {
   timeoutSeconds: 200,
   faults: {
     crashNode: "5s",
-    powerLoss: "12s",
+    powerLoss: "9s",
     gracefulRestart: "6s",
     pause: "5s",
     partition: "5s",
