@@ -1,3 +1,15 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { getHeapStatistics } from "node:v8";
 import { runPlan } from "../../../dist/guest/run/run.js";
 
-process.on("message", async (request) => process.send(await runPlan(request)));
+async function countRealms() {
+  for (let round = 0; round < 3; round++) {
+    await sleep(10);
+    globalThis.gc();
+  }
+  return getHeapStatistics().number_of_native_contexts;
+}
+
+process.on("message", async (request) =>
+  process.send(await (request === "realms" ? countRealms() : runPlan(request))),
+);

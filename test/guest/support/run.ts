@@ -11,10 +11,10 @@ export const programs = fileURLToPath(new URL("../programs", import.meta.url));
 
 let child: ChildProcess | undefined;
 
-/** Sends one `RunRequest` to a child process that all tests share. */
+/** Sends one `RunRequest` to a child process that all tests share, or "realms" to count its live realms. */
 export async function runRequest(request) {
   child ??= fork(fileURLToPath(new URL("./child.mjs", import.meta.url)), {
-    execArgv: [...nodeFlags],
+    execArgv: [...nodeFlags, "--expose-gc"],
     env: nodeEnvironment,
     serialization: "advanced",
   }).once("exit", () => {
