@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { scenarios } from "#scenarios/index";
+import { prodScenarios, scenarios } from "#scenarios/index";
 import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
 import { faultNames } from "#sim/nemesis/catalogue";
 import { runSeed } from "#sim/run-seed";
@@ -28,6 +28,14 @@ describe("the scenarios", () => {
       if (nodes.length === 0) continue;
       expect(reaches, `${name}: rare situations that it is for`).to.not.have.length(0);
     }
+  });
+
+  it("of the real commands each have a module and a README row", () => {
+    const readme = fs.readFileSync(path.join(projectRoot, "scenarios/README.md"), "utf8");
+    const files = fs.readdirSync(path.join(projectRoot, "scenarios/prod"));
+    const names = files.filter((file) => file.endsWith(".ts")).map((file) => `prod-${file.slice(0, -3)}`);
+    expect(prodScenarios.map(({ name }) => name)).to.have.members(names);
+    for (const name of names) expect(readme).to.contain(`| \`${name}\` |`);
   });
 
   it("are combined by swarm, which has every nemesis, fault, danger and partition of every other log scenario", () => {

@@ -13,6 +13,8 @@ describe("the real commands and clients", () => {
   it("keep a log's acknowledged entries through faults", async () => {
     const { runs } = await simulate({ ...(await scenario("log")), seeds: isFull ? 50 : 1 });
     expect(acknowledged(runs[0].value)).to.be.above(4_096);
+    // A restarted node probes the Unix socket of its stale lock, which has no port.
+    for (const { text = "" } of runs[0].timeline) expect(text).to.not.contain("connect to 127.0.0.1");
   });
 
   for (const limit of ["--uncommitted-bytes-max=65536", "--uncommitted-entries-max=100"]) {

@@ -100,7 +100,9 @@ async function cutPower(sim: Sim): Promise<void> {
 /** Starts a node from a restored directory. @returns its entries, once it has also accepted a new one. */
 async function serve(sim: Sim, directory: string, port: number): Promise<Stored[]> {
   const peers = `n0-${host}:${port}`;
-  void post(["start", "--data", directory, "--peers", peers, ...sim.data.flags]);
+  void post(["start", "--data", directory, "--peers", peers, ...sim.data.flags]).then((code) => {
+    throw new Error(`a node does not run from ${directory}: exit code ${code}`);
+  });
   const client = new LogClient({ peers });
   const contents: Stored[] = [];
   for await (const { index, data } of client.tail({ follow: false })) contents.push(stored(index, data));

@@ -281,7 +281,7 @@ const limitKeys: readonly ConfigKey[] = [
     "uncommittedBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Maximum uncommitted bytes at a leader. Further appends are rejected, as is any single larger entry.",
+    "Maximum uncommitted bytes at a leader. Further appends are rejected, as is any larger entry or batch.",
   ),
   limit(
     "uncommittedEntriesMax",

@@ -150,6 +150,7 @@ describe("quorumlog sim", () => {
   it("lists the scenarios, for people and as one object", () => {
     const listed = sim("--list").stdout;
     expect(listed).to.match(/^failover +\S/m);
+    expect(listed).to.match(/^prod-log +\S/m);
     expect(Math.max(...listed.split("\n").map((line) => line.length))).to.be.at.most(80);
     const { stdout } = sim("--list", "--json");
     expect(stdout.split("\n")).to.have.length(2);
