@@ -20,6 +20,8 @@ export interface DecisionFile {
   /** Machines of a service. For files that predate this field, the seed picks the counts. */
   readonly roles?: MachineCounts;
   readonly durationMicros: Micros;
+  /** That of the recorded run. */
+  readonly traceHash?: string;
   readonly settings: FaultSettings;
   readonly decisions: readonly Decision[];
 }
@@ -51,14 +53,14 @@ export function formatDecisionFile(
 export function parseDecisionFile(text: string): DecisionFile | string {
   let value: unknown;
   try {
-    value = JSON.parse(text.replace(/,(\s*)\]/g, "$1]"));
+    value = JSON.parse(text.replace(/^\uFEFF/, "").replace(/,(\s*)\]/g, "$1]"));
   } catch (error) {
     return `it is not JSON: ${(error as Error).message}`;
   }
   if (typeof value !== "object" || value === null) return "it is not a list of decisions";
   const file = value as { readonly [field in keyof DecisionFile]?: unknown };
   if (file.format !== decisionFormat)
-    return `its format is ${String(file.format)}, but this program reads format ${decisionFormat}`;
+    return `its format is ${JSON.stringify(file.format)}, but this program reads format ${decisionFormat}`;
   if (typeof file.scenario !== "string") return "scenario is missing";
   for (const field of ["seed", "nodes", "durationMicros"] as const) {
     if (!Number.isSafeInteger(file[field])) return `${field} is missing`;
