@@ -7,10 +7,10 @@ export function checkHistory(history: History): void {
   const { groups, sends, deliveries } = history;
   checkContents(history);
   for (const group of groups) {
-    const [lost, ...more] = unconsumed(history, group);
+    const lost = unconsumed(history, group);
     assert(
-      lost === undefined,
-      `The send of "${lost?.body}" was acknowledged, but the ${group} consumers never consumed it, or ${more.length} others.`,
+      lost.length === 0,
+      `The ${group} consumers never consumed ${lost.length} of the acknowledged messages, such as "${lost[0]?.body}".`,
     );
     if (group === "pull") continue;
     const own = deliveries.filter((one) => one.group === group);
