@@ -53,7 +53,7 @@ describe("the commands that run and replay simulate @slow", function () {
       const { text } = shell(`${runner} kv.test.mjs`);
       expect(replayOf(text), text).to.match(/^QUORUMLOG_REPLAY=failures\/kv-\w+-1\.json /);
       const again = shell(replayOf(text)).text;
-      expect(again).to.match(counts).and.include(headOf(text)).and.not.include("Shrunk");
+      expect(again).to.match(counts).and.include(headOf(text)).and.not.include("Before shrinking");
     });
   }
 
@@ -76,6 +76,9 @@ describe("the commands that run and replay simulate @slow", function () {
     const again = shell(replayOf(text));
     expect(again.status).to.equal(1);
     expect(again.text).to.include(headOf(text));
+    const file = path.join(root, /--replay (\S+)/.exec(text)[1]);
+    fs.writeFileSync(file, JSON.stringify({ ...JSON.parse(fs.readFileSync(file, "utf8")), decisions: [] }));
+    expect(shell(replayOf(text)).text).to.include("passed, but differs from the recorded one");
   });
 
   it("applies the command line's options, and refuses those that do not apply", () => {

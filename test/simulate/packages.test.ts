@@ -39,7 +39,9 @@ describe("packages from npm", () => {
       try {
         const shrunk = await resultOf("find-bug.js", [name], { cwd });
         expect(shrunk.message.split("\n")[0]).to.match(message);
-        expect(shrunk.message).to.match(/Shrunk from \d+ faults to [12] |The failure needs no random fault/);
+        expect(shrunk.message).to.match(
+          /Shrunk from \d+ faults to [12] |Shrinking left 1 fault|The failure needs no random fault/,
+        );
         const env = { ...process.env, QUORUMLOG_REPLAY: shrunk.replay };
         const replayed = await resultOf("find-bug.js", [name], { cwd, env });
         expect(replayed.timeline).to.deep.equal(shrunk.timeline);

@@ -29,6 +29,9 @@ interface Execution {
   readonly progress?: (text: string) => void;
 }
 
+const replayDiffers =
+  "The replayed run passed, but differs from the recorded one, because the code, the file or Node.js has changed. Run all seeds to confirm a fix.";
+
 /** Runs the seeds or the replay, then shrinks and reports the first failure. */
 export async function execute(
   given: Config,
@@ -49,7 +52,14 @@ export async function execute(
     const { failed: lowest, ...rest } = await sweep(config, parameters, (seeds) =>
       progress?.(`${seeds} of ${total} passed`),
     );
-    if (lowest === undefined) return { ...rest, failure: undefined };
+    if (lowest === undefined) {
+      const differs = file?.traceHash !== undefined && file.traceHash !== rest.first?.outcome?.traceHash;
+      return {
+        ...rest,
+        warnings: [...rest.warnings, ...(differs ? [replayDiffers] : [])],
+        failure: undefined,
+      };
+    }
     const failed = await withTimeline(config, lowest);
     const shrunk = await shrinkTrial(config, failed, (runs, faults) =>
       progress?.(

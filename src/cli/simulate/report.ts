@@ -119,7 +119,9 @@ function sizeText(failed: FailedTrial, { trial, runs, minimal }: Shrunk): string
   const size =
     after === 0
       ? "The failure needs no random fault"
-      : `Shrunk from ${count(before, "fault")} to ${after} in ${count(runs, "run")}`;
+      : after === before
+        ? `Shrinking left ${count(after, "fault")} after ${count(runs, "run")}`
+        : `Shrunk from ${count(before, "fault")} to ${after} in ${count(runs, "run")}`;
   const { seed } = trial.parameters;
   const text = seed === failed.parameters.seed ? size : `${size}, with the randomness of seed ${seed}`;
   return minimal || after === 0
