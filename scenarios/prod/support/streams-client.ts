@@ -1,11 +1,17 @@
 /** The client of `prod-streams`. */
+
+import { ensureFormatted, ensureNamespace } from "#cli/client/provision";
 import type { Simulation } from "#cli/simulate/simulate";
+import { LogError } from "#core/base/errors";
+import type { Metadata } from "#core/io/metadata";
+import { MetadataFault } from "#core/io/metadata";
+import { parseNamespaceUri } from "#core/stream/namespace-uri";
+import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
 import type { Append, Stored } from "./history.ts";
 import { History, ignoreFault, stored } from "./history.ts";
-import { runCommand } from "./run-command.ts";
 
 export interface Cluster {
   readonly zkServers: string;
@@ -27,9 +33,16 @@ type Sim = Simulation<Cluster>;
 
 export default async function run(sim: Sim): Promise<readonly Sequence[]> {
   const { zkServers, ledgersRoot, namespace, zkTimeoutMs } = sim.data;
-  const where = ["--metadata", zkServers, "--root", ledgersRoot];
-  while ((await runCommand(["ledger", "format", ...where])) !== 0) await sim.sleep(200);
-  while ((await runCommand(["namespace", "create", namespace, ...where])) !== 0) await sim.sleep(200);
+  // What `ledger format` and `namespace create` do. Those commands end their process when they fail.
+  const provision = async (metadata: Metadata): Promise<void> => {
+    await ensureFormatted(metadata, ledgersRoot);
+    await ensureNamespace(metadata, parseNamespaceUri(namespace), { servers: zkServers, root: ledgersRoot });
+  };
+  await retry(sim, "provision", () =>
+    withMetadata({ zkServers, zkTimeoutMs }, provision).catch((error) => {
+      throw error instanceof MetadataFault ? new LogError("unavailable", error.message) : error;
+    }),
+  );
 
   const streams = [0, 1].map(() => new StreamClient({ namespace, zkTimeoutMs })) as [
     StreamClient,

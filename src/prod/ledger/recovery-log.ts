@@ -2,7 +2,7 @@ import type { Logger } from "pino";
 import type { AutoRecoveryEvents } from "../../core/ledger/bookie/auto-recovery.ts";
 
 export const rejoinWaitingText = (reason: string): string =>
-  `the disk is empty, and open ledgers depend on its lost data: ${reason}`;
+  `the disk is empty, and open ledgers may depend on data that it has lost: ${reason}`;
 
 /**
  * Logs the progress of recovery from a lost disk, this bookie's or another's. Each reason for waiting is

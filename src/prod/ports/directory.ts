@@ -19,8 +19,9 @@ export function makeDirectories(directory: string): void {
       fs.mkdirSync(one);
       syncDirectory(path.dirname(one));
     } catch (error) {
-      // Another process may have created it, or its parent cannot be synced. It only has to exist.
-      if (!isDirectory(one)) throw error;
+      // Another process may have created it, or its parent cannot be opened. It only has to exist.
+      // After an I/O error, though, it could vanish in a power loss.
+      if ((error as NodeJS.ErrnoException).code === "EIO" || !isDirectory(one)) throw error;
     }
   }
 }

@@ -95,14 +95,15 @@ export class FileDisk implements Disk {
       }
       const sync = (must: boolean): void =>
         this.syncPath(path.dirname(directory), (failed) =>
-          failed === null || !must ? make(at + 1) : complete(failed, undefined),
+          failed === null || (!must && failed.code !== "EIO") ? make(at + 1) : complete(failed, undefined),
         );
       const own = directory === this.root || directory.startsWith(`${this.root}${path.sep}`);
       fs.mkdir(directory, own ? ownerOnlyDirectory : undefined, (error) => {
         if (error === null) return sync(true);
         // The directory may already exist, or its parent may be read-only. It only has to exist.
         fs.stat(directory, (missing, stat) => {
-          if (missing !== null || !stat.isDirectory()) complete(error, undefined);
+          if (missing?.code === "EIO") complete(missing, undefined);
+          else if (missing !== null || !stat.isDirectory()) complete(error, undefined);
           // We may lack permission to open the parent of the node's directory.
           else if (own) sync(directory !== this.root);
           else make(at + 1);
