@@ -11,17 +11,17 @@ const sizes = "--segment-bytes 1048576 --reserve-bytes 524288 --uncommitted-byte
 const flags = `--peers ${peers} --allow-insecure ${sizes}`.split(" ");
 
 /** Three `quorumlog start` processes, with two writers and a reader. */
-export const simulation: SimulateOptions<LogResult, { peers: string }> = {
+export const simulation: SimulateOptions<LogResult, { peers: string; nodes: string[] }> = {
   name: "prod-log",
   hosts: Object.fromEntries(
     nodes.map((node) => [
       node,
-      // A node exits when its disk fails.
+      // A node exits if its disk fails during startup.
       { entry: command("quorumlog"), args: ["start", "--self-id", node, ...flags], restart: true },
     ]),
   ),
   client: new URL("./support/log-client.js", import.meta.url),
-  data: { peers },
+  data: { peers, nodes },
   seconds: 8,
   faults: {
     crashNode: "4s",

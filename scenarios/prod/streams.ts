@@ -77,7 +77,7 @@ export const simulation: SimulateOptions<readonly Sequence[], Cluster> = {
     "process.powerLoss": 0.5,
     "process.pauseMax": "5s",
     "network.reset": [0, 0.002],
-    "disk.ioError": [0, 0.0005],
+    // No disk.ioError: a metadata server then stays `failed` until an operator restarts it.
   },
   check(sequences, { logs }) {
     checkNoInternalError(logs);

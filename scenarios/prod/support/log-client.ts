@@ -14,7 +14,9 @@ export interface LogResult {
 const burstAppends = 4_300;
 const patient = { timeoutMs: 30_000 };
 
-export default async function run(sim: Simulation<{ readonly peers: string }>): Promise<LogResult> {
+export default async function run(
+  sim: Simulation<{ readonly peers: string; readonly nodes: readonly string[] }>,
+): Promise<LogResult> {
   const { peers } = sim.data;
   const history = new History();
   const [first, second, reader] = [
@@ -70,6 +72,11 @@ export default async function run(sim: Simulation<{ readonly peers: string }>): 
   };
   const finish = async (): Promise<void> => {
     await Promise.all([write(first), write(second), burst(), read()]);
+    // After a disk error, a node stays `failed` until an operator restarts it.
+    for (const node of sim.data.nodes) {
+      const status = await reader.status(node).catch(ignoreFault);
+      if (status?.standing === "failed") await sim.restart(node);
+    }
     for (const client of [first, second]) {
       const { outcome } = await append(client, patient);
       if (outcome !== "acknowledged") throw new Error(`an append after the faults ended as ${outcome}`);
