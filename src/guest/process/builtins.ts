@@ -1,7 +1,7 @@
 /** Node's own JavaScript modules, as the running executable contains them, and our few changes to them. */
-import type { Socket } from "node:net";
 import type { FunctionSource, Guest } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
+import { forwardingWrapper } from "../net/wrapped-socket.ts";
 import { bufferModule } from "./shared-buffers.ts";
 
 const { natives } = realBinding<{ natives: Record<string, string> }>("builtins");
@@ -65,40 +65,5 @@ export function compileBuiltin(guest: Guest, id: string): (...args: unknown[]) =
   return (...args) => {
     run(...args);
     patch(args[2] as Module, guest);
-  };
-}
-
-interface Wrapped extends Socket {
-  _getpeername?(): object;
-  _getsockname?(): object;
-}
-
-/** HTTP/2 wraps a socket whose handle is not native. The wrapper must behave like the socket itself. */
-function forwardingWrapper(Wrapper: new (stream: Wrapped) => Socket & { stream: Wrapped }): unknown {
-  return class extends Wrapper {
-    constructor(stream: Wrapped) {
-      super(stream);
-      if (!stream.connecting) return;
-      Object.assign(this, { connecting: true });
-      stream.once("connect", () => Object.assign(this, { connecting: false }).emit("connect"));
-    }
-
-    _getpeername(): object {
-      return this.stream._getpeername?.() ?? {};
-    }
-
-    _getsockname(): object {
-      return this.stream._getsockname?.() ?? {};
-    }
-
-    override ref(): this {
-      this.stream.ref?.();
-      return this;
-    }
-
-    override unref(): this {
-      this.stream.unref?.();
-      return this;
-    }
   };
 }

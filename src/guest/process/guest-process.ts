@@ -36,7 +36,7 @@ export class GuestProcess implements Guest {
   readonly realm: GuestRealm;
   readonly loop: EventLoop;
   readonly async: AsyncState = new AsyncState();
-  readonly callbacks: ThreadCallbacks = {};
+  readonly callbacks: ThreadCallbacks = { uncaught: (error) => this.uncaught(error, false) };
   /** How to release each native object that would keep the realm in memory. */
   readonly natives: Map<object, () => void> = new Map();
   /** Actions of the kernel when the process exits, as opposed to being killed. */

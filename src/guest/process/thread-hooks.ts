@@ -1,10 +1,12 @@
 /** The engine has only one of each of these hooks per thread. They are routed to the guest that is concerned. */
+import { terminated } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
 
 type Callback = (...args: unknown[]) => unknown;
 
 /** The callbacks that a guest's copy of Node has registered. */
 export interface ThreadCallbacks {
+  uncaught?: (error: unknown) => void;
   rejection?: Callback;
   prepareStackTrace?: Callback;
   promiseHooks?: readonly (Callback | undefined)[];
@@ -52,13 +54,23 @@ export function routeHttp2(count: number): void {
   );
 }
 
-/** Routes unhandled rejections during a run. @returns a function that ends all routing of promises. */
-export function routePromises(): () => void {
+/** Some native callbacks report what they throw to the real process, even if a guest threw it. */
+function onUncaught(error: unknown): void {
+  if (error === terminated) return;
+  const uncaught = Object(error) === error ? ownerOf(error)?.uncaught : undefined;
+  if (uncaught === undefined) throw error;
+  uncaught(error);
+}
+
+/** Routes unhandled errors during a run. @returns a function that ends this, and the routing of promise hooks. */
+export function routeErrors(): () => void {
+  process.on("uncaughtException", onUncaught);
   realBinding<{ setPromiseRejectCallback: Callback }>("task_queue").setPromiseRejectCallback(
     (type: unknown, promise: unknown, reason: unknown) =>
       ownerOf(promise)?.rejection?.(type, promise, reason),
   );
   return () => {
+    process.off("uncaughtException", onUncaught);
     realModule<{ listenForRejections(): void }>("internal/process/promises").listenForRejections();
     if (routesPromises) asyncWrap.setPromiseHooks(undefined, undefined, undefined, undefined);
     routesPromises = false;
