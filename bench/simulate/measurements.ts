@@ -29,6 +29,8 @@ export async function restartMs(restarts: number): Promise<number> {
     simulate({
       hosts,
       seed: 1,
+      // Another heap limit selects another child process, so the other measurements do not collect this garbage.
+      heapMiB: 2_048,
       data: restarts,
       async client(sim) {
         for (let n = 0; n < sim.data; n++) {

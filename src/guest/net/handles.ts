@@ -139,9 +139,11 @@ class TcpHandle {
     const pieces: Uint8Array[] = [];
     for (let at = 0; at < chunks.length; at += areBuffers ? 1 : 2) {
       const chunk = chunks[at] as Uint8Array | string;
+      if (chunk.length === 0) continue;
       pieces.push(typeof chunk === "string" ? Buffer.from(chunk, chunks[at + 1] as BufferEncoding) : chunk);
     }
-    return this.#write(request, Buffer.concat(pieces));
+    const isOwnCopy = pieces.length === 1 && typeof chunks[0] === "string" && chunks[0] !== "";
+    return this.#write(request, isOwnCopy ? (pieces[0] as Uint8Array) : Buffer.concat(pieces));
   }
 
   shutdown(request: Request): number {
@@ -170,8 +172,10 @@ class TcpHandle {
   }
 
   setKeepAlive(isEnabled: boolean, seconds = 0): number {
-    this.#keepAlive = isEnabled ? seconds * second : 0;
-    this.#stream?.keepAlive(this.#keepAlive);
+    const interval = isEnabled ? seconds * second : 0;
+    // HTTP agents set it again after every request.
+    if (interval !== this.#keepAlive) this.#stream?.keepAlive(interval);
+    this.#keepAlive = interval;
     return 0;
   }
 

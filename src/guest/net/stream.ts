@@ -191,11 +191,8 @@ export class TcpStream implements PipeEvents {
     else this.log.responseSent(bytes);
     // A stream has no message boundaries. Code that assumes them fails only if a write arrives in parts.
     const at = splitPosition(guest.host, bytes.length);
-    const view = (from: number, to: number) => [
-      new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from),
-    ];
-    if (at > 0) pipe.write(view(0, at));
-    this.isBackedUp = !pipe.write(view(at, bytes.length));
+    if (at > 0) pipe.write([bytes.subarray(0, at)]);
+    this.isBackedUp = !pipe.write([at > 0 ? bytes.subarray(at) : bytes]);
     if (wasBlocked && !this.isBackedUp)
       guest.later(0, () => this.isClosed || this.events?.drained(undefined));
   }

@@ -8,6 +8,9 @@ type Global = typeof globalThis;
 
 const scripts = new WeakMap<FunctionSource, vm.Script>();
 const emptyScript = new vm.Script("");
+/** Without the validation around it, which costs as much again and runs several times per turn. */
+const runNatively: (...args: unknown[]) => void = Object.getPrototypeOf(vm.Script.prototype).runInContext;
+const noTimeout = -1;
 const intrinsics: FunctionSource = {
   filename: import.meta.url,
   parameters: [],
@@ -51,7 +54,7 @@ export class GuestRealm implements Realm {
 
   /** A context runs its microtasks after every script that completes. */
   runMicrotasks(): void {
-    emptyScript.runInContext(this.global);
+    runNatively.call(emptyScript, this.global, noTimeout, false, false, false);
   }
 
   compile(source: FunctionSource): (...args: unknown[]) => unknown {

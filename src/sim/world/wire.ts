@@ -58,7 +58,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   write(pieces: readonly Uint8Array[]): boolean {
     const bytes = concatBytes(pieces);
     for (let at = 0; at < bytes.length; at += segmentBytesMax)
-      this.waiting.push(bytes.slice(at, at + segmentBytesMax));
+      this.waiting.push(bytes.length <= segmentBytesMax ? bytes : bytes.slice(at, at + segmentBytesMax));
     return this.push();
   }
 
