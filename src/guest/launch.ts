@@ -7,8 +7,8 @@ export const nodeFlags: readonly string[] = [
   "--no-warnings",
   // Every start of a host runs the same code again, so it is worth keeping compiled.
   "--no-flush-bytecode",
-  // Parallel collection costs more CPU time, which other seeds could use.
-  "--single-threaded-gc",
+  // Compiling and collecting on other threads costs more CPU time, which other seeds could use.
+  "--single-threaded",
 ];
 
 /** The engine reads the time zone and the locale once per process, so guests cannot have their own. */
