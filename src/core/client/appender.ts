@@ -138,7 +138,11 @@ export class Appender {
   /** Batches calls from the cursor on into one frame; undefined if none can be sent now. */
   private nextFrame(server: ServerLimits | undefined, turn: Turn): AppendFrame | undefined {
     const { queue, binding, config } = this;
-    const entriesMax = Math.min(frameEntriesMax, config.appendEntriesMax, server?.appendEntriesMax ?? frameEntriesMax);
+    const entriesMax = Math.min(
+      frameEntriesMax,
+      config.appendEntriesMax,
+      server?.appendEntriesMax ?? frameEntriesMax,
+    );
     const bytesMax = Math.min(config.appendBytesMax, server?.appendBytesMax ?? config.appendBytesMax);
     const fullAt = Math.min(bytesMax, config.frameBytesMax);
     const inFlightMax = Math.min(config.inFlightMax, server?.inFlightMax ?? config.inFlightMax);

@@ -63,7 +63,10 @@ export class GuestRealm implements Realm {
       const { filename, parameters, body, prologue = "", kind = "function" } = source;
       // Microtasks must not run in the middle of a `require`, so the script throws its result and never
       // completes.
-      script = new vm.Script(`throw (${kind} (${parameters}) {${prologue}\n${body}\n})`, { filename, lineOffset: -1 });
+      script = new vm.Script(`throw (${kind} (${parameters}) {${prologue}\n${body}\n})`, {
+        filename,
+        lineOffset: -1,
+      });
       scripts.set(source, script);
     }
     try {

@@ -25,7 +25,12 @@ function graph(seed: number, directory: string): Files {
         reads.push(`c${j}`, `v${j}`, `d${j}`, `f${j}(depth - 1)`);
       } else {
         lines.push(`import * as n${j} ${from}`);
-        reads.push(`n${j}.c${j}`, `n${j}.v${below(size)}`, `n${j}.f${j}(depth - 1)`, `Reflect.ownKeys(n${j}).length`);
+        reads.push(
+          `n${j}.c${j}`,
+          `n${j}.v${below(size)}`,
+          `n${j}.f${j}(depth - 1)`,
+          `Reflect.ownKeys(n${j}).length`,
+        );
       }
       if (random() < 0.3) lines.push(`export * ${from}`);
     }
