@@ -414,6 +414,7 @@ export class Machines {
     process.onTurnsDone = undefined;
     slot.instance?.ended?.(how);
     slot.instance = undefined;
+    slot.clock?.dropTimers();
     slot.clock = undefined;
     slot.started = false;
     slot.program.ended?.(slot.node);

@@ -48,4 +48,14 @@ describe("a host that restarts again and again", () => {
     });
     expect(runs[0].value).to.deep.equal({ up: restarts, down: 0 });
   });
+
+  it("is not kept in memory by a timer that is far from due", () =>
+    simulate({
+      hosts: { a: "../guest/programs/echo.cjs" },
+      seed: 1,
+      heapMiB,
+      async client(sim) {
+        for (let n = 0; n < 60; n++) await sim.restart("a");
+      },
+    }));
 });

@@ -82,6 +82,11 @@ export class SimClock implements Clock, EventTarget {
     scheduler.schedule(scheduler.now, callEvent(eventKinds.soon, turnSoon, host, 0, fire));
   }
 
+  /** The process has exited. Its last event stays scheduled, and must not keep the process in memory. */
+  dropTimers(): void {
+    while (this.timers.size > 0) this.timers.pop();
+  }
+
   /** The wall clock jumps; monotonic time and timers do not. */
   jumpWall(by: Micros): void {
     this.wallOffset += by;

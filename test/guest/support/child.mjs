@@ -1,6 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runPlan } from "../../../dist/guest/run/run.js";
+
+// This realm keeps its `gc`, but guests must not get one.
+setFlagsFromString("--no-expose-gc");
 
 async function countRealms() {
   for (let round = 0; round < 3; round++) {
