@@ -6,7 +6,7 @@ import { runProgram, Terminal } from "./support/terminal.ts";
 
 /** Commands that are not run here, each with the reason. */
 const skipped: readonly { readonly command: RegExp; readonly reason: string }[] = [
-  { command: /^npm (ci|test)\b/, reason: ".ci/run runs it; running it here would recurse" },
+  { command: /^npm (ci|test|run test:simulate)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
       /^npm run soak -- (failover|broker-kills|restart|retention|members|upgrade --from \w+|backpressure|disk-full)$/,
@@ -61,6 +61,8 @@ const runElsewhere = [
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
+  "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
+  "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
@@ -73,6 +75,7 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- ledger$/, " --seconds 1 --in-flight 1 --alone"],
   [/^npm run bench -- stream$/, " --seconds 1 --streams 1 --in-flight 1 --alone"],
   [/^npm run bench -- sim( --memory.*)?$/, " --short"],
+  [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],
   [/^npm run soak -- crash-states$/, " --short --script 'a roll'"],
   [/^npm run soak -- [a-z-]+$/, " --short"],

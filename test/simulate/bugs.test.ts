@@ -21,7 +21,9 @@ describe("a service with one bug", () => {
 });
 
 describe("a host that restarts again and again", () => {
-  const [restarts, heapMiB] = isFull ? [1_000, 100] : [80, 64];
+  const restarts = isFull ? 1_000 : 100;
+  // The heap starts above 20 MiB, and each start that stayed in it would add 1.5 MiB.
+  const heapMiB = 120;
 
   it(`needs less than ${heapMiB} MiB of heap for ${restarts} restarts, and never runs while it is down`, async () => {
     const { runs } = await simulate({
@@ -55,7 +57,7 @@ describe("a host that restarts again and again", () => {
       seed: 1,
       heapMiB,
       async client(sim) {
-        for (let n = 0; n < 60; n++) await sim.restart("a");
+        for (let n = 0; n < 100; n++) await sim.restart("a");
       },
     }));
 });

@@ -76,6 +76,30 @@ describe("the tutorial", () => {
       expect(status, output).to.equal(0);
     });
 
+  it("leads to a manual whose example and commands work", () => {
+    const [example] = blocks("docs/SIMULATE.md", "js");
+    const options = /simulate\((\{.*\})\)\);/s.exec(example)[1];
+    const files = {
+      "server.js": read("test/simulate/services/list.js"),
+      "example.js": example,
+      "notes.sim.js": `import assert from "node:assert/strict";\nexport default ${options};`,
+    };
+    for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
+    const commands = blocks("docs/SIMULATE.md", "sh")[0]
+      .replaceAll("npx quorumlog", "node_modules/quorumlog/dist/cli/quorumlog.js")
+      .replace("1..500 --jobs 4", "1..2 --jobs 1")
+      .trim()
+      .split("\n");
+    for (const args of [
+      [...runners.mocha.command, "example.js"],
+      ...commands.map((line) => line.split(" ")),
+    ]) {
+      const env = { QUORUMLOG_SEED: args.includes("example.js") ? "1" : undefined };
+      const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: project, env });
+      expect(status, `${stdout}${stderr}`).to.equal(0);
+    }
+  });
+
   if (isFull)
     for (const sync of [", { flush: true }", ".sync()"])
       it(`fails again without ${sync}`, () => {
