@@ -50,7 +50,7 @@ export interface Plan {
   /** How long the client may run after that. */
   readonly clientWithin: Micros;
   readonly faults: FaultRanges;
-  readonly disturbances: NemesisPlan;
+  readonly nemesis: NemesisPlan;
 }
 
 /** One run. The optional fields are those of the shrinker's `Attempt`. */

@@ -50,7 +50,7 @@ describe("a simulation of Node.js programs @slow", () => {
     client: observer,
     seconds: 1.5,
     faults: { "process.downMax": 100_000, "process.powerLoss": 0.5, "network.reset": 0.02 },
-    disturbances: { crashNode: every, pause: { min: 1e6, max: 1.4e6 } },
+    nemesis: { crashNode: every, pause: { min: 1e6, max: 1.4e6 } },
   };
 
   it("depends only on its seed, whatever ran before", async () => {

@@ -152,8 +152,8 @@ describe("a simulated kill @slow", () => {
   it("can fall between the truncation and the write of writeFileSync", async () => {
     const steps = (fs) => void setInterval(() => fs.writeFileSync("data", "whole"), 100);
     const hosts = { a: host(steps, { args: [], files: { data: "whole" } }) };
-    const disturbances = { crashNode: { min: 1e6, max: 2e6 } };
-    const found = valuesOf(passed(await run({ hosts, client: "() => 0", seconds: 90, disturbances })), "a");
+    const nemesis = { crashNode: { min: 1e6, max: 2e6 } };
+    const found = valuesOf(passed(await run({ hosts, client: "() => 0", seconds: 90, nemesis })), "a");
     expect(new Set(found.map(({ data }) => data))).to.deep.equal(new Set(["", "whole"]));
   });
 });
@@ -163,8 +163,8 @@ describe("a wiped disk @slow", () => {
     const hosts = {
       a: host((fs) => fs.appendFileSync("data", "+", { flush: true }), { files: { data: "1" } }),
     };
-    const disturbances = { wipe: { min: 2e6, max: 3e6 } };
-    const outcome = passed(await run({ hosts, client: "() => 0", disturbances }));
+    const nemesis = { wipe: { min: 2e6, max: 3e6 } };
+    const outcome = passed(await run({ hosts, client: "() => 0", nemesis }));
     expect(outcome.faults.wipe).to.be.above(0);
     expect(valuesOf(outcome, "a").slice(0, 2)).to.deep.equal([{ data: "1" }, { data: "1" }]);
   });

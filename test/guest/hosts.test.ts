@@ -124,8 +124,8 @@ describe("simulated hosts @slow", () => {
   it("sends SIGTERM for a graceful restart", async () => {
     const hosts = { a: { entry: "counter.cjs", env: { GRACEFUL: "1" } }, b: "counter.cjs" };
     const faults = { "process.downMax": 100_000 };
-    const disturbances = { orderlyRestart: every(0.3) };
-    const outcome = passed(await run({ hosts, faults, disturbances, seconds: 2, client: async () => {} }));
+    const nemesis = { orderlyRestart: every(0.3) };
+    const outcome = passed(await run({ hosts, faults, nemesis, seconds: 2, client: async () => {} }));
     expect(printed(outcome, "a")).to.include("stopped");
     expect(outcome.starts).to.be.above(4);
   });
@@ -145,7 +145,7 @@ describe("simulated hosts @slow", () => {
   it("partitions a single host from the client", async () => {
     const outcome = await run({
       hosts: { a: "echo.cjs" },
-      disturbances: { partition: every(1) },
+      nemesis: { partition: every(1) },
       seconds: 3,
       client: async (sim) => {
         const results = new Set();

@@ -14,7 +14,7 @@ import { integerOf, OptionError } from "./values.ts";
 const calls = new Map<string, number>();
 
 /**
- * Names a call by its file, test, `name` and number. Line numbers and options are left out, so that a replay
+ * Names a call by its file, test, `name` and number. Line numbers and options are ignored, so that a replay
  * survives edits.
  */
 export function nameCall({ file, title }: Test, name: unknown): string {

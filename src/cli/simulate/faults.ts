@@ -33,7 +33,7 @@ interface RepeatedFaults {
   /** All reads from a disk fail for up to 2.5 s. */
   readonly readOutage?: Duration;
   /** A bit on a disk is flipped. Usually the host also crashes. */
-  readonly rot?: Duration;
+  readonly bitFlip?: Duration;
   /** A host crashes, and restarts with an empty disk. */
   readonly wipe?: Duration;
   /** A host's wall clock jumps by up to `clock.jumpMax`, in either direction. */
@@ -50,7 +50,7 @@ const repeated: { readonly [name in keyof RepeatedFaults]-?: Disturbance } = {
   slowDisk: "slowDisk",
   fullDisk: "fullDisk",
   readOutage: "readOutage",
-  rot: "rot",
+  bitFlip: "rot",
   wipe: "wipe",
   clockJump: "clockJump",
 };
@@ -108,7 +108,7 @@ const defaults: FaultRanges = { "disk.survive": [0, 1], "process.downMax": 500 *
 const clockJumpMax = 10 * second;
 
 /** @param machines hosts and metadata servers. @throws OptionError */
-export function parseFaults(value: unknown, machines: number): Pick<Plan, "faults" | "disturbances"> {
+export function parseFaults(value: unknown, machines: number): Pick<Plan, "faults" | "nemesis"> {
   const given = fieldsOf("faults", value);
   const foreign = knobPaths.find((path) => path in given && !settings.includes(path));
   if (foreign !== undefined) {
@@ -122,7 +122,7 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
     throw new OptionError(`Settings in faults are not nested: write "${group}.${key}" as one key.`);
   }
   fieldsOf("faults", given, [...Object.keys(repeated), ...settings]);
-  const disturbances: NemesisPlan = {};
+  const nemesis: NemesisPlan = {};
   // In a fixed order, so that reordering the options does not change the runs.
   for (const [name, fault] of Object.entries(repeated)) {
     const mean = knobOf(`faults.${name}`, `nemesis.${fault}`, given[name] ?? 0);
@@ -133,18 +133,18 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
       );
     }
     const every = { min: Math.ceil(mean / 2), max: mean + Math.floor(mean / 2) };
-    Object.assign(disturbances, { [fault]: { ...every, ...detailsOf(fault, machines) } });
+    Object.assign(nemesis, { [fault]: { ...every, ...detailsOf(fault, machines) } });
   }
   const ranges = settings.flatMap((path) =>
     given[path] === undefined ? [] : [[path, rangeOf(path, given[path])]],
   );
-  const jumps = "clockJump" in disturbances ? { "clock.jumpMax": clockJumpMax } : {};
-  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, disturbances };
+  const jumps = "clockJump" in nemesis ? { "clock.jumpMax": clockJumpMax } : {};
+  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, nemesis };
 }
 
 /** Whether the plan asks for any fault. */
-export function hasFaults({ faults, disturbances }: Plan): boolean {
-  return Object.keys(disturbances).length > 0 || randomFaults.some((path) => (faults[path] ?? 0) !== 0);
+export function hasFaults({ faults, nemesis }: Plan): boolean {
+  return Object.keys(nemesis).length > 0 || randomFaults.some((path) => (faults[path] ?? 0) !== 0);
 }
 
 function detailsOf(fault: Disturbance, machines: number): object {

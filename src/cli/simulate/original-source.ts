@@ -94,7 +94,7 @@ async function functionAt({ file, line, column }: Place): Promise<(Located & { c
   const heads = functionsIn(parse(contents, { ...options, locations: true })).filter(
     ({ from, to }) => from.line <= line + 1 && line + 1 <= to.line,
   );
-  // Columns tell functions on one line apart, but removing types shifts them.
+  // Columns distinguish functions on one line, but removing types shifts them.
   const prefixOf = (text: string): string | undefined => text.split("\n")[line]?.slice(0, column);
   if (heads.length > 1 && prefixOf(contents) !== prefixOf(original)) return undefined;
   const found = heads.findLast(({ from }) => from.line <= line || from.column <= column) ?? heads[0];

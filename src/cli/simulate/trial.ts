@@ -7,6 +7,7 @@ import { closureHint } from "./client-source.ts";
 import type { Config } from "./config.ts";
 import type { Run } from "./options.ts";
 import { runInChild } from "./pool.ts";
+import { isFrame } from "./text.ts";
 
 /**
  * Besides the kinds of `Failure`:
@@ -148,7 +149,7 @@ function errorText(thrown: unknown): string {
     hasDiff || (actual === undefined && expected === undefined)
       ? []
       : [`actual:   ${shown(actual)}`, `expected: ${shown(expected)}`];
-  const frames = stack.split("\n").filter((line) => /^\s+at /.test(line));
+  const frames = stack.split("\n").filter(isFrame);
   const causes = cause === undefined ? [] : [`Caused by ${inspect(cause)}`];
   return [`${name}: ${String(message).trimEnd()}`, ...values, ...frames, ...causes].join("\n");
 }

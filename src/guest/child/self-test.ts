@@ -28,7 +28,7 @@ const plan: Plan = {
   duration: millisecond,
   clientWithin: 120 * second,
   faults: {},
-  disturbances: {},
+  nemesis: {},
 };
 
 /** Runs a tiny simulation, to check that this Node.js has the internals that we expect. @returns what failed. */

@@ -1,6 +1,7 @@
 /** The only access to the real file system. It reads, and only through paths under the mounts. */
 import * as fs from "node:fs";
 import { posix } from "node:path";
+import { orUndefined } from "../or-undefined.ts";
 
 export type RealEntry =
   | { readonly kind: "directory" }
@@ -47,12 +48,4 @@ export function realBytes(path: string, offset: number, length: number): Uint8Ar
       fs.closeSync(fd);
     }
   });
-}
-
-function orUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -5,6 +5,7 @@ import type * as Lexer from "cjs-module-lexer";
 import type * as Sucrase from "sucrase";
 import type { FunctionSource } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
+import { orUndefined } from "../or-undefined.ts";
 import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
 import { valueNamespace } from "./namespaces.ts";
@@ -126,24 +127,16 @@ export class ModuleFile {
   /** The names that an ES module can import from this CommonJS module, detected as Node does. */
   exportNames(): ReadonlySet<string> {
     if (this.#exportNames !== undefined) return this.#exportNames;
-    const detected = attempt(() => realModule<typeof Lexer>("cjs-module-lexer").parse(this.text));
+    // Errors are reported when the module runs.
+    const detected = orUndefined(() => realModule<typeof Lexer>("cjs-module-lexer").parse(this.text));
     // Set before the recursion, because re-exports can be circular.
     const names = new Set(detected?.exports);
     this.#exportNames = names;
     for (const specifier of detected?.reexports ?? []) {
-      const file = attempt(() => moduleFile(resolveRequire(specifier, this.path)));
+      const file = orUndefined(() => moduleFile(resolveRequire(specifier, this.path)));
       if (file?.format === "commonjs") for (const name of file.exportNames()) names.add(name);
     }
     return names;
-  }
-}
-
-/** Detection ignores errors. They are reported when the module runs. */
-function attempt<Result>(run: () => Result): Result | undefined {
-  try {
-    return run();
-  } catch {
-    return undefined;
   }
 }
 

@@ -10,7 +10,7 @@ import { Supervisor } from "./supervisor.ts";
 
 /** The plan of a run as an ordinary scenario, whose machines are the hosts. */
 export function scenarioOf(run: RunState): Scenario {
-  const { name, hosts, metadata, duration, faults, disturbances } = run.plan;
+  const { name, hosts, metadata, duration, faults, nemesis } = run.plan;
   return {
     name,
     summary: "Node.js programs",
@@ -22,7 +22,7 @@ export function scenarioOf(run: RunState): Scenario {
     budget: "unrestricted",
     workload: noWorkload,
     faults,
-    disturbances,
+    disturbances: nemesis,
     createService: (world) => createService(run, world),
     nemesis: (controls) => partitionClient(run, controls),
   };
@@ -38,7 +38,7 @@ function createService(run: RunState, service: ServiceWorld): SimService {
   const supervisors = new Map(run.plan.hosts.map((host) => [host.name, new Supervisor(run, host)]));
   const host: Role = {
     createNode: ({ node }, { clock }) => (supervisors.get(node) as Supervisor).createNode(clock),
-    // The user decides how much data loss a service should survive, by enabling `wipe` or `rot`.
+    // The user decides how much data loss a service should survive, by enabling `wipe` or `bitFlip`.
     harmedMax: 1,
   };
   return {

@@ -58,7 +58,7 @@ export function run({ hosts = {}, client, data, seed = 1, seconds = 10, request 
     duration: seconds * 1e6,
     clientWithin: 120e6,
     faults: {},
-    disturbances: {},
+    nemesis: {},
     ...rest,
   };
   return runRequest({ plan, seed, ...request });
