@@ -36,6 +36,7 @@ import { defaultOperationSettings } from "./operation-settings.ts";
 import { Pops, receiptOf } from "./pops.ts";
 import { Pulls } from "./pulls.ts";
 import { QueueLocks } from "./queue-locks.ts";
+import { retains } from "./queues.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { Reply } from "./remoting-server.ts";
 import { RemotingConnection, refuse } from "./remoting-server.ts";
@@ -328,8 +329,7 @@ export class Broker {
   private *sendToDeadLetter(fields: Fields, reply: Reply): Task<undefined> {
     const receipt = receiptOf(fields);
     const queue = this.context.state.queue(receipt.topic, receipt.queue);
-    const isRetained = receipt.offset >= queue.first && receipt.offset < queue.end;
-    const [{ commitLogOffset = -1 } = {}] = isRetained
+    const [{ commitLogOffset = -1 } = {}] = retains(queue, receipt.offset)
       ? yield* this.index.entries(queue, receipt.offset, 1)
       : [];
     this.context.log.readFor(reply, [commitLogOffset], 1, ([message]) => {

@@ -4,6 +4,7 @@ import type { Timer } from "../io/clock.ts";
 import type { BrokerState } from "./broker-state.ts";
 import { isGroupName, responseCodes } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
+import { noTopic } from "./context.ts";
 import type { ConsumerOffset } from "./entries.ts";
 import { offsetsEntry } from "./entries.ts";
 import type { Fields } from "./remoting.ts";
@@ -77,8 +78,7 @@ export class ConsumerOffsets {
 
   commit(position: ConsumerOffset, reply: Respond): void {
     const { state, clock } = this.context;
-    if (!state.topics.has(position.topic))
-      return reply(refuse(responseCodes.noTopic, `topic ${position.topic} does not exist`));
+    if (!state.topics.has(position.topic)) return reply(noTopic(position.topic));
     if (!state.admitsPosition(position)) return reply(tooManyOffsets(state));
     this.pendingCommits.push({ position, reply });
     if (this.pendingCommits.length === 1)

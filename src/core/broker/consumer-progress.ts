@@ -3,6 +3,7 @@ import type { BrokerState } from "./broker-state.ts";
 import type { BrokerContext } from "./context.ts";
 import { orElse } from "./index/message-index.ts";
 import type { Queue } from "./queues.ts";
+import { retains } from "./queues.ts";
 
 /** How far a consumer group has come in one queue. */
 export interface QueueProgress {
@@ -30,7 +31,7 @@ export function progressOf(state: BrokerState, group: string, topic: string): re
 
 /** The store time of the message at an offset; 0 if it is not retained, or not indexed now. */
 export function* storeTimeAt({ index }: BrokerContext, queue: Queue, offset: number): Task<number> {
-  if (offset < queue.first || offset >= queue.end) return 0;
+  if (!retains(queue, offset)) return 0;
   if (offset === queue.end - 1) return queue.newest.storedAt;
   const [entry] = yield* orElse(index.entries(queue, offset, 1), []);
   return entry?.storedAt ?? 0;

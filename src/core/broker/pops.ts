@@ -6,7 +6,7 @@ import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
 import { requests, responseCodes, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
-import { needsUpgrade, notLeader, tooManyTopics } from "./context.ts";
+import { needsUpgrade, noTopic, notLeader, tooManyTopics } from "./context.ts";
 import type { Delivery, Receipt, Take } from "./deliveries.ts";
 import { receiptEntry, takeEntry, takenOf } from "./entries.ts";
 import type { Filter } from "./filter.ts";
@@ -18,6 +18,7 @@ import { aboutSubscription } from "./objects.ts";
 import { planTake } from "./pop-planner.ts";
 import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
+import { retains } from "./queues.ts";
 import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { outcomeUnknown } from "./remoting-server.ts";
@@ -97,8 +98,7 @@ export class Pops {
         code === requests.ackMessage ? undefined : this.now + invisibleMs,
         reply,
       );
-    if (!this.context.state.topics.has(topic))
-      return reply({ code: responseCodes.noTopic, remark: `topic ${topic} does not exist` });
+    if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
     const filter = filterOf(exp, expType);
     if (!("tags" in filter)) return reply(filter);
     // In format 1, a take can skip messages only by their tags.
@@ -241,8 +241,9 @@ export class Pops {
     let entries: readonly Located[] = [];
     for (const [at, { queue, offset }] of wanted.entries()) {
       if (queue.id !== wanted[at - 1]?.queue.id || !entries.some((entry) => entry.offset === offset)) {
-        const isRetained = offset >= queue.first && offset < queue.end;
-        entries = isRetained ? yield* orElse(index.entries(queue, offset, taken.length - at), []) : [];
+        entries = retains(queue, offset)
+          ? yield* orElse(index.entries(queue, offset, taken.length - at), [])
+          : [];
       }
       found.push(entries.find((entry) => entry.offset === offset)?.commitLogOffset ?? -1);
     }

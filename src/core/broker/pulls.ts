@@ -7,7 +7,7 @@ import type { WireConnection } from "../io/wire.ts";
 import { BrokerProperties } from "./broker-properties.ts";
 import { responseCodes } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
-import { notLeader } from "./context.ts";
+import { noTopic, notLeader } from "./context.ts";
 import type { Filter } from "./filter.ts";
 import { filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
@@ -78,8 +78,7 @@ export class Pulls {
       filter,
       reply,
     };
-    if (!this.context.state.topics.has(topic))
-      return reply({ code: responseCodes.noTopic, remark: `topic ${topic} does not exist` });
+    if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
     const { first, end } = this.context.state.queue(topic, pull.queue);
     if (!(pull.offset >= first && pull.offset <= end)) return this.redirectOffset(pull);
     if (pull.offset < end) return this.deliver(pull);

@@ -147,3 +147,5 @@ export class Queues {
 
 export const hasMessageBefore = ({ first, end, oldest }: Queue, commitLogOffset: number): boolean =>
   first < end && oldest.commitLogOffset < commitLogOffset;
+
+export const retains = ({ first, end }: Queue, offset: number): boolean => offset >= first && offset < end;

@@ -16,7 +16,7 @@ import {
   sysFlags,
 } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
-import { tooManyTopics } from "./context.ts";
+import { noTopic, tooManyTopics } from "./context.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { MessageNote } from "./entries.ts";
@@ -250,8 +250,7 @@ export class Sends {
         ? known.writeQueues
         : refuse(responseCodes.forbidden, `topic ${topic} does not accept messages`);
     if (topic.startsWith("%RETRY%")) return 1;
-    if (model !== defaultTopic || !this.context.operation.createsTopics)
-      return refuse(responseCodes.noTopic, `topic ${topic} does not exist`);
+    if (model !== defaultTopic || !this.context.operation.createsTopics) return noTopic(topic);
     const requested = Math.min(
       defaultQueueCount,
       Math.max(1, Number(defaultTopicQueueNums) || defaultQueueCount),

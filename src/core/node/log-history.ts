@@ -19,9 +19,12 @@ export function logHistory(replica: {
   const { commitLog } = replica;
   return {
     firstIndex: commitLog.start.index + 1,
-    startingPoints: [-1, ...store.snapshots.all.map(({ end }) => end.index)].filter(
-      (index) => index >= store.start.index,
-    ),
+    // Most callers want only `firstIndex`.
+    get startingPoints() {
+      return [-1, ...store.snapshots.all.map(({ end }) => end.index)].filter(
+        (index) => index >= store.start.index,
+      );
+    },
     *snapshotAt(index) {
       const snapshot = store.snapshots.all.find(({ end }) => end.index === index);
       if (snapshot === undefined)

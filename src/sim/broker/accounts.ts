@@ -4,7 +4,7 @@ import { AccessControl } from "../../core/broker/access/acl.ts";
 import type { Hmac } from "../../core/broker/access/signatures.ts";
 import { utf8 } from "./model/frames.ts";
 
-/** A checksum stands in for HMAC-SHA1, which would take most of a run's time. */
+/** A checksum replaces HMAC-SHA1, which would take most of a run's time. */
 export const keyedChecksum: Hmac = (secret, parts) =>
   [secret, ...parts]
     .map((part) => (typeof part === "string" ? utf8(part) : part))

@@ -106,7 +106,7 @@ class Parser {
     return this.token.kind === "string" ? this.advance() : this.expected("a string");
   }
 
-  /** A property by itself is never true, because it is a string. */
+  /** A bare property is never true, because it is a string. */
   private condition(operand: Expression): Expression {
     if (operand.kind === "property") return about(operand, (value) => (value === null ? null : false));
     return operand.kind === "condition" ? operand : this.fail("a value is used as a condition");

@@ -14,7 +14,7 @@ function sign(fields: Fields, body: Uint8Array, secret: string): Fields {
   return { ...fields, Signature: keyedChecksum(secret, [...values, body], "base64") };
 }
 
-/** The field `forged` tells the monitor that the signature is not valid. */
+/** The field `forged` reports to the monitor that the signature is not valid. */
 function forge(dice: Dice, { fields: given, body }: Request): Fields {
   const fields = { ...given, forged: "true", AccessKey: adminAccount };
   const secret = secretOf(adminAccount);
