@@ -11,6 +11,7 @@ import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
 import { entryHeadOf } from "../protocol/entry.ts";
 import { encodeCheckpoint, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
+import { CorruptLedgers } from "./corrupt-ledgers.ts";
 import type { LogsChange } from "./entry-logs.ts";
 import { EntryLogs } from "./entry-logs.ts";
 import type { JournalRecord } from "./journal.ts";
@@ -44,6 +45,7 @@ interface Ports {
  */
 export class EntryStore {
   readonly ledgers: Map<bigint, LedgerState>;
+  readonly corrupt: CorruptLedgers = new CorruptLedgers(() => undefined);
   private readonly disk: Disk;
   private readonly options: EntryStoreOptions;
   private readonly events: EntryStoreEvents;
@@ -175,6 +177,7 @@ export class EntryStore {
     this.ledgers.delete(id);
     this.active.forget(id);
     this.logs.forget(id);
+    this.corrupt.forget(id);
   }
 
   /** Bytes of entries in memory. */
